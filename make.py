@@ -46,7 +46,9 @@ BUILDER = "componentize-py"
 DEMO_NEEDS = (BUILDER, "ziglang")
 LEVELS = ("bare", "demo", "dev", "agents")  # each level includes the previous one
 # These modules import the agent frameworks that the level "agents" installs.
-AGENT_ADAPTERS = ("src/wetware/agents/langchain.py", "src/wetware/agents/smolagents.py")
+AGENT_ADAPTERS = tuple(
+    f"src/wetware/agents/{name}.py" for name in ("deepagents", "inspect_ai", "langchain", "smolagents")
+)
 
 MERMAID = "11.16.0"  # the version that draws the diagrams of the documentation site
 
@@ -563,14 +565,16 @@ def data(groups: list[str], extra: list[str]) -> int:
         [str(PYTHON), str(ROOT / "native" / "data_package.py"), *groups, *extra],
         "see the output above; the same command resumes the build",
     )
-    patterns = ["*"] if "all" in groups else ["data", *groups]
+    only_shell = set(groups) == {"shell"}  # the one group that does not need `data`
+    patterns = ["*"] if "all" in groups else groups if only_shell else ["data", *groups]
     found = {path for name in patterns for path in (ROOT / "dist").glob(f"wetware_{name}[-_]*.whl")}
     run(
         "installing them",
         [*pip, "install", "--quiet", "--no-deps", "--force-reinstall", *sorted(map(str, found))],
         "see the output above",
     )
-    say("ready: wetware.run('import pandas', packages=['pandas'])")
+    example = "'echo hi', shell=True" if only_shell else "'import pandas', packages=['pandas']"
+    say(f"ready: wetware.run({example})")
     return 0
 
 

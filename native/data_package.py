@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING
 from builder import wheel_file
 from builder.precompile import bytecode_of, native_code_of, prepared_libraries_of
 from builder.prerequisites import check_prerequisites
+from builder.program_package import DESCRIPTION, SHELL_GROUP, program_files, program_licenses
 from builder.recipe import NATIVE, read_recipes, with_dependencies
 from builder.steps import build, is_up_to_date, wheels_of
 from builder.system import BuildError, exit_on_failure, say
@@ -43,11 +44,15 @@ if TYPE_CHECKING:
     from builder.recipe import Recipe
 
 BASE_GROUP = "data"
-"""The group that all others require."""
+"""The group that all other groups of Python packages require."""
 MAX_WHEEL_BYTES = 95_000_000
 """PyPI accepts files of up to 100 MB."""
 ENTRY_BYTES = 1_000
 """An upper bound for a file's zip headers and its line in RECORD."""
+PACKAGES_DESCRIPTION = (
+    "Summary: Python packages for the wetware sandbox, compiled to WebAssembly",
+    "License: Apache-2.0; each wheel in wetware_data/wheels contains its own licences",
+)
 
 
 def chosen_groups(names: Sequence[str], recipes: Mapping[str, Recipe]) -> list[str]:
@@ -55,6 +60,8 @@ def chosen_groups(names: Sequence[str], recipes: Mapping[str, Recipe]) -> list[s
     known = sorted({recipe.group for recipe in recipes.values()} - {""})
     if unknown := [name for name in names if name not in (*known, "all")]:
         raise BuildError(f"unknown group {unknown[0]!r}: choose from {', '.join(known)}, all")
+    if set(names) == {SHELL_GROUP}:
+        return [SHELL_GROUP]
     return list(dict.fromkeys([BASE_GROUP, *(known if "all" in names else names)]))
 
 
@@ -92,18 +99,24 @@ def dependency_index(wheels: Sequence[Path], available: Sequence[Path]) -> dict[
 
 
 def write_wheel(
-    folder: Path, files: Mapping[str, bytes], name: str = "wetware-data", requires: Sequence[str] = ()
+    folder: Path,
+    files: Mapping[str, bytes],
+    name: str = "wetware-data",
+    requires: Sequence[str] = (),
+    *,
+    description: Sequence[str] = PACKAGES_DESCRIPTION,
+    licenses: Mapping[str, bytes] | None = None,
 ) -> Path:
     """Write one distribution, which is tied to this version of wetware. Return its path."""
     release = version("wetware")
     fields = [
         *("Metadata-Version: 2.1", f"Name: {name}", f"Version: {release}"),
-        "Summary: Python packages for the wetware sandbox, compiled to WebAssembly",
-        "License: Apache-2.0; each wheel in wetware_data/wheels contains its own licences",
+        *description,
         *(f"Requires-Dist: {each}=={release}" for each in ("wetware", *requires)),
     ]
     info = {"METADATA": "".join(f"{field}\n" for field in fields).encode()}
     info |= {f"licenses/{each}": (NATIVE.parent / each).read_bytes() for each in ("LICENSE", "NOTICE")}
+    info |= licenses or {}
     tag = f"py3-none-manylinux_2_17_{platform.machine()}"
     return wheel_file.write_wheel(folder, wheel_file.file_stem(name, release), tag, files, info)
 
@@ -138,10 +151,19 @@ def write_group(
     return [first, *(write_wheel(folder, part, other) for other, part in others.items())]
 
 
+def write_shell(folder: Path, recipes: list[Recipe], workspace: Workspace) -> None:
+    """Write `wetware-shell`, which needs no other group."""
+    for old in folder.glob(f"wetware_{SHELL_GROUP}-*.whl"):
+        old.unlink()
+    files, licenses = program_files(recipes, workspace), program_licenses(recipes, workspace)
+    path = write_wheel(folder, files, f"wetware-{SHELL_GROUP}", description=DESCRIPTION, licenses=licenses)
+    say(f"{path}: {path.stat().st_size / 1e6:.0f} MB")
+
+
 def main(arguments: list[str]) -> None:
     """Build the groups that the command line names."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("groups", nargs="*", metavar="GROUP", help=f"or `all`; {BASE_GROUP} is always built")
+    parser.add_argument("groups", nargs="*", metavar="GROUP", help=f"or `all`; default: {BASE_GROUP}")
     parser.add_argument("--output", type=Path, default=NATIVE.parent / "dist", help="default: dist/")
     parser.add_argument("--portable", action="store_true", help="compile for other CPUs too, for a release")
     parser.add_argument("--skip-build", action="store_true", help="pack the guest wheels that already exist")
@@ -159,10 +181,13 @@ def main(arguments: list[str]) -> None:
     base_files: set[str] = set()
     for group in groups:
         members = [recipe for recipe in recipes.values() if recipe.group == group]
-        steps = [] if options.skip_build else with_dependencies([each.name for each in members], recipes)
-        for number, recipe in enumerate(steps, 1):
+        steps = with_dependencies([each.name for each in members], recipes)
+        for number, recipe in enumerate([] if options.skip_build else steps, 1):
             say(f"group {group}, recipe {number} of {len(steps)}: {recipe.name}")
             build(recipe, recipes, workspace)
+        if group == SHELL_GROUP:
+            write_shell(options.output, steps, workspace)
+            continue
         wheels = sorted({path for each in members for path in wheels_of(each, workspace)} - set(base_wheels))
         for path in [path for path in wheels if not path.exists()]:
             say(f"warning: {path.name} has not been built, and is left out")

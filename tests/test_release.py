@@ -20,7 +20,7 @@ from wetware.wasm.python.guest_pip import GUEST_ENVIRONMENT_MARKERS
 ROOT = Path(__file__).parent.parent
 PYPROJECT = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
 PROJECT = tomllib.loads(PYPROJECT)["project"]
-GROUPS = sorted(set(EXTRAS.values()))
+GROUPS = sorted({*EXTRAS.values(), "shell"})
 INSTALLS_BY_NAME = re.compile(
     r"""(?:pipx?|uv|tool) (?:install|add)(?: -\S+(?: /\S+)?)* ['"]?"""
     rf"(?:wetware(?![\w/])|\.\[[\w,-]*\b(?:{'|'.join(GROUPS)})\b)"
@@ -82,7 +82,7 @@ def add_wheels(folder, machine, names, *, version=wetware.__version__, requires=
 def test_release_publishes_a_part_that_only_one_architecture_has(tmp_path):
     add_wheels(tmp_path, "x86_64", GROUPS)
     add_wheels(tmp_path, "aarch64", [*GROUPS, "science-2"], requires=["wetware-science-2"])
-    assert projects_to_publish(tmp_path, PYPROJECT) == [*GROUPS, "science-2"]
+    assert projects_to_publish(tmp_path, PYPROJECT) == sorted([*GROUPS, "science-2"])
 
 
 @pytest.mark.parametrize(

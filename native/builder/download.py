@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from builder.recipe import Source
 
 APT = Path("/etc/apt")
+DEBIAN_SNAPSHOTS = "https://snapshot.debian.org"
+"""Keeps every file that Debian has published, by its SHA-1. Mirrors drop a version when it is replaced."""
 CHUNK_BYTES = 1 << 20
 
 
@@ -56,6 +58,26 @@ def debian_mirror() -> str:
     raise BuildError("apt has no Debian mirror: set WW_DEBIAN_MIRROR to the URL of one (it contains pool/)")
 
 
+def _fetch(url: str, path: Path) -> None:
+    # Otherwise a server could label a .tar.gz as gzip-encoded, and it would be decompressed.
+    with _pip()[0].get(url, stream=True, headers={"Accept-Encoding": "identity"}) as response:
+        response.raise_for_status()
+        with path.open("wb") as file:
+            file.writelines(response.iter_content(CHUNK_BYTES))
+
+
+def _fetch_source(source: Source, path: Path) -> None:
+    try:
+        _fetch(
+            _pypi_url(source.pypi) if source.pypi else f"{debian_mirror()}/pool/main/{source.debian}", path
+        )
+    except (OSError, BuildError) as error:
+        if not source.snapshot:
+            raise
+        say(f"{error}; trying {DEBIAN_SNAPSHOTS}")
+        _fetch(f"{DEBIAN_SNAPSHOTS}/file/{source.snapshot}", path)
+
+
 def download(source: Source, folder: Path, *, verify: bool = True) -> Path:
     """Return the path of a source's file in `folder`, downloading it if necessary.
 
@@ -68,14 +90,7 @@ def download(source: Source, folder: Path, *, verify: bool = True) -> Path:
             say(f"downloading {path.name}")
             partial = path.with_name(f".{path.name}.part")
             try:
-                url = (
-                    _pypi_url(source.pypi) if source.pypi else f"{debian_mirror()}/pool/main/{source.debian}"
-                )
-                # Otherwise a server could label a .tar.gz as gzip-encoded, and it would be decompressed.
-                with _pip()[0].get(url, stream=True, headers={"Accept-Encoding": "identity"}) as response:
-                    response.raise_for_status()
-                    with partial.open("wb") as file:
-                        file.writelines(response.iter_content(CHUNK_BYTES))
+                _fetch_source(source, partial)
             except (OSError, BuildError) as error:
                 raise BuildError(
                     f"cannot download {path.name}: {error}\ntry again, or put the file into {folder}"

@@ -1,13 +1,14 @@
-"""Builds recipes of the kind `sources`: it writes a ninja file from their lists of C and C++ files."""
+"""Builds recipes of the kinds `sources` and `programs`: it writes a ninja file from their lists of files."""
 
 from __future__ import annotations
 
 import re
 import shlex
+import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from builder.system import BuildError, files_in, mirror, write_if_changed
+from builder.system import BuildError, files_in, mirror, read_stamp, write_if_changed
 
 if TYPE_CHECKING:
     from builder.recipe import Target
@@ -29,7 +30,12 @@ rule archive
 rule link
   command = $toolchain/cc -shared $in -o $out
   description = $out
+rule program
+  command = $toolchain/program-ld --strip-all --fatal-warnings --wrap=strtod --wrap=qsort $flags $in -o $out
+  description = $out
 """
+PROGRAM_MEMORY = f"--stack-first -z stack-size={1 << 20} --initial-memory={2 << 20}"
+"""`fork` relies on this layout, in which a stack overflow also traps. Most commands need no more memory."""
 
 
 def _escape(path: object) -> str:
@@ -43,13 +49,14 @@ def _compile(tree: Tree, target: Target, lines: list[str]) -> list[str]:
     # Hidden symbols let the linker drop unused code, and keep equal names in two modules apart.
     common = {cxx: ["-fvisibility=hidden", *tree.flags(cxx=cxx)] for cxx in (False, True)}
     include, own = tree.include_flags(target.include), [tree.expand(flag) for flag in target.flags]
+    c_compiler = "program-cc" if tree.recipe.kind == "programs" else "cc"
     objects = []
     for path in sources:
         if path not in excluded:
             cxx = path.suffix in CXX_SUFFIXES
             objects.append(_escape(f"objects/{target.name}/{path.relative_to(tree.source)}.o"))
             lines.append(f"build {objects[-1]}: compile {_escape(path)}")
-            lines.append(f"  compiler = {'c++' if cxx else 'cc'}")
+            lines.append(f"  compiler = {'c++' if cxx else c_compiler}")
             lines.append(f"  flags = {shlex.join([*include, *common[cxx], *own]).replace('$', '$$')}")
     return objects
 
@@ -66,6 +73,21 @@ def _archive(tree: Tree, name: str) -> str:
     return _escape(path)
 
 
+def _libc_files(tree: Tree) -> list[str]:
+    """Have zig build its start-up code and C libraries, and return their paths.
+
+    zig cannot link the programs itself, because it would put libc before the POSIX layer.
+    """
+    with tempfile.TemporaryDirectory() as folder:
+        # The comment defeats zig's cache: it prints the linker's command only if it runs it.
+        Path(folder, "empty.c").write_text(f"int main() {{}} // {folder}\n", encoding="utf-8")
+        compiler = tree.workspace.toolchain / "program-cc"
+        tree.run("building libc for", compiler, "-v", "-O2", "-s", "empty.c", cwd=Path(folder))
+    command = read_stamp(tree.root / "build.log").rpartition("\nwasm-ld ")[2].partition("\n")[0]
+    paths = re.findall(r" (/.*?\.[ao])(?= |$)", command)
+    return [_escape(path) for path in paths if Path(path).name != "empty.o"]
+
+
 def _selected(tree: Tree, table: dict[str, str], base: str = ".") -> dict[str, Path]:
     """Resolve a table of glob patterns and destination folders to files, by their destinations."""
     files = {}
@@ -77,7 +99,7 @@ def _selected(tree: Tree, table: dict[str, str], base: str = ".") -> dict[str, P
 
 
 def build_sources(tree: Tree) -> None:
-    """Compile the recipe's libraries into the prefix, and its modules into the tree's `install`."""
+    """Compile the recipe's libraries into the prefix, and everything else into the tree's `install`."""
     recipe, workspace = tree.recipe, tree.workspace
     lines = [f"toolchain = {shlex.quote(str(workspace.toolchain)).replace('$', '$$')}", RULES]
     for library in recipe.library:
@@ -86,6 +108,13 @@ def build_sources(tree: Tree) -> None:
     for module in recipe.module:
         inputs = [*_compile(tree, module, lines), *(_archive(tree, name) for name in module.libraries)]
         lines.append(f"build {module.name}.so: link {' '.join(inputs)}")
+    libc = _libc_files(tree) if recipe.program else []
+    for program in recipe.program:
+        inputs = [*_compile(tree, program, lines), *(_archive(tree, name) for name in program.libraries)]
+        # The linker takes each function from the first library that has it.
+        inputs = [_archive(tree, "posix"), *inputs, *libc]
+        lines.append(f"build {program.name}.wasm: program {' '.join(inputs)}")
+        lines.append(f"  flags = {PROGRAM_MEMORY}")
     write_if_changed(tree.build / "build.ninja", "\n".join(lines) + "\n")
     tree.ninja()
 
@@ -99,4 +128,5 @@ def build_sources(tree: Tree) -> None:
         module.name.replace(".", "/") + MODULE_SUFFIX: tree.build / f"{module.name}.so"
         for module in recipe.module
     }
+    modules |= {f"{each.name}.wasm": tree.build / f"{each.name}.wasm" for each in recipe.program}
     mirror(_selected(tree, recipe.files) | modules, tree.install, tree.root / "install.files")

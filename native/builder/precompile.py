@@ -100,7 +100,7 @@ async def native_code_of(
         code, shown = {}, time.monotonic()
         for number, (cid, module) in enumerate(modules.items(), 1):
             if portable:
-                code[f"{cid}.cwasm"] = _portable_code(cid, module, workspace)
+                code[f"{cid}.cwasm"] = portable_code(cid, module, workspace)
             else:
                 compiled = await compiler.compile(cid, module, read_module(module))
                 code[f"{cid}.cwasm"] = compiled.serialize()
@@ -113,7 +113,8 @@ async def native_code_of(
     return code
 
 
-def _portable_code(cid: Cid, module: bytes, workspace: Workspace) -> bytes:
+def portable_code(cid: Cid, module: bytes, workspace: Workspace) -> bytes:
+    """Return a module's machine code for nearly any CPU of this architecture."""
     settings = WASMTIME_VERSION, configuration(), REWRITE_VERSION, UNROLLING_VERSION, PROCESSOR_FEATURES
     cached = workspace.root / ".code" / fingerprint(str(cid), *settings)
     if not cached.exists():

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 NATIVE = Path(__file__).resolve().parent.parent
 RECIPES = NATIVE / "recipes"
-KINDS = ("sources", "meson", "wheel")
+KINDS = ("sources", "meson", "wheel", "programs")
 
 T = TypeVar("T")
 
@@ -31,6 +31,7 @@ class Source:
     debian: str = ""
     local: str = ""
     sha256: str = ""
+    snapshot: str = ""
     into: str = "."
     only: list[str] = field(default_factory=list)
 
@@ -42,7 +43,7 @@ class Source:
 
 @dataclass(frozen=True)
 class Target:
-    """A static library or an extension module, built from a list of C and C++ files."""
+    """A static library, an extension module or a program, built from a list of C and C++ files."""
 
     name: str
     sources: list[str]
@@ -51,6 +52,7 @@ class Target:
     include: list[str] = field(default_factory=list)
     libraries: list[str] = field(default_factory=list)
     private: bool = False
+    commands: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
@@ -76,6 +78,7 @@ class Recipe:
     tools: list[str] = field(default_factory=list)
     programs: list[str] = field(default_factory=list)
     python: str = ""
+    autoconf: str = ""
     licenses: list[str] = field(default_factory=list)
     flags: list[str] = field(default_factory=list)
     c_flags: list[str] = field(default_factory=list)
@@ -86,6 +89,7 @@ class Recipe:
     requires: list[str] | None = None
     library: list[Target] = field(default_factory=list)
     module: list[Target] = field(default_factory=list)
+    program: list[Target] = field(default_factory=list)
     headers: dict[str, str] = field(default_factory=dict)
     files: dict[str, str] = field(default_factory=dict)
     meson: Meson = field(default_factory=Meson)
@@ -132,6 +136,8 @@ def _check(recipe: Recipe) -> None:
         raise ValueError("licenses is missing: list the source's licence files, which the wheel must ship")
     if not recipe.group and (recipe.module or recipe.kind == "wheel"):
         raise ValueError("group is missing: name the group that ships this wheel")
+    if recipe.program and (recipe.kind != "programs" or "posix" not in recipe.needs):
+        raise ValueError('a program requires kind = "programs" and needs = ["posix"]')
     if not re.fullmatch(r"[a-z]*", recipe.group):
         raise ValueError(f"invalid group {recipe.group!r}: use lowercase letters")
     if not re.fullmatch(r"(3\.\d+)?", recipe.python):

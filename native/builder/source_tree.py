@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fnmatch
+import re
 import shutil
 import tarfile
 import zipfile
@@ -50,6 +51,13 @@ def _unpack(archive: Path, source: Source, scratch: Path) -> Path:
     return top[0] if len(top) == 1 and top[0].is_dir() else scratch
 
 
+def _config_header(template: str, settings: str) -> str:
+    """Return the `config.h` for autoconf's template, and for words like `NAME` and `NAME=VALUE`."""
+    words = (word.partition("=") for word in re.sub(r"(?m)^#.*", "", settings).split())
+    defines = "".join(f"#define {name} {value if equals else 1}\n" for name, equals, value in words)
+    return "#pragma once\n" + defines + re.sub(r"(?m)^# *undef \w+$", "", template)
+
+
 def update_source(tree: Tree) -> None:
     """Bring the tree's source up to date with its recipe.
 
@@ -78,6 +86,11 @@ def update_source(tree: Tree) -> None:
     for patch in sorted(recipe.folder.glob("*.patch")):
         options = ["--strip=1", "--forward", "--batch", "--no-backup-if-mismatch"]
         tree.run(f"applying {patch.name} to", "patch", *options, f"--input={patch}", cwd=staging)
+    if recipe.autoconf:
+        texts = [
+            path.read_text("utf-8") for path in (staging / recipe.autoconf, recipe.folder / "config.txt")
+        ]
+        (staging / "config.h").write_text(_config_header(*texts), encoding="utf-8")
     if (script := recipe.folder / "prepare.py").exists():
         tree.run("running prepare.py of", tree.tools / "python", "-B", script, cwd=staging)
     stamp.unlink(missing_ok=True)  # an interruption leaves a mixture of both versions

@@ -44,7 +44,7 @@ def wheels_of(recipe: Recipe, workspace: Workspace) -> list[Path]:
     if recipe.kind == "wheel":
         return [workspace.wheels / source.file_name for source in recipe.source]
     stem = file_stem(recipe.name, recipe.version)
-    return [workspace.wheels / f"{stem}-{GUEST_TAG}.whl"] if recipe.group else []
+    return [workspace.wheels / f"{stem}-{GUEST_TAG}.whl"] if recipe.group and not recipe.program else []
 
 
 def _build_fingerprint(recipe: Recipe, recipes: Mapping[str, Recipe]) -> str:
@@ -83,10 +83,10 @@ def build(recipe: Recipe, recipes: Mapping[str, Recipe], workspace: Workspace) -
         else:
             tree.set_up_tools()
             update_source(tree)
-            licenses = _licenses([each for each in inputs if each is recipe or not each.group], workspace)
+            licenses = licenses_of([each for each in inputs if each is recipe or not each.group], workspace)
             say(f"building {recipe.name} {recipe.version}")
             (build_meson if recipe.kind == "meson" else build_sources)(tree)
-            if recipe.group:
+            if wheels:
                 _pack(tree, licenses)
         stamp.write_text(wanted, encoding="utf-8")
     for path in wheels:
@@ -106,7 +106,7 @@ def _copy_wheels(tree: Tree) -> None:
     shutil.rmtree(staging)
 
 
-def _licenses(recipes: list[Recipe], workspace: Workspace) -> dict[str, bytes]:
+def licenses_of(recipes: list[Recipe], workspace: Workspace) -> dict[str, bytes]:
     """Return the licence files of recipes, by their paths in a `.dist-info` folder."""
     files = {}
     for recipe in recipes:

@@ -25,6 +25,12 @@ from builder.system import BuildError, locked, read_stamp, run, say, write_if_ch
 BASE_TOOLS = ("ziglang==0.17.1", "ninja>=1.11,<2")
 MESON = "meson>=1.12,<2"
 DEFAULT_FLAGS = ("-O1", "-DNDEBUG", "-w")
+PROGRAM_TARGET = (
+    "-target wasm32-wasi -g0 -msimd128 -fno-sanitize=all -fno-stack-protector "
+    "-D_WASI_EMULATED_SIGNAL -D_WASI_EMULATED_GETPID -D_WASI_EMULATED_PROCESS_CLOCKS -D_WASI_EMULATED_MMAN "
+    "-mexception-handling -mreference-types -mllvm -wasm-use-legacy-eh=false -mllvm -wasm-enable-sjlj"
+)
+"""The compiler flags for programs, which, unlike extension modules, are linked statically with libc."""
 
 
 @dataclass(frozen=True)
@@ -87,7 +93,10 @@ class Workspace:
         write_if_changed(folder / "cross/sitecustomize.py", (NATIVE / "cross/sitecustomize.py").read_bytes())
         compiler = f"{python} -I {shlex.quote(str(folder / 'wasi_compiler.py'))}"
         include, numpy = shlex.quote(f"-I{self.numpy_headers}"), self._numpy_version()
+        zig = f"{shlex.quote(str(self.tools().parent))}/lib/python3*/site-packages/ziglang/zig"
         scripts = {
+            "program-cc": f'exec {zig} cc {PROGRAM_TARGET} "$@"',
+            "program-ld": f'exec {zig} wasm-ld "$@"',
             "cc": f'exec {compiler} cc "$@"',
             "c++": f'exec {compiler} c++ "$@"',
             "ar": f'exec {python} -I -m ziglang ar "$@"',
@@ -202,6 +211,9 @@ class Tree:
         recipe = self.recipe
         given = [*recipe.flags, *(recipe.cxx_flags if cxx else recipe.c_flags)]
         shared = [self.workspace.prefix / "include", self.workspace.toolchain / "python"]
+        if recipe.kind == "programs":
+            shared = [self.workspace.prefix / "include" / "posix"]
+            given += ["-include", "ww_posix.h", "-ffile-prefix-map={source}/="]
         include = [*self.include_flags(recipe.include), *(f"-I{folder}" for folder in shared)]
         return [*DEFAULT_FLAGS, *map(self.expand, given), *include]
 

@@ -6,10 +6,12 @@ from typing import TYPE_CHECKING
 
 from wetware.accounts.extension import AccountsExtension
 from wetware.host.guest_sessions import Guests
+from wetware.kept.extension import KeptExtension
 from wetware.kv.extension import KvExtension
 from wetware.leashes.extension import LeashExtension
 from wetware.sandbox.extension import SandboxExtension
 from wetware.serving.extension import ServingExtension
+from wetware.tokens.extension import TokensExtension
 from wetware.work.extension import WorkExtension
 
 if TYPE_CHECKING:
@@ -35,14 +37,19 @@ class Features:
         self.serving = ServingExtension(guests)
         self.kv = KvExtension(guests, data, etcd, lambda: self.sandbox.replicas)
         self.work = WorkExtension(guests, self.kv, self.sandbox, _open_work_session)
+        self.kept = KeptExtension(guests, self.kv, self.sandbox, self.work, _open_work_session)
         self.leashes = LeashExtension(self.work.approval_requests)
-        self.accounts = AccountsExtension(guests, self.kv, self.work)
+        self.tokens = TokensExtension(self.kv, self.work, self.kept.for_token)
+        self.kept.templates = self.tokens.sandbox_spec
+        self.accounts = AccountsExtension(guests, self.kv, self.work, self.tokens.purge)
         self.ordered: list[Extension] = [
             self.sandbox,
             self.serving,
             self.kv,
             self.work,
+            self.kept,
             self.leashes,
+            self.tokens,
             self.accounts,
         ]
 
@@ -63,6 +70,7 @@ def grant_names() -> frozenset[str]:
         KvExtension,
         WorkExtension,
         LeashExtension,
+        TokensExtension,
         AccountsExtension,
     )
     return CORE_GRANTS.union(*(kind.grants for kind in kinds))

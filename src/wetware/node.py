@@ -217,7 +217,7 @@ class Node(WorkMethods):
             memory_bytes=self._compile_memory,
             own_seconds=self._load_seconds,
         )
-        loader = Loader(engine, linkage, self.bytecode, compiler)
+        loader = executor.loader = Loader(engine, linkage, self.bytecode, compiler)
         self._module_compilers = ModuleCompilers(engine, self._max_memory, executor.memory)
         loader.start_module_compiler = self._module_compilers.start
         loader.run_alone = self._module_compilers.run

@@ -28,7 +28,9 @@ from wetware.schema.blobs_capnp import Blobs, BlobSource_Server
 from wetware.schema.capstore_capnp import VersionedStore
 from wetware.schema.cluster_capnp import View, View_Handler_Server
 from wetware.schema.core_capnp import Executor, Session
+from wetware.schema.kept_capnp import Sandboxes
 from wetware.schema.questions_capnp import Questions
+from wetware.schema.sandbox_capnp import Sandbox
 from wetware.schema.secrets_capnp import Secrets
 from wetware.schema.store_capnp import Store
 from wetware.services.blobs.local_files import scan
@@ -37,6 +39,7 @@ from wetware.work.core.functions import FUNCTION_PREFIX, Function, functions_pre
 MARK = "of-ada"
 FIELDS = {"view": View, "exec": Executor, "cap_store": VersionedStore, "accounts": Accounts}
 EXTRAS = {"blobs": Blobs, "store": Store, "jobs": Store, "secrets": Secrets, "questions": Questions}
+EXTRAS["sandboxes"] = Sandboxes
 REFUSED = "the call fails"
 WAITS = "the call gets no answer"
 BLIND = "the answer contains nothing of ada"
@@ -55,7 +58,7 @@ def capabilities_in(struct, depth=4):
 
 
 def reachable_methods():
-    pending, seen = [*FIELDS.values(), *EXTRAS.values()], set()
+    pending, seen = [*FIELDS.values(), *EXTRAS.values(), Sandbox], set()  # `spawn` returns it without a type
     while pending:
         kind = pending.pop()
         if kind not in seen:
@@ -106,6 +109,23 @@ def probes(bob, ada):
         for method in methods.split():
             add(f"{interface}.{method}", REFUSED, lambda method=method: call_and_drain(obtain(), method))
 
+    boxes = bob.sandboxes
+    add("Sandboxes.list", lambda r: not r.infos, boxes.list)
+    add("Sandboxes.create", REFUSED, lambda: boxes.create(options=b'{"template": "unknown"}', key=MARK))
+    add("Sandboxes.open", REFUSED, lambda: boxes.open(id=f"../{ada.id}/{ada.sandbox}"))
+    add("Sandboxes.hold", lambda r: not r.cid, lambda: boxes.hold(name=MARK))
+    add("HeldSession.end", BLIND, lambda: boxes.hold(name="own").session.end())  # noqa: PLW0108 - `hold` must wait
+    add(
+        "HeldSession.save",
+        REFUSED,
+        lambda: boxes.hold(name="other").session.save(state=bob.exec.saved(cid=ada.saved).state),
+    )
+    for interface, methods in {
+        "KeptSandbox": "info set_timeout pause resume save kill fork run commands attach",
+        "Sandbox": "file start",
+    }.items():
+        add_unobtainable(interface, lambda: boxes.open(id=ada.sandbox).sandbox, methods)
+
     run, names, blobs, cid = bob.exec, bob.cap_store, bob.blobs, ada.cid
     add("Executor.ps", lambda r: [p.pid for p in r.procs] == [bob.pid], run.ps)
     add("Executor.ended", lambda r: not r.procs, run.ended)
@@ -148,6 +168,16 @@ def probes(bob, ada):
     )
     add("Process.link_local", REFUSED, lambda: run.find(pid=bob.pid).process.link_local(other=ada.pid))
     add_unobtainable("State", lambda: run.saved(cid=ada.saved).state, "info keep forget")
+    for sandbox in (
+        lambda: run.find(pid=ada.pid).process._as(Sandbox),
+        lambda: run.spawn(request={"state": run.saved(cid=ada.saved).state, "sandbox": True}).sandbox._as(
+            Sandbox
+        ),
+    ):
+        add_unobtainable("Sandbox", sandbox, "file start")
+        add_unobtainable(
+            "Command", lambda s=sandbox: s().start(argv=[b"python"]).command, "write read signal wait"
+        )
     add_unobtainable("Volume", lambda: blobs.directory(cid=cid).volume, "directory read_only writable")
 
     add("View.lookup", BLIND, bob.view.lookup)
@@ -285,6 +315,8 @@ async def create_objects(cluster, ada, tmp_path):
     far = await (await cluster.login("ada", 1)).node.spawn(SLEEPER, args=[MARK], detached=True)
     return SimpleNamespace(
         id=ada.id,
+        held=await node.sandboxes.capability.hold(name=MARK),
+        sandbox=(await node.sandboxes.list())[0].id,
         pid=live.pid,
         ended=ended.pid,
         far=far.pid,
@@ -305,6 +337,7 @@ async def state_of(cluster, ada):
         "processes": [(row.pid, row.state == "paused") for row in await ada.node.ps()],
         "ended": [row.pid for row in (await ada.session.exec.ended()).procs],
         "blobs": [(bytes(blob.cid), blob.name, blob.pinned) for blob in await ada.blobs.list()],
+        "sandboxes": await ada.node.sandboxes.list(),
         "keys": [item async for item in ada.store.items()],
         "work": [item async for item in ada.node.work.items()],
         "names": to_dict(await names.list())["entries"],

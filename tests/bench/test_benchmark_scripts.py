@@ -68,6 +68,8 @@ def run(name, arguments, **variables):
             print(text := output.read())  # also after a timeout
     if code and "the package index is out of reach" in text:
         pytest.skip("the benchmark needs packages from PyPI, which is unreachable")
+    if code and "the shell package is missing" in text:
+        pytest.skip("the shell package is not installed")
     assert code == 0
     return text
 

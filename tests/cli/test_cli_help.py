@@ -50,7 +50,7 @@ def test_help_states_the_actual_default_limits():
     told = dict(re.findall(r"--(?:max-)?([\w-]+) [A-Z](?:(?! --).)*?by default ([\w ]+)\.", text))
     limits = Limits()
     for name in Limits.__dataclass_fields__:
-        value = getattr(limits, name)
+        value = limits.file_bytes if name == "files" else getattr(limits, name)
         said = told[name.replace("_", "-")]
         assert (None if said == "no limit" else parse_size(said)) == value, (name, format_size(value or 0))
 

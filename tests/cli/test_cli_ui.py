@@ -308,3 +308,14 @@ async def test_browser_shows_process_arguments_as_plain_text_and_kills_a_process
         await browser.run("location.hash = '/store'")
         await browser.shows("Loading")
     assert str(await process.monitor()) == "killed"
+
+
+@pytest.mark.slow
+@NEEDS_BROWSER
+async def test_browser_shows_the_address_of_a_gateway_as_plain_text(page, node, tmp_path, monkeypatch):
+    monkeypatch.setattr("wetware.tokens.service.REPORT_LIFETIME_SECONDS", math.inf)
+    node.features.tokens.service().report(SCRIPT, {"requests": 731, "refused": 0, "failed": 0, "active": 0})
+    async with opened(f"{page}/#{TOKEN}", tmp_path / "browser") as browser:
+        await browser.shows("Nothing needs attention")
+        await browser.run("location.hash = '/nodes'")
+        await browser.shows("Gateways", SCRIPT, "731")

@@ -54,7 +54,7 @@ async def test_user_can_deny_a_call_of_an_agent_and_revoke_its_access_in_the_bro
         url = re.search(r"http://\S+", told).group()
         async with opened(url, tmp_path / "browser") as page, Client(stdio_client(agent)) as client:
             await page.shows("No node runs here")
-            (tool,) = (await client.list_tools()).tools
+            (tool,) = [each for each in (await client.list_tools()).tools if each.name == "run_python"]
             assert "await mail.email(to: str, text: str) -> str (Send an e-mail)" in tool.description
             several = "[await mail.email(f'{n}@site.test', '<img src=x>') for n in range(5)]"
             assert (await called(client, several))["value"] == str(["sent"] * 5)

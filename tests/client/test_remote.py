@@ -563,3 +563,12 @@ async def test_revoking_an_account_kills_only_the_processes_of_that_account(clus
     ):
         with pytest.raises(CallError, match="denied from now on"):
             await refused
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("policy", "asked"), [(0, None), (None, 0)])
+async def test_policy_or_client_turns_subprocesses_off(cluster, policy, asked):
+    cluster.members[0].limits = AccountLimits(subprocesses=policy)
+    there = (await cluster.client()).node
+    result = await there.run("import subprocess; subprocess.run('python')", limits=Limits(subprocesses=asked))
+    assert "subprocesses are turned off" in result.stderr

@@ -22,6 +22,7 @@ from versions import (
 )
 
 from wetware.errors import WetwareError
+from wetware.work.core.functions import FUNCTION_PREFIX, RUNTIME_VERSION, Function
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
 
@@ -82,11 +83,15 @@ async def test_old_and_new_nodes_share_jobs_and_suspended_functions(version, ent
         async with client_of(staying, tmp_path) as client:
             functions = client.functions
             states = [state async for state in functions.states()]
+            # An old node skips what a current node has started, instead of failing it.
+            skips = keeper == "old"
+            skipped = [
+                record.key.removeprefix(FUNCTION_PREFIX)
+                for record in await functions._list_records(FUNCTION_PREFIX)
+                if skips and Function.read(record.value).runtime == RUNTIME_VERSION
+            ]
             for state in states:
                 await functions.answer(f"{state.name}/1", "go")
-            # A node of format 4 skips what a current node has started, instead of failing it.
-            skips = keeper == "old" and version == 4
-            skipped = [each.name for each in states if skips and f"{each.name}/1" not in each.asks]
             results = [await functions.wait(each.name) for each in states if each.name not in skipped]
             if skipped:
                 assert [await functions.result(name) for name in skipped] == [None] * len(skipped)

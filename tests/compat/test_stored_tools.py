@@ -15,7 +15,7 @@ with Session(keep="ada") as session:
     assert session.run("old_size = size").ok
 """
 RESUME = '''
-import asyncio, wetware
+import asyncio, wetware.errors
 from wetware.agents.tools import Tools
 
 STEP = """
@@ -29,6 +29,10 @@ async def main():
     async with wetware.Node() as node, node.interpreter(keep="ada", capabilities=tools.capabilities) as old:
         result = await old.run(source + STEP, values=values)
         print(result.stdout + result.stderr, end="")
+        try:
+            await old.commands.run(["python", "-V"])
+        except (OSError, wetware.errors.WetwareError) as error:
+            print("start a new session" in str(error))
 asyncio.run(main())
 '''
 
@@ -39,4 +43,4 @@ def test_old_and_new_tool_functions_work_in_a_session_of_format_5(tmp_path):
         return subprocess.check_output([sys.executable, "-P", "-c", source], env=env, text=True, timeout=600)
 
     run(versions.checkout_or_skip(5), SAVE)
-    assert run(versions.ROOT, RESUME) == "2 10 300000\n"
+    assert run(versions.ROOT, RESUME) == "2 10 300000\nTrue\n"

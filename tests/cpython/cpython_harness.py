@@ -10,8 +10,15 @@ import signal
 import sys
 import sysconfig
 import unittest
+from pathlib import Path
 
 MAX_NATIVE_TEST_SECONDS = 4
+WITH_PROCESSES = ("subprocess", "multiprocessing_spawn")
+CHILD_SETUP = """import sys, sysconfig
+sys.path.append({!r})
+sys.pycache_prefix = "/tmp/bytecode"
+sysconfig.get_config_vars()["CONFIG_ARGS"] = ""
+"""
 
 
 def emit(outcome, name, details="", write=os.write, dumps=json.dumps):
@@ -46,14 +53,29 @@ def cases_in(suite):
         yield from cases_in(each) if isinstance(each, unittest.TestSuite) else [each]
 
 
+def prepare_children(library):
+    """Let subprocesses import the package `test`, and give pools processes."""
+    os.environ["WW_POOL_PROCESSES"] = "2"
+    if sys.platform == "wasi":
+        sys.dont_write_bytecode, sys.pycache_prefix = False, "/tmp/bytecode"  # or each child would compile
+        (folder := Path("/tmp/.local/site-packages")).mkdir(parents=True)
+        (folder / "sitecustomize.py").write_text(CHILD_SETUP.format(library))
+    else:
+        os.environ["PYTHONPATH"] = library
+
+
 def main(library, module, *omitted):
     sys.path.insert(0, library)
     sys.dont_write_bytecode = True
+    if module.startswith(WITH_PROCESSES):
+        prepare_children(library)
     # In the sandbox's build this has an unbalanced quote, and `test.support` could not parse it.
     sysconfig.get_config_vars()["CONFIG_ARGS"] = ""
     support = importlib.import_module("test.support")
     support.use_resources, support.verbose = {}, 0
     support.has_subprocess_support = support.has_socket_support = support.has_fork_support = False
+    if module.startswith(WITH_PROCESSES):
+        support.has_subprocess_support = True
     # The tests assume that WASI has no threads.
     importlib.import_module("test.support.threading_helper").can_start_thread = True
     suite = unittest.defaultTestLoader.loadTestsFromModule(importlib.import_module(f"test.test_{module}"))

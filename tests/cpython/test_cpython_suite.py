@@ -17,6 +17,7 @@ from cpython_package import (
 from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Limits, Node
+from wetware.wasm.python.command_files import shell_commands
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
 
@@ -31,14 +32,22 @@ def library():
         pytest.skip(f"{error}; or set {VARIABLE} to a folder that contains CPython's package `test`")
 
 
-@pytest.mark.parametrize("module", MODULES)
-async def test_cpython_test_module_has_only_expected_failures(library, module):
+@pytest.mark.timeout(1900)
+@pytest.mark.parametrize(
+    ("module", "isolation"), [*((each, "shared") for each in MODULES), ("subprocess", "process")]
+)
+async def test_cpython_test_module_has_only_expected_failures(library, module, isolation):
+    if module == "subprocess" and not shell_commands():
+        pytest.skip("the shell package is not installed")
     async with Node(runners=1) as node:
         result = await node.run(
             HARNESS.read_text(encoding="utf-8"),
             args=["/library", module, *NOT_RUN, *newer_tests()],
+            isolation=isolation,
             dirs={"/library": library},
-            limits=Limits(memory="512MiB", cpu="5 min", deadline="30 min"),
+            limits=Limits(
+                memory="2GiB" if "process" in module else "512MiB", cpu="15 min", deadline="30 min"
+            ),
         )
     outcomes = results_in(result.stdout)
     assert outcomes["end"], f"{result.reason} in {list(outcomes['start'])[-1:]}\n{result.stderr[-2000:]}"

@@ -3,8 +3,9 @@
 A seed determines a *round*: an engine configuration, a guest generated from the tables of host functions, and
 scripts for that guest. Rounds run in a child process (`fuzz_worker.py`). A round fails if the child crashes
 or hangs, a process ends with an internal error or outlasts its deadline, a canary's memory changes, a new
-guest finds old content in its memory, or an import of the wrong type is linked. Components in the node
-also get *hoards*: scripts that repeat a few calls, and fail if the node grows by more than it charges.
+guest finds old content in its memory, or an import of the wrong type is linked. Components and
+subprocesses in the node also get *hoards*: scripts that repeat a few calls, and fail if the node grows by
+more than it charges.
 
 `--first-seed N --rounds 1` repeats a round. Its guests run concurrently, so a failure that depends on timing
 may need several tries. `--source DIR` tests the `src` folder of another release.
@@ -36,6 +37,9 @@ CONFIGURATIONS = {
     "isolated": ({}, "process"),
     "isolated command": ({"command": True}, "process"),
     "isolated interpreted": ({"interpreted": True}, "process"),
+    # Here every guest is a subprocess of a real interpreter, which an empty cache would have to build.
+    "subprocess": ({"cache_dir": None}, "shared"),
+    "isolated subprocess": ({"cache_dir": None}, "process"),
 }
 """The options of the node, and the isolation of its guests."""
 GUESTS = ("module", "component", "interpreter")
@@ -48,9 +52,18 @@ def configuration_of(seed):
     return list(CONFIGURATIONS)[seed // ROUNDS_PER_CHILD % len(CONFIGURATIONS)]
 
 
+def kind_of(seed):
+    return "subprocess" if "subprocess" in configuration_of(seed) else GUESTS[seed % len(GUESTS)]
+
+
 def make_round(seed, port, scripts=None):
-    rng, kind = random.Random(seed), GUESTS[seed % len(GUESTS)]
-    guest = ModuleGuest(rng) if kind == "module" else ComponentGuest(rng, interpreter=kind == "interpreter")
+    rng, kind = random.Random(seed), kind_of(seed)
+    is_core = kind in ("module", "subprocess")
+    guest = (
+        ModuleGuest(rng, posix=kind == "subprocess")
+        if is_core
+        else ComponentGuest(rng, interpreter=kind == "interpreter")
+    )
     isolation = CONFIGURATIONS[configuration_of(seed)][1]
     is_wide = kind == "module" and guest.wide
     hoards = (scripts or 150) // 20 if kind != "module" and isolation == "shared" else 0
@@ -58,13 +71,14 @@ def make_round(seed, port, scripts=None):
     def options():
         limits = {"memory": rng.choice([6 << 20, 64 << 20, 64 << 20, 256 << 20])}
         limits |= {"memory": 6 << 30} if is_wide else {}
+        limits |= {"memory": 128 << 20, "subprocesses": 8} if kind == "subprocess" else {}
         limits |= rng.choice([{}, {}, {}, {"output": rng.choice([0, 10, 100_000])}, {"descriptors": 8}])
         return {
             "script": guest.script(rng, port),
             "input": rng.choice([0, 1, 1000]),
             "stdout": rng.choice(["capture", "capture", "null", "pipe"]),
             "directory": None if is_wide else rng.choice([None, "read-only", "writable", "writable"]),
-            "network": kind != "module" and rng.random() < 0.5,
+            "network": not is_core and rng.random() < 0.5,
             "function": rng.random() < 0.3,
             "limits": limits,
         }
@@ -73,6 +87,7 @@ def make_round(seed, port, scripts=None):
         "seed": seed,
         "program": wat_to_wasm(guest.text.encode()),
         "image": interpreter_image(rng) if kind == "interpreter" else None,
+        "is_subprocess": kind == "subprocess",
         "wrong": guest.wrong,
         "may_be_refused": getattr(guest, "may_be_refused", False),
         "isolation": isolation,
@@ -159,7 +174,7 @@ def main():
             failed += bool(problems)
             for problem in problems[:3]:
                 print(
-                    f"seed {each} ({GUESTS[each % len(GUESTS)]}, {configuration_of(each)}): {problem}",
+                    f"seed {each} ({kind_of(each)}, {configuration_of(each)}): {problem}",
                     flush=True,
                 )
         seed = batch.stop

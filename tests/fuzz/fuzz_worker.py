@@ -25,6 +25,7 @@ import wetware
 from wetware import Dir, Limits, Node
 from wetware.process.reasons import Exited
 from wetware.wasm.dirty_pages import OwnedFile
+from wetware.wasm.fiber import Fiber
 from wetware.wasm.python.bundle import create_archive
 from wetware.wasm.python.sent_interpreter import make_runner
 
@@ -48,6 +49,17 @@ CANARY = """(module
     (i64.store (i32.const 0) (i64.const 0x100000008))
     (drop (call $read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 12)))
     (call $replace (i64.const 0x5ca1ab1e0ddba115) (i64.const 0))))"""
+
+# Starts a generated module as a subprocess, which reads its script from the inherited standard input.
+PARENT = """
+import os
+for path, content in (("/tmp/guest", {module!r}), ("/tmp/script", b"#!/tmp/guest x")):
+    with open(path, "wb") as file:
+        file.write(content)
+    os.chmod(path, 0o755)
+os.chdir("/data" if os.path.isdir("/data") else "/tmp")
+os.waitpid(os.posix_spawn("/tmp/guest", ["guest"], {{}}), 0)
+"""
 
 
 class Problems(logging.Handler):
@@ -88,6 +100,11 @@ def remove(top):
 
 
 async def load(node, round_, top):
+    if round_.get("is_subprocess"):
+        await node._running_components[3].commands.load(round_["program"])  # not within a deadline
+        return await node.load(
+            create_archive({"__main__.py": PARENT.format(module=round_["program"]).encode()})
+        )
     if round_["image"] is None:
         return await node.load(round_["program"])
     # These are the steps that resume a saved session, without the blob in between.
@@ -109,6 +126,7 @@ async def run_script(node, program, granted, options, round_):
         more["capabilities"] = {"echo": lambda *values: values}
     # On a busy machine, most guests would otherwise reach their deadline before their first call.
     deadline = DEADLINE_SECONDS * min(6, max(1, os.getloadavg()[0] / os.cpu_count() / 2))
+    deadline *= 3 if round_.get("is_subprocess") else 1  # it includes the start of the parent
     limits = Limits(deadline=deadline, **options["limits"])
     try:
         process = await node.spawn(
@@ -126,6 +144,8 @@ async def run_script(node, program, granted, options, round_):
     problems = (
         [str(reason)] if re.search("internal error|crash|signal|" + round_["dirty"], str(reason)) else []
     )
+    if round_.get("is_subprocess") and reason == Exited(1):
+        problems.append(f"the parent failed: {(await process.stderr.read())[-300:]}")
     if (used := process.info().cpu) > MAX_CPU_SECONDS:
         problems.append(f"used {used} s of CPU time despite a deadline of {deadline:.1f} s")
     if options["stdout"] == "capture" and OUTSIDE in await process.stdout.read():
@@ -199,7 +219,14 @@ async def run_round(node, round_, problems, growth, top):
             outcomes[outcome] += 1
             problems.extend(f"script {index}: {each}" for each in found)
 
-    await asyncio.gather(*(run_scripts() for _ in range(CONCURRENT_GUESTS)))
+    def close_and_check(fiber, reason, close=Fiber.close, **options):  # a parent sees only a signal number
+        if type(fiber.program).__name__ == "CommandProgram":
+            outcomes["subprocess " + re.sub(r"\d+", "N", str(reason))[:90]] += 1
+            problems.extend(re.findall("internal error.*|" + round_["dirty"], str(reason)))
+        return close(fiber, reason, **options)
+
+    with patch.object(Fiber, "close", close_and_check):
+        await asyncio.gather(*(run_scripts() for _ in range(CONCURRENT_GUESTS)))
     for canary in canaries:
         canary.stdin.close()
         if (reason := await canary.monitor()) != Exited(0):

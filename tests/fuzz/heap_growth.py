@@ -35,6 +35,13 @@ def charged_bytes(fiber):
     return fiber.memory_bytes - linear + at_spawn - for_memories
 
 
+def fibers_of(root):
+    """Return the fibers of a process and of its subprocesses."""
+    if getattr(root, "posix", None) is None:
+        return [root]
+    return [fiber for each in list(root.posix.sandbox._processes.values()) if (fiber := each.fiber)]
+
+
 async def measure(spawn, *, marked):
     """Run a process until it waits, and return the heap's growth and the charge; or its reason if it ends."""
     gc.collect()
@@ -43,14 +50,14 @@ async def measure(spawn, *, marked):
     errors = await process.stderr.read(4096) if marked else MARKER
     while not ended.done() and (len(seen) < 5 or len(set(seen[-5:])) > 1 or fiber.state != "waiting"):
         await asyncio.sleep(0.005)
-        seen.append((fiber.cpu_ns, heap_bytes() >> 16))
+        seen.append((sum(each.cpu_now_ns() for each in fibers_of(fiber)), heap_bytes() >> 16))
     if ended.done() or not errors.startswith(MARKER):
         process.kill()
         return f"{await ended} {errors + await process.stderr.read()}"
     gc.collect()
     # The buffers of these two have a fixed maximum, and belong to the reader.
     output = sum(each._buffer.__alloc__() for each in (process.stdout, process.stderr))
-    found = heap_bytes() - before - output, charged_bytes(fiber)
+    found = heap_bytes() - before - output, sum(map(charged_bytes, fibers_of(fiber)))
     process.kill()
     await ended
     return found

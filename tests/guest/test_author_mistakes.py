@@ -139,18 +139,16 @@ def test_error_for_too_many_threads_includes_a_hint(python):
 @pytest.mark.parametrize(
     "source",
     [
-        "import subprocess; subprocess.run(['ls'])",
-        "import os; os.system('ls')",
-        "import os; os.fork()",
-        "import multiprocessing; multiprocessing.Process(target=print).start()",
-        "import asyncio; asyncio.run(asyncio.create_subprocess_exec('ls'))",
+        "import subprocess; subprocess.run(['curl'])",
+        "import asyncio; asyncio.run(asyncio.create_subprocess_exec('curl'))",
     ],
 )
-def test_starting_a_subprocess_gets_a_hint(python, source):
-    assert python(source) == (
-        "hint: a guest cannot start native programs: spawn WebAssembly or Python programs with the "
-        "executor of its session (--grant executor)"
-    )
+def test_missing_command_gets_a_hint(python, source):
+    assert "instead of curl, use " in python(source)
+
+
+def test_fork_gets_a_hint(python):
+    assert python("import os; os.fork()") == "hint: a guest cannot fork: use subprocess or multiprocessing"
 
 
 def test_scrypt_hint_suggests_pbkdf2(python):
@@ -214,7 +212,7 @@ def test_snippet_hints_name_arguments_instead_of_cli_options():
         "import polars": "polars has native code",
         "import xarray": "xarray needs pandas, which comes with wetware[data]",
         "import urllib.request as r; r.urlopen('http://127.0.0.1:9')": 'http="HOST"',
-        "import subprocess; subprocess.run(['ls'])": "capabilities=",
+        "import subprocess; subprocess.run(['curl'])": "instead of curl",
         "open('notes.txt')": 'files={"notes.txt": content}',
         "input()": 'stdin="…"',
     }.items():

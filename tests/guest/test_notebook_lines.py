@@ -15,7 +15,9 @@ def guest():
     """Import the modules under test without their package's `__init__.py`, which works only in a guest."""
     package = ModuleType("wetware.guest")
     package.__path__ = [f"{wetware.__path__[0]}/guest"]
-    with patch.dict(sys.modules, {"wetware.guest": package}):
+    with patch.dict(
+        sys.modules, {"wetware.guest": package, "wetware.guest.processes": SimpleNamespace(spawning=None)}
+    ):
         from wetware.guest.notebook import commands, translation
         from wetware.guest.runner.hints import hint
 
@@ -33,6 +35,12 @@ def pip_calls(monkeypatch):
 
     monkeypatch.setitem(sys.modules, "wetware.guest.pip_command", SimpleNamespace(run=run))
     return calls
+
+
+def complete(guest, command, **options):
+    """Return the ended process of a command that runs inside the session, or None for any other command."""
+    process, options = SimpleNamespace(), {"args": command, **options}
+    return process if guest.commands.complete_process(process, options, needs_process=False) else None
 
 
 @pytest.mark.parametrize(
@@ -65,25 +73,33 @@ def test_python_between_notebook_lines_keeps_its_text_and_line_numbers(guest, py
     ],
 )
 def test_each_spelling_reaches_pip(guest, pip_calls, command):
-    assert guest.commands.run(command) == (0, "done\n", "")
+    assert complete(guest, command, stdout=subprocess.PIPE).communicate() == (b"done\n", None)
     assert pip_calls == [["install", "a>=1"]]
 
 
-def test_python_without_arguments_is_refused(guest):
-    with pytest.raises(OSError, match="cannot run 'python'"):
-        guest.commands.complete_process(subprocess.Popen.__init__, SimpleNamespace(), [""])
+@pytest.mark.parametrize(
+    ("command", "installed"),
+    [
+        ([""], []),
+        ("pip freeze > file", []),
+        ("pip list | grep a", []),
+        ("cat <<'END' > README\npip install a\nEND\npip install b", ["b"]),
+        ("pip install a 2> log && python a.py", ["a"]),
+    ],
+)
+def test_other_lines_need_a_process_after_their_packages_are_installed(guest, pip_calls, command, installed):
+    assert complete(guest, command) is None
+    assert pip_calls == [["install", name] for name in installed]
 
 
-def test_failed_pip_stops_a_chain(guest, pip_calls):
-    assert guest.commands.run("pip install bad && pip install b") == (1, "", "refused\n")
+def test_failed_pip_stops_a_chain(guest, pip_calls, capsys):
+    assert guest.commands.run("pip install bad && pip install b") == 1
+    assert capsys.readouterr() == ("", "refused\n")
     assert len(pip_calls) == 1
 
 
 def test_refusal_is_shown_even_if_the_output_is_discarded(guest, pip_calls, capsys):
-    process = SimpleNamespace()
-    guest.commands.complete_process(
-        subprocess.Popen.__init__, process, "pip install bad", stderr=subprocess.DEVNULL
-    )
+    process = complete(guest, "pip install bad", stderr=subprocess.DEVNULL)
     assert (process.returncode, capsys.readouterr().err, len(pip_calls)) == (1, "refused\n", 1)
 
 
@@ -92,17 +108,15 @@ def test_refusal_is_shown_even_if_the_output_is_discarded(guest, pip_calls, caps
     [
         ("pip install a; ls -la", "os.listdir"),
         ("cat a | wc -l", "len(open"),
-        ("python a.py 1", "`%run a.py 1`"),
-        (["", "-m", "unittest"], "`%run -m unittest`"),
-        ("pytest -q", "pytest.main(['-q'])"),
-        ("ffmpeg 'a", "do the work in Python"),
     ],
 )
-def test_other_commands_are_refused_with_an_alternative(guest, pip_calls, command, advice):
-    with pytest.raises(OSError, match="no shell") as refused:
+def test_commands_get_an_alternative_if_there_is_no_shell(guest, command, advice):
+    with (
+        patch("subprocess.Popen", side_effect=FileNotFoundError),
+        pytest.raises(FileNotFoundError) as refused,
+    ):
         guest.commands.run(command)
     assert advice in guest.hint(refused.value, [])
-    assert not pip_calls
 
 
 @pytest.mark.parametrize("files", [{}, {"a.py": b""}, {"a.py": b"", "requirements.txt": b""}])
@@ -129,10 +143,3 @@ def test_hint_names_only_a_known_package(guest, files, module, package):
 )
 def test_hint_names_a_way_that_works(guest, error, advice):
     assert advice in guest.hint(error, {})
-
-
-def test_coverage_option_names_its_package_if_that_is_missing(guest):
-    error = OSError()
-    error.refused_commands = [["python", "-m", "pytest", "--cov=calc"]]
-    with patch.dict(sys.modules, pytest_cov=None):
-        assert "pytest-cov" in guest.hint(error, {})

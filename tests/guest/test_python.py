@@ -266,14 +266,14 @@ async def test_state_does_not_leak_to_the_next_process(run):
     assert [(await run(source))[1] for _ in range(3)] == ["False\n"] * 3
 
 
-async def test_files_network_and_subprocesses_are_unavailable(run):
+async def test_files_network_and_programs_of_the_host_are_unavailable(run):
     source = """
         import os, socket, subprocess
         for what in (
             lambda: open("/etc/passwd"),
             lambda: os.listdir("/home"),
             lambda: socket.socket().connect(("127.0.0.1", 80)),
-            lambda: subprocess.run(["true"]),
+            lambda: subprocess.run(["/sbin/ldconfig", "--version"]),
         ):
             try:
                 what()

@@ -13,7 +13,7 @@ IMPORTABLE = (
     "bz2 ctypes ctypes.util ctypes.wintypes doctest lzma mmap multiprocessing.synchronize pdb pydoc readline "
     "sqlite3 ssl termios tty"
 )
-ABSENT = "curses grp pwd resource syslog _posixsubprocess _uuid"
+ABSENT = "curses grp pwd resource syslog _uuid"
 
 
 async def test_stub_modules_can_be_imported_and_absent_modules_cannot(run_python):
@@ -43,8 +43,8 @@ async def test_stub_modules_can_be_imported_and_absent_modules_cannot(run_python
         ),
         ("import mmap; mmap.mmap(-1, 10)", "a guest cannot map files into its memory: read the file"),
         (
-            "import multiprocessing; multiprocessing.Lock()",
-            "a guest has no operating-system processes or inter-process locks: use threading or queue",
+            "from multiprocessing.shared_memory import SharedMemory; SharedMemory(create=True, size=1)",
+            "guests cannot share memory: use a file, a Queue or multiprocessing.Array",
         ),
         (
             "import termios; termios.tcgetattr(0)",

@@ -42,7 +42,14 @@ async def test_client_that_dials_keeps_its_work_and_administration(cluster):
     node = (await cluster.login("root")).node
     for other in reversed(cluster.clusters):
         node = await node.dial(other.me)
-        assert names(node.session) == FOR_PROGRAMS | {"jobs", "secrets", "relay", "accounts", "dial_key"}
+        assert names(node.session) == FOR_PROGRAMS | {
+            "jobs",
+            "secrets",
+            "relay",
+            "sandboxes",
+            "accounts",
+            "dial_key",
+        }
 
 
 async def test_new_capability_is_withheld_from_programs_unless_its_extension_lists_it(cluster):

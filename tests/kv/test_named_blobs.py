@@ -1,5 +1,7 @@
 """Blobs are replicated on several nodes while a value names them."""
 
+from unittest.mock import AsyncMock
+
 import pytest
 from store_nodes import Nodes
 
@@ -78,3 +80,20 @@ async def test_write_that_names_a_missing_blob_fails(nodes):
     with pytest.raises(BrokenError, match="0 of 1 nodes"):
         await store.put("latest", "x", blobs=[BlobCid.of(b"nowhere")])
     assert await store.get("latest") is None
+
+
+async def test_many_blobs_are_not_scanned_again_until_the_store_changes(nodes, monkeypatch):
+    monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 3600)
+    monkeypatch.setattr(named_blobs, "QUIET_SECONDS_PER_BLOB", 3600)
+    monkeypatch.setattr(named_blobs, "MAX_CHECKS_PER_SCAN", 0)
+    await nodes.start("anna")
+    anna = nodes.running["anna"][0]
+    await anna.store.put("latest", "", blobs=[await anna.blobs.put(CONTENT, pin=False)])
+    blobs = anna.features.kv.store.blobs
+    monkeypatch.setattr(blobs, "_referenced_blobs", read := AsyncMock(wraps=blobs._referenced_blobs))
+    for _ in range(10):
+        await blobs._reconcile_blob_replicas()
+    assert 0 < (count := read.await_count) < 5  # the replica's own state may still change
+    await anna.store.put("latest", "nothing")
+    await blobs._reconcile_blob_replicas()
+    assert read.await_count == count + 1

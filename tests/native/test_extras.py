@@ -61,7 +61,7 @@ def program(folder, requirements, source=""):
 
 def test_every_recipe_group_is_a_package_extra_and_install_hints_name_that_extra():
     recipes = [each for each in read_recipes().values() if each.group]
-    compiled = {each.name: each.group for each in recipes if each.kind != "wheel"}
+    compiled = {each.name: each.group for each in recipes if each.kind not in {"wheel", "programs"}}
     compiled.pop("numpy", None)  # the index has one too
     assert {name: EXTRAS.get(name) for name in compiled} == compiled
     project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text())["project"]
@@ -75,6 +75,10 @@ def test_the_base_group_is_always_built_and_unknown_groups_are_rejected():
     assert set(packing.chosen_groups(["all"], recipes)) == {each.group for each in recipes.values()} - {""}
     with pytest.raises(BuildError, match="unknown group 'plot': choose from data"):
         packing.chosen_groups(["plot"], recipes)
+
+
+def test_the_shell_is_built_without_the_base_group():
+    assert packing.chosen_groups(["shell"], read_recipes()) == ["shell"]
 
 
 def test_large_package_group_is_split_into_several_wheels_below_the_size_limit(tmp_path):

@@ -44,7 +44,7 @@ def test_all_missing_prerequisites_are_reported_before_the_first_recipe(workspac
 
 
 def test_check_passes_once_everything_is_installed(workspace, tmp_path, monkeypatch):
-    for name in ("f2c", "patch", "pkg-config", "python3.14"):
+    for name in ("f2c", "gcc", "make", "patch", "pkg-config", "python3.14"):
         program(tmp_path / "PATH" / name, "echo 3.14")
     monkeypatch.setenv("WW_DEBIAN_MIRROR", "mirror")
     prerequisites.check_prerequisites(list(read_recipes().values()), workspace)

@@ -60,6 +60,7 @@ def test_the_repositorys_recipes_are_valid_and_pinned():
         (f'{HEAD}{SOURCE}[[module]]\nname = "a"\nsources = []', "group is missing"),
         (f'kind = "meson"\nversion = "1"\n{SOURCE}', "licenses is missing"),
         (HEAD.replace("sources", "cmake") + SOURCE, "unknown kind 'cmake'"),
+        (f'{HEAD}{SOURCE}[[program]]\nname = "a"\nsources = []', "a program requires kind"),
         ("kind = ", "recipe.toml: Invalid value"),
     ],
 )
@@ -86,6 +87,18 @@ def test_a_download_with_another_hash_is_rejected_and_deleted(tmp_path):
     with pytest.raises(BuildError, match="but the recipe pins 000"):
         downloads.download(Source(pypi="a-1.tar.gz", sha256="0" * 64), tmp_path)
     assert not (tmp_path / "a-1.tar.gz").exists()
+
+
+def test_a_file_that_the_mirror_has_dropped_comes_from_debians_snapshots(tmp_path, monkeypatch):
+    def fetch(url, path):
+        if url != f"{downloads.DEBIAN_SNAPSHOTS}/file/abc":
+            raise OSError("not found")
+        path.write_bytes(b"kept")
+
+    monkeypatch.setattr(downloads, "_fetch", fetch)
+    monkeypatch.setenv("WW_DEBIAN_MIRROR", "mirror")
+    source = Source(debian="a/a/a.tar", sha256=hashlib.sha256(b"kept").hexdigest(), snapshot="abc")
+    assert downloads.download(source, tmp_path).read_bytes() == b"kept"
 
 
 def test_debian_mirror_is_taken_from_an_environment_variable_or_else_from_the_apt_sources(

@@ -243,7 +243,7 @@ async def test_event_loop_stays_responsive_while_many_guests_run_on_it(node):
 async def test_process_starts_on_the_event_loop_thread_only_if_its_program_is_known_to_run_briefly(node):
     loop_thread = node._parts[2]._scheduler.loop_thread
     program = SimpleNamespace(brief=True, first_ns=APART.tiny, reads_first=False)
-    fiber = SimpleNamespace(program=program, suspended=False, has_files=False, store=0)
+    fiber = SimpleNamespace(program=program, suspended=False, may_wait_for_disk=False, store=0)
     asyncio.get_running_loop().call_soon(int)  # other work is ready
     assert loop_thread.should_start_inline(fiber)
     program.first_ns += 1  # its first slice is long enough to delay that work

@@ -111,10 +111,3 @@ display({"text/html": "raw"}, raw=True)
 Film()"""
     shown = {"image/gif": b"GIF", "text/html": "b", "application/json": '{"a": 1}'}
     assert (await node.run(source)).display == ({"text/html": "raw"}, shown)
-
-
-async def test_long_repr_is_cut_in_the_middle(node):
-    shown = (await node.run("class A: __repr__ = lambda _: 'a' + '.' * 20_000 + 'z'\nA()")).value_repr
-    assert (shown[0], shown[-1]) == ("a", "z")
-    assert "[... 10052 characters omitted ...]" in shown
-    assert len(shown) <= 10_000

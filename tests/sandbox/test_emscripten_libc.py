@@ -28,7 +28,7 @@ NOT_LIBC = re.compile(
     r"|_R\w+|_ZN\w+"  # Rust
     r"|(__component|__main|__wasi|__wasilibc|__wasm|cabi|descriptor_table|wasi|wit_dylib)_\w+"  # toolchain
     r"|_initialize|reset_adapter_state"
-    r"|.*\W.*|appends|disown|duplicate|load|run"  # the host interface
+    r"|.*\W.*|appends|disown|duplicate|load|run|swap"  # the host interface
 )
 
 

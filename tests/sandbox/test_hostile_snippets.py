@@ -85,6 +85,10 @@ async def wrongly_ended(node, targets, expected, sources):
             result = await node.run(source, values=targets, limits=LIMITS_OF.get(expected, LIMITS))
             return source, described(result), result.stderr[-300:]
 
+    if any("os.system" in each or "os.popen" in each or "shell=" in each for each in sources):
+        await node.run(
+            "import os\nos.system('cat /dev/null')"
+        )  # the node keeps the code of both programs open
     for _ in range(4):  # later runs start from an image of the third run's memory, which holds a file open
         await run("pass")
     await warmed_up(node)

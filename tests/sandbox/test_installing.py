@@ -8,6 +8,7 @@ import subprocess
 import sys
 import threading
 from importlib.resources import files
+from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -217,6 +218,9 @@ def test_command_lines(index, monkeypatch, line, code, text):
     (index / "good.txt").write_text("# needed\nleaf >= 1  # why\n\nother; os_name == 'nt'\n")
     (index / "loop.txt").write_text("-r loop.txt")
     # The package `wetware.guest` can only be imported in a guest.
+    monkeypatch.setitem(
+        sys.modules, "wetware.guest", SimpleNamespace(host=SimpleNamespace(IN_SUBPROCESS=False))
+    )
     run = runpy.run_path(str(files("wetware") / "guest/pip_command.py"))["run"]
     monkeypatch.chdir(index)
     with monkeypatch.context() as patch:
@@ -239,6 +243,14 @@ async def test_usual_spellings_install_the_package(node, fetched, line):
     async with node.interpreter(installable=["tree"]) as python:
         result = await python.run(f"{line}\nimport tree\ntree.N")
         assert result.value == 7, result.stdout + result.stderr
+
+
+@pytest.mark.slow
+async def test_subprocess_has_the_installed_package(node, fetched):
+    async with node.interpreter(installable=["tree"]) as python:
+        await python.run("%pip install tree")
+        result = await python.run("!python -c 'import tree; print(tree.N)'")
+        assert result.stdout == "7\n", result.stderr
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Node
 from wetware.mcp import server as mcp_server
+from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.wasi.setup import Directory
 
 pytest.importorskip("mcp")
@@ -157,7 +158,8 @@ async def test_ww_mcp_has_limits_for_each_step_and_for_the_session():
     words = ["-m", "wetware", "mcp", "--cpu", "1s", "--session-cpu", "50s", "--installable", "tabulate"]
     server = StdioServerParameters(command=sys.executable, args=words, env={**os.environ})
     async with Client(stdio_client(server)) as client:
-        (tool,) = (await client.list_tools()).tools
+        tool, *others = (await client.list_tools()).tools
+        assert [each.name for each in others] == ["run_shell"] * bool(shell_commands())
         assert "1.0 s of CPU time, 31.0 s of elapsed time." in tool.description
         assert "A whole session has 50.0 s of CPU time." in tool.description
         assert "can add only tabulate" in tool.description

@@ -78,16 +78,17 @@ async def test_each_spelling_reaches_pip(run):
     assert (result.stderr, result.stdout) == ("", "install tea\n" * len(lines))
 
 
-@pytest.mark.parametrize("source", ["!ls", "%%bash\nls", "import subprocess; subprocess.run(['ls'])"])
-async def test_other_commands_get_an_alternative(run, source):
-    result = await run(source)
-    assert "\nhint: instead of ls, use os.listdir(path); " in result.stderr
+async def test_missing_command_gets_an_alternative(run):
+    result = await run("import subprocess; subprocess.run(['curl'])")
+    assert "instead of curl, use " in result.stderr.partition("\nhint: ")[2]
     assert "wetware/" not in result.stderr
 
 
-async def test_asyncio_subprocess_is_refused_instead_of_awaited_forever(node):
-    result = await node.run("import asyncio\nawait asyncio.create_subprocess_exec('pip', 'list')")
-    assert "through subprocess.run\nhint: " in result.stderr
+async def test_asyncio_runs_pip_as_a_real_subprocess(node):
+    result = await node.run(
+        "import asyncio\nawait (await asyncio.create_subprocess_exec('pip', 'list')).wait()"
+    )
+    assert (result.value, result.stdout.split()[0]) == (0, "Package")
 
 
 async def test_ipython_display_works(run):

@@ -77,6 +77,15 @@ async def test_files_from_a_queue_holder_are_never_imported(node, isolation):
 
 
 @pytest.mark.slow
+async def test_subprocess_does_not_import_a_data_file(node):
+    jobs = await node.jobs("q")
+    await jobs.use("!python -m rules\n!python -m added", files={"rules.py": "print('own')"})
+    await add_as_guest(node, jobs, {"added.py": "print('added')"})
+    done = (await results(jobs))["k"]
+    assert done.stdout == "own\n", done.stderr
+
+
+@pytest.mark.slow
 async def test_run_magic_does_not_prefer_a_data_file(node):
     jobs = await node.jobs("q")
     await jobs.use("%run rules.py\n%run rules", files={"rules.py": "print('own')"})

@@ -81,6 +81,8 @@ def test_older_node_can_list_a_function_in_the_newer_format_but_never_starts_it(
     stored = plain_data.decode(function.content())
     assert stored.keys() == {"form", "holder", "due", "stays", *visible}
     assert (stored["holder"], stored["due"]) == (-1, math.inf)
+    for_format_5 = plain_data.decode(stored["stays"][-1].partition("wetware ")[2].encode())
+    assert [for_format_5[key] for key in ("holder", "due", "runtime")] == [-1, math.inf, 3]
     assert Function.read(function.content()) == function
 
 

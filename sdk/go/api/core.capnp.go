@@ -1695,7 +1695,7 @@ func (c Executor_spawn) Args() Executor_spawn_Params {
 
 // AllocResults allocates the results struct.
 func (c Executor_spawn) AllocResults() (Executor_spawn_Results, error) {
-	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 3})
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 4})
 	return Executor_spawn_Results(r), err
 }
 
@@ -2858,12 +2858,12 @@ type Executor_spawn_Results capnp.Struct
 const Executor_spawn_Results_TypeID = 0xe07113a66bea48db
 
 func NewExecutor_spawn_Results(s *capnp.Segment) (Executor_spawn_Results, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 3})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 4})
 	return Executor_spawn_Results(st), err
 }
 
 func NewRootExecutor_spawn_Results(s *capnp.Segment) (Executor_spawn_Results, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 3})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 4})
 	return Executor_spawn_Results(st), err
 }
 
@@ -2973,12 +2973,30 @@ func (s Executor_spawn_Results) NewStarted() (Started, error) {
 	return ss, err
 }
 
+func (s Executor_spawn_Results) Sandbox() capnp.Client {
+	p, _ := capnp.Struct(s).Ptr(3)
+	return p.Interface().Client()
+}
+
+func (s Executor_spawn_Results) HasSandbox() bool {
+	return capnp.Struct(s).HasPtr(3)
+}
+
+func (s Executor_spawn_Results) SetSandbox(c capnp.Client) error {
+	if !c.IsValid() {
+		return capnp.Struct(s).SetPtr(3, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(c))
+	return capnp.Struct(s).SetPtr(3, in.ToPtr())
+}
+
 // Executor_spawn_Results_List is a list of Executor_spawn_Results.
 type Executor_spawn_Results_List = capnp.StructList[Executor_spawn_Results]
 
 // NewExecutor_spawn_Results creates a new list of Executor_spawn_Results.
 func NewExecutor_spawn_Results_List(s *capnp.Segment, sz int32) (Executor_spawn_Results_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 3}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 4}, sz)
 	return capnp.StructList[Executor_spawn_Results](l), err
 }
 
@@ -2998,6 +3016,9 @@ func (p Executor_spawn_Results_Future) End() End_Future {
 }
 func (p Executor_spawn_Results_Future) Started() Started_Future {
 	return Started_Future{Future: p.Future.Field(2, nil)}
+}
+func (p Executor_spawn_Results_Future) Sandbox() capnp.Client {
+	return p.Future.Field(3, nil).Client()
 }
 
 type Executor_find_Params capnp.Struct
@@ -5270,6 +5291,14 @@ func (s SpawnRequest) SetState(v SavedState) error {
 	return capnp.Struct(s).SetPtr(11, in.ToPtr())
 }
 
+func (s SpawnRequest) Sandbox() bool {
+	return capnp.Struct(s).Bit(69)
+}
+
+func (s SpawnRequest) SetSandbox(v bool) {
+	capnp.Struct(s).SetBit(69, v)
+}
+
 // SpawnRequest_List is a list of SpawnRequest.
 type SpawnRequest_List = capnp.StructList[SpawnRequest]
 
@@ -6639,12 +6668,12 @@ type Limits capnp.Struct
 const Limits_TypeID = 0x9e2a19844d93b659
 
 func NewLimits(s *capnp.Segment) (Limits, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 64, PointerCount: 0})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 72, PointerCount: 0})
 	return Limits(st), err
 }
 
 func NewRootLimits(s *capnp.Segment) (Limits, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 64, PointerCount: 0})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 72, PointerCount: 0})
 	return Limits(st), err
 }
 
@@ -6752,12 +6781,28 @@ func (s Limits) SetTotalCpu(v float64) {
 	capnp.Struct(s).SetUint64(56, math.Float64bits(v))
 }
 
+func (s Limits) Files() uint64 {
+	return capnp.Struct(s).Uint64(64)
+}
+
+func (s Limits) SetFiles(v uint64) {
+	capnp.Struct(s).SetUint64(64, v)
+}
+
+func (s Limits) Subprocesses() uint32 {
+	return capnp.Struct(s).Uint32(44)
+}
+
+func (s Limits) SetSubprocesses(v uint32) {
+	capnp.Struct(s).SetUint32(44, v)
+}
+
 // Limits_List is a list of Limits.
 type Limits_List = capnp.StructList[Limits]
 
 // NewLimits creates a new list of Limits.
 func NewLimits_List(s *capnp.Segment, sz int32) (Limits_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 64, PointerCount: 0}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 72, PointerCount: 0}, sz)
 	return capnp.StructList[Limits](l), err
 }
 

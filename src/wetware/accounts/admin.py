@@ -15,6 +15,7 @@ from wetware.base import plain_data
 from wetware.cluster.core.policy import TENANT_PREFIX_ROOT, AccountLimits, tenant_prefix
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError
+from wetware.kept.node.ledger import KEY_PREFIXES
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.sandbox.snapshots.session_index import SessionIndex
@@ -43,7 +44,16 @@ _USAGE_RECORD_PREFIX: Final = "held/"
 class AccountsServer(Accounts_Server):
     """Serves account information and administration, limited to the rights of the calling account."""
 
-    __slots__ = ("_account", "_guests", "_monitor", "_policy", "_refusal", "_secrets", "_store")
+    __slots__ = (
+        "_account",
+        "_guests",
+        "_monitor",
+        "_policy",
+        "_refusal",
+        "_revoke_tokens",
+        "_secrets",
+        "_store",
+    )
 
     def __init__(
         self,
@@ -54,7 +64,9 @@ class AccountsServer(Accounts_Server):
         account: PeerId,
         monitor: Callable[[], Server],
         refusal: Callable[[str, Mapping[str, Any]], Awaitable[str]],
+        revoke_tokens: Callable[[PeerId], Awaitable[None]],
     ) -> None:
+        self._revoke_tokens = revoke_tokens
         self._refusal = refusal
         self._monitor = monitor
         self._guests = guests
@@ -144,8 +156,9 @@ class AccountsServer(Accounts_Server):
         self._require_operator()
         account, guests = PeerId.parse(id), self._guests
         if self._store.exists:  # first, or nodes would restart the services that are ended below
+            await self._revoke_tokens(account)
             service = self._store.service
-            for records in (WORK_PREFIX, secret_store.RECORD_PREFIX, _USAGE_RECORD_PREFIX):
+            for records in (*KEY_PREFIXES, WORK_PREFIX, secret_store.RECORD_PREFIX, _USAGE_RECORD_PREFIX):
                 await _delete_all_keys(Store(service.internal_handle(f"{records}{account}/")))
             await _delete_all_keys(Store(service.handle().narrowed(tenant_prefix(account))))
         guests.end_processes(account, "the account was purged")

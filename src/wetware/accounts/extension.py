@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from wetware.host.extension import Extension
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Grant, Policy
@@ -26,7 +26,14 @@ class AccountsExtension(Extension):
     grants = frozenset({"accounts"})
     _policy: Policy
 
-    def __init__(self, guests: Guests, kv: KvExtension, work: WorkExtension) -> None:
+    def __init__(
+        self,
+        guests: Guests,
+        kv: KvExtension,
+        work: WorkExtension,
+        revoke_tokens: Callable[[PeerId], Awaitable[None]],
+    ) -> None:
+        self._revoke_tokens = revoke_tokens
         self._guests = guests
         self._kv = kv
         self._work = work
@@ -46,6 +53,13 @@ class AccountsExtension(Extension):
         store, secrets = self._kv.store, self._work.secrets
         return {
             "accounts": AccountsServer(
-                self._guests, store, secrets, self._policy, account, monitor, self._work.refusal_reason
+                self._guests,
+                store,
+                secrets,
+                self._policy,
+                account,
+                monitor,
+                self._work.refusal_reason,
+                self._revoke_tokens,
             )
         }

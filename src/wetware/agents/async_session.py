@@ -22,7 +22,6 @@ from wetware.agents.tools import Tools
 from wetware.base.keyword_arguments import check_names
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, LocalError
-from wetware.node import Node
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
 from wetware.wasm.limits import Limits
 
@@ -30,7 +29,10 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.client.remote import RemoteNode
+    from wetware.node import Node
     from wetware.process.reasons import ExitReason
+    from wetware.sandbox.commands import CommandInput
+    from wetware.sandbox.files import Files
     from wetware.sandbox.interpreter import Interpreter
     from wetware.sandbox.result import Result
 
@@ -40,6 +42,9 @@ _T = TypeVar("_T")
 _log = logging.getLogger(__name__)
 
 DEFAULT_IDLE_SECONDS: Final = 3600.0
+_INSTALL_AHEAD: Final = (
+    "__import__('wetware.guest.notebook.commands', fromlist=['_']).install_ahead({!r}, {!r})"
+)
 
 
 class StepInput(TypedDict, total=False):
@@ -96,8 +101,6 @@ class AsyncSession:
         self._tools = Tools(reported_errors=spec.pop("reported_errors", ()))
         create: Callable[..., Interpreter] = node.interpreter
         if keep is not None:
-            if not isinstance(node, Node):
-                raise LocalError(f"cannot keep the session {keep!r} on a remote node: use a local `Node`")
             create = partial(create, keep=keep)
         spec["step_limits"] = Limits.of(spec.get("step_limits"))  # None would not bound threads between steps
         spec["capabilities"] = {**(spec.get("capabilities") or {}), **self._tools.capabilities}
@@ -164,7 +167,30 @@ class AsyncSession:
             ClosedError: The session is closed.
             WetwareError: An argument is invalid, or no interpreter can be started.
         """
-        return await self._in_turn(partial(self._run, source, given))
+        return await self._in_turn(partial(self._run, lambda python: python.run(source, **given)))
+
+    async def run_command(self, command: str, **given: Unpack[CommandInput]) -> Step:
+        """Run a shell command as a step. Raises the errors of `run` and of `Commands.run`."""
+
+        async def step(python: Interpreter) -> Result:
+            refusals = b""
+            if self._spec.get("installable") and "pip" in command:  # a subprocess has no installer
+                installed = await python.run(_INSTALL_AHEAD.format(command, str(given.get("cwd") or "/")))
+                if not python.alive:
+                    return installed
+                refusals = installed.stderr_bytes
+            result = await python.commands.run(command, **given)
+            return replace(result, stderr_bytes=refusals + result.stderr_bytes)
+
+        return await self._in_turn(partial(self._run, step))
+
+    async def with_files(self, use: Callable[[Files], Awaitable[_T]]) -> _T:
+        """Call `use` with the session's files, after all earlier steps, and return its result."""
+
+        async def work() -> _T:
+            return await use((await self._interpreter()).files)
+
+        return await self._in_turn(work)
 
     async def _in_turn(self, work: Callable[[], Awaitable[_T]]) -> _T:
         """Do `work` after all earlier calls, in a task that is cancelled at most once.
@@ -188,10 +214,10 @@ class AsyncSession:
         finally:
             task.cancel()
 
-    async def _run(self, source: str, given: StepInput) -> Step:
+    async def _run(self, step: Callable[[Interpreter], Awaitable[Result]]) -> Step:
         python = await self._interpreter()
         with self._tools.step(copy_context()):
-            result = await python.run(source, **given)
+            result = await step(python)
         state = "from its last saved state" if self._is_kept else "without its variables, imports and files"
         notices = (
             [f"Before this call, the session was restarted {state}: {self._loss}."] if self._loss else []
@@ -219,6 +245,8 @@ class AsyncSession:
             self._loss = self.unreported_loss
             await self._python.close()
         self._python = python = await self._create_interpreter().__aenter__()
+        if python.notice:
+            self._loss = self._loss or "its node or its previous client was lost"
         self._setup_failure = ""
         for source, values in self._setup.items():
             await self._run_setup(python, source, values)

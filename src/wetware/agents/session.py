@@ -13,11 +13,13 @@ from wetware.blocking import run_on_background_node
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 
     from wetware.agents.async_session import StepInput
     from wetware.agents.options import SessionSpec
     from wetware.node import Node
+    from wetware.sandbox.commands import CommandInput
+    from wetware.sandbox.files import Files
     from wetware.sandbox.result import Result
 
 __all__ = ["MAX_PROMPT_CHARACTERS", "Session", "describe_failure", "format_result", "told", "truncate_middle"]
@@ -82,6 +84,20 @@ class Session:
         self._check_process()
         running = asyncio.run_coroutine_threadsafe(self._run(source, order, given), self._loop)
         return await asyncio.wrap_future(running)
+
+    def run_command(self, command: str, **given: Unpack[CommandInput]) -> Result:
+        """Run a shell command; see `Commands.run`. A restart is reported as by `run`."""
+        return self._call(lambda: self._session.run_command(command, **given)).result_with_notice()
+
+    async def run_command_async(self, command: str, **given: Unpack[CommandInput]) -> Result:
+        """Like `run_command`, from any event loop. Cancelling the call kills the command."""
+        self._check_process()
+        running = asyncio.run_coroutine_threadsafe(self._session.run_command(command, **given), self._loop)
+        return (await asyncio.wrap_future(running)).result_with_notice()
+
+    def with_files(self, use: Callable[[Files], Awaitable[_T]]) -> _T:
+        """Use the session's files, as in `session.with_files(lambda files: files.read("a.csv"))`."""
+        return self._call(lambda: self._session.with_files(use))
 
     async def _run(self, source: str, order: Sequence[str], given: StepInput) -> Result:
         await self._order.wait_for_turn(order)

@@ -75,6 +75,9 @@ COMMANDS = {
     "session": ("wetware.cli.session", "session", "List, fork, export and import saved Python sessions."),
     "approve": ("wetware.cli.approve", "approve", "List and answer approval requests from programs."),
     "mcp": ("wetware.cli.mcp", "mcp", "Serve a Python sandbox to agents over MCP."),
+    "gateway": ("wetware.cli.gateway.serve", "gateway", "Serve sandboxes over HTTP."),
+    "token": ("wetware.cli.gateway.token", "token", "Create, list and revoke the gateway's tokens."),
+    "template": ("wetware.cli.gateway.template", "template", "Define what the gateway's sandboxes get."),
     "bench": ("wetware.cli.bench", "bench", "Benchmark nodes and programs on this machine."),
     "doctor": ("wetware.cli.doctor", "doctor", "Check this machine's setup and suggest fixes."),
     "completion": ("wetware.cli.completion", "completion", "Print the shell's completion script."),
@@ -87,6 +90,7 @@ HELP_SECTIONS = {
     "Processes": ("ps", "top", "logs", "kill", "pause", "resume", "wait"),
     "Durable work": ("job", "service", "function", "approve", "work"),
     "Data": ("kv", "blob", "cap", "secret"),
+    "HTTP gateway": ("gateway", "token", "template"),
     "Accounts": ("whoami", "account"),
     "Help": ("help", "completion"),
 }

@@ -44,7 +44,7 @@ def mcp(
     dir: tuple[Grant, ...],  # noqa: A002 - as `run`
     **options: Any,
 ) -> SilentResult:
-    """Serve the run_python tool to an agent over the Model Context Protocol, on stdin and stdout.
+    """Serve Python and shell tools to an agent over the Model Context Protocol, on stdin and stdout.
 
     Snippets can access only what you grant here. --deadline, --cpu and --output apply to each snippet.
     """
@@ -67,6 +67,7 @@ def mcp(
         from wetware.agents.options import describe_methods
         from wetware.node import Node
         from wetware.wasm.limits import Limits
+        from wetware.wasm.python.command_files import shell_commands
         from wetware.wasm.wasi.setup import Directory
 
         async with Node(standby=1) as node:
@@ -79,7 +80,9 @@ def mcp(
             if objects:
                 given["capabilities"] = {name: leash for name, (leash, _) in objects.items()}
             functions = [line for name, (_, each) in objects.items() for line in describe_methods(name, each)]
-            await server(node, network, functions, keep=keep, **given).run_stdio_async()
+            await server(
+                node, network, functions, keep=keep, shell_tool=bool(shell_commands()), **given
+            ).run_stdio_async()
 
     asyncio.run(serve())
     return SilentResult()

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from wetware.cluster_node import Cluster
     from wetware.node import Node
 
-__all__ = ["metrics_server"]
+__all__ = ["metrics_server", "plain_metrics_server"]
 
 LAG_PROBE_INTERVAL_SECONDS: Final = 0.25
 _CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
@@ -161,6 +161,20 @@ class _MetricsServer(HttpServer):
             case "/readyz":
                 return Response(body=b"ok\n")
         return Response(HTTPStatus.NOT_FOUND, b"not found: use /metrics, /healthz or /readyz\n")
+
+
+def plain_metrics_server(address: Address, gather: Callable[[], Sequence[Metric]]) -> HttpServer:
+    """Return an HTTP server for the `/metrics` of a program that is not a node."""
+    runtime = CollectorRegistry()
+    ProcessCollector(registry=runtime)
+
+    async def respond(request: Request) -> Response:
+        if request.path != "/metrics":
+            return Response(HTTPStatus.NOT_FOUND, b"not found: use /metrics\n")
+        body = generate_latest(_Scrape(gather())) + generate_latest(runtime)
+        return Response(body=body, content_type=_CONTENT_TYPE)
+
+    return HttpServer(address, respond)
 
 
 def metrics_server(

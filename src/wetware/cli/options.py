@@ -326,6 +326,14 @@ _LIMIT_OPTIONS = (
         "--max-descriptors", type=click.IntRange(min=0), help="Maximum open file descriptors; by default 64."
     ),
     click.option(
+        "--max-files", type=SIZE_TYPE, help="Maximum size of a sandbox's in-memory files; by default 16MiB."
+    ),
+    click.option(
+        "--max-subprocesses",
+        type=click.IntRange(min=0),
+        help="Maximum live subprocesses among the children (0 turns them off); by default no limit.",
+    ),
+    click.option(
         "--total-processes",
         type=click.IntRange(min=1),
         help=f"Maximum live processes, counting the program and all its descendants{_NO_LIMIT_SUFFIX}",

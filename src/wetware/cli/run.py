@@ -73,6 +73,12 @@ class _OutputFile(click.File):
 )
 @click.argument("file", type=PROGRAM_TYPE)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
+@click.option(
+    "--shell",
+    is_flag=True,
+    allow_from_autoenv=False,
+    help="Treat FILE as a command for bash: ww run --shell 'ls | wc -l'.",
+)
 @dir_option
 @environment_options
 @click.option(
@@ -117,6 +123,7 @@ class _OutputFile(click.File):
 def run(
     *,
     file: str,
+    shell: bool,
     arguments: tuple[str, ...],
     dir: tuple[Grant, ...],  # noqa: A002  # click names the environment variable after the parameter
     granted: Literal["executor", "all"] | None,
@@ -142,13 +149,15 @@ def run(
     """
     from wetware.cli.program_by_cid import cid_of, fetch
 
+    if shell and arguments:
+        raise click.UsageError("--shell takes one command: put it in quotes, after all options")
     if file == "-" and stdin:
         raise click.UsageError("stdin cannot be both the program (FILE is -) and its input (--stdin)")
     http, tcp, objects = apply_leash_file(*pop_network_options(options), options.pop("rules"))
     serve = pop_serving_options(options)
     if serve is not None and stdin:
         raise click.UsageError("--serve and --stdin cannot be used together: a web application has no input")
-    cid = cid_of(file)
+    cid = None if shell else cid_of(file)
     if cid is None and http is None and tcp is None and serve is None and not objects:
         from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
 
@@ -156,8 +165,7 @@ def run(
     from wetware.cli.embedded import RunRequest
     from wetware.cli.running import run_to_completion
 
-    program = read_program(sys.stdin.buffer) if file == "-" else Path(file)
-    name = "stdin" if file == "-" else Path(file).name or Path(file).absolute().name
+    program, name = _program_and_name(file, shell=shell)
     request = RunRequest(
         program=program,
         name=name,
@@ -194,6 +202,17 @@ def run(
         raise
     write_summary(json_file, result.to_json())
     return result
+
+
+def _program_and_name(file: str, *, shell: bool) -> tuple[bytes | Path, str]:
+    if shell:
+        from wetware.sandbox.shell_source import shell_source
+        from wetware.wasm.python.bundle import MAIN_FILE_NAME, create_archive
+
+        return create_archive({MAIN_FILE_NAME: shell_source(file).encode()}), "shell"
+    if file == "-":
+        return read_program(sys.stdin.buffer), "stdin"
+    return Path(file), Path(file).name or Path(file).absolute().name
 
 
 def write_summary(file: TextIO | None, content: dict[str, object]) -> None:

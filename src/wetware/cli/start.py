@@ -50,7 +50,7 @@ if TYPE_CHECKING:
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
 
-__all__ = ["start"]
+__all__ = ["handle_signals", "node_key", "start"]
 
 DRAIN_TIMEOUT_SECONDS = 10.0
 """The time allowed for draining, in addition to the grace period for jobs."""
@@ -296,9 +296,9 @@ async def _serve(
         {"data directory": data, "cluster key": key_path, "policy file": policy, "blobs": blobs}
     ):
         check_grantable(directories.values())  # before the node creates any file
-    with keep_private({"cluster key": key_path, "policy file": policy}), _node_key(data) as key:
+    with keep_private({"cluster key": key_path, "policy file": policy}), node_key(data) as key:
         stop: asyncio.Future[signal.Signals] = asyncio.get_running_loop().create_future()
-        with _handle_signals(stop, grace):
+        with handle_signals(stop, grace):
             async with (
                 Node(
                     compile_seconds=compile_time,
@@ -403,7 +403,7 @@ async def _watch_key_file(log: Log, cluster: Cluster, path: Path, seen: tuple[in
 
 
 @contextlib.contextmanager
-def _handle_signals(stop: asyncio.Future[signal.Signals], grace: float) -> Any:
+def handle_signals(stop: asyncio.Future[signal.Signals], grace: float) -> Any:
     """Install signal handlers. The first signal sets `stop`, and a second one exits immediately."""
     loop = asyncio.get_running_loop()
 
@@ -426,7 +426,7 @@ def _handle_signals(stop: asyncio.Future[signal.Signals], grace: float) -> Any:
 
 
 @contextlib.contextmanager
-def _node_key(data: Path | None) -> Any:
+def node_key(data: Path | None) -> Any:
     """Lock the data directory and yield the node's key. Without a directory, yield an ephemeral key."""
     from wetware.base.locks import lock
     from wetware.cluster.keys.key_file import ephemeral_key, load_or_create_key

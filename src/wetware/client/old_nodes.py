@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.exceptions import UnimplementedError
@@ -14,7 +14,9 @@ from wetware.wasm.limits import Limits
 if TYPE_CHECKING:
     from wetware.client.remote import RemoteNode, RemoteSpawnSpec
 
-__all__ = ["check_protocol_revision", "check_total_limits_supported"]
+__all__ = ["COMMANDS_REVISION", "check_protocol_revision", "check_total_limits_supported"]
+
+COMMANDS_REVISION: Final = 2
 
 
 def check_protocol_revision(node: RemoteNode, spec: RemoteSpawnSpec) -> None:

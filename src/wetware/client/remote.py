@@ -32,7 +32,7 @@ from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client, unbatched
 from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, DisconnectedError, UnimplementedError
-from wetware.client.old_nodes import check_protocol_revision, check_total_limits_supported
+from wetware.client.old_nodes import COMMANDS_REVISION, check_protocol_revision, check_total_limits_supported
 from wetware.client.remote_process import RemoteProcess, SpawnResponse
 from wetware.client.remote_site import RemoteSite
 from wetware.client.slow_requests import wait_while_alive
@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
     from wetware.client.remote_sessions import RemoteSession, RemoteSessions
+    from wetware.kept.client import KeptSandboxes
     from wetware.kv.client import Store as KeyValueStore
     from wetware.pool.pool import Pool
     from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
@@ -264,13 +265,24 @@ class RemoteNode(RemoteWorkMethods):
         """Start a process like `spawn`. If it exits immediately, the same response carries its result."""
         return await self._spawn_checked(program, spec, soon=True)
 
+    async def spawn_sandbox(self, program: ProgramGiven, **spec: Unpack[RemoteSpawnSpec]) -> RemoteProcess:
+        """Start a Python process like `spawn`, with access to its files and commands."""
+        return cast("RemoteProcess", await self._spawn_checked(program, spec, soon=False, sandbox=True))
+
+    def check_runs_commands(self) -> None:
+        """Raise `LocalError` if the node is too old for the commands and files of a sandbox."""
+        if self.session.local.revision < COMMANDS_REVISION:
+            raise LocalError(
+                f"{self.name} is too old to run commands or to access a session's files: upgrade it"
+            )
+
     async def _spawn_checked(
-        self, program: ProgramGiven, spec: RemoteSpawnSpec, *, soon: bool
+        self, program: ProgramGiven, spec: RemoteSpawnSpec, *, soon: bool, sandbox: bool = False
     ) -> RemoteProcess | EndedRun:
         check_arguments(spec, RemoteSpawnSpec)
         related = spec.get("parent") is not None or spec.get("link") is not None
         try:
-            return await self._spawn(program, spec, soon=soon)
+            return await self._spawn(program, spec, soon=soon, sandbox=sandbox)
         except DisconnectedError as error:
             begun = isinstance(error, OutcomeUnknownError)
             if related and not begun:
@@ -280,7 +292,7 @@ class RemoteNode(RemoteWorkMethods):
             raise NodeLostError(f"{self.name}: {error}; {what}", node=self.name, begun=begun) from None
 
     async def _spawn(
-        self, program: ProgramGiven, spec: RemoteSpawnSpec, *, soon: bool
+        self, program: ProgramGiven, spec: RemoteSpawnSpec, *, soon: bool, sandbox: bool
     ) -> RemoteProcess | EndedRun:
         limits = spec.get("limits")
         if limits is not None and isinstance(limits, Mapping):  # values may be text, such as "1GiB"
@@ -312,6 +324,8 @@ class RemoteNode(RemoteWorkMethods):
             await check_total_limits_supported(self, spec["limits"])
         soon = soon and spec.get("usage") is None  # `Usage` needs the process's capability
         request.soon = soon
+        if sandbox:
+            request.sandbox = True
         # Written at once, so that the node starts the process while this side prepares to wait.
         answer = unbatched(self.executor).spawn(request=request)
 
@@ -332,6 +346,8 @@ class RemoteNode(RemoteWorkMethods):
                 spawned = RemoteProcess(self, begun.process, SpawnResponse.read(begun.started, self.peer))
             else:  # an older node
                 spawned = await self._wrap_process_capability(begun.process)
+            if sandbox:
+                spawned.sandbox_capability = begun.sandbox
             if (usage := spec.get("usage")) is not None:
                 spawned.add_usage_to(usage)
             if link is not None:
@@ -377,12 +393,34 @@ class RemoteNode(RemoteWorkMethods):
         return result
 
     def interpreter(
-        self, *, idle: float | str = 600.0, start: Start | None = None, **spec: Unpack[InterpreterSpec]
+        self,
+        *,
+        idle: float | str = 600.0,
+        start: Start | None = None,
+        keep: str | None = None,
+        expires: float | str | None = None,
+        **spec: Unpack[InterpreterSpec],
     ) -> Interpreter:
         """Return a stateful Python interpreter on the node, like `Node.interpreter`."""
-        from wetware.sandbox.interpreter import Interpreter
+        if keep is None or start is not None:
+            from wetware.sandbox.named_interpreter import interpreter
 
-        return Interpreter(self, idle, spec, start)
+            return interpreter(self, idle, spec, start, keep, expires)
+        from wetware.client.named_interpreter import RemoteNamedInterpreter
+
+        return RemoteNamedInterpreter(self, idle, spec, keep, expires)
+
+    @property
+    def sandboxes(self) -> KeptSandboxes:
+        """The account's kept sandboxes. Raises `LocalError` if the node offers none."""
+        from wetware.kept.client import KeptSandboxes
+
+        if all(extra.name != "sandboxes" for extra in self.session.extra):
+            raise LocalError(
+                f"{self.name} keeps no sandboxes or named sessions for this account: that needs a current "
+                "node, and the grant 'tenant', or both 'exec' and 'jobs'"
+            )
+        return KeptSandboxes(self.capability("sandboxes"), self.await_slow_request)
 
     @property
     def sessions(self) -> RemoteSessions:

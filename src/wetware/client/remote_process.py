@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.client.reconnecting import ReconnectingProcess
-from wetware.errors import ClosedError
+from wetware.errors import ClosedError, LocalError
 from wetware.process.reasons import NodeLost
 from wetware.spawn.process import ProcessHandle
 from wetware.spawn.process_info import process_info_from_wire, reason_of
@@ -26,6 +26,7 @@ from wetware.spawn.usage import RemoteUsage
 from wetware.wasm.loading.cid import Cid
 
 if TYPE_CHECKING:
+    from wetware.capnp.client import Client
     from wetware.client.remote import RemoteNode
     from wetware.client.remote_site import RemoteSite
     from wetware.process.reasons import ExitReason
@@ -77,6 +78,7 @@ class RemoteProcess(ProcessHandle):
         self.created = info.created
         self.reason: ExitReason | None = None
         self.site: RemoteSite | None = None
+        self.sandbox_capability: Client | None = None
         self._reported = info.reason if isinstance(info, SpawnResponse) else None
         self._share: RemoteUsage | None = None
         self._end: asyncio.Task[ExitReason] | None = None
@@ -86,6 +88,15 @@ class RemoteProcess(ProcessHandle):
     def address(self) -> str:
         """The process's cluster-wide address: `pid@peer id`."""
         return f"{self.pid}@{self.node.name}"
+
+    def sandbox(self) -> Client:
+        """Return the capability for its files and commands. Raises `LocalError` if the node gave none."""
+        if not self.sandbox_capability:
+            self.node.check_runs_commands()
+            raise LocalError(
+                "programs cannot use a session's files and commands: only a logged-in account can"
+            )
+        return self.sandbox_capability
 
     async def wait(self) -> int:
         """Wait until the process exits, and return its exit code or `ExitReason.wait_code`."""

@@ -60,6 +60,8 @@ class RemoteSessions:
         limits: dict[str, Any] = {
             field.name: getattr(info.limits, field.name) or None for field in fields(Limits)
         }
+        if limits["subprocesses"]:
+            limits["subprocesses"] -= 1  # in a message, 0 means that the limit is not set
         return RemoteSession(self._node, state, Limits(**limits), info.memory, cid)
 
     async def program(self, saved: SavedSession, _limits: Limits) -> SavedSession:

@@ -10,6 +10,7 @@ from wetware.admin.plurals import pluralize
 from wetware.admin.processes import compute_cpu_usage, in_tree_order
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.tokens.client import GatewayReport, TokenAdmin
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -104,6 +105,19 @@ class ClusterViews:
             for row in status.nodes
         ]
         return {"store": status.store, "members": members, "problems": self._health.kv_store_problems(status)}
+
+    async def gateways(self) -> dict[str, object]:
+        """Return the gateways that the nodes know. Old nodes, and those that refuse to tell, are left out."""
+
+        async def reports(node: RemoteNode) -> list[GatewayReport]:
+            return await TokenAdmin(node).gateways()
+
+        found, _ = await self._fleet.query_nodes_concurrently(self._fleet.rows, reports)
+        return {
+            "gateways": [
+                {**each, "on": self._health.node_name(peer)} for peer in found for each in found[peer]
+            ]
+        }
 
     async def blobs(self) -> dict[str, object]:
         """Return the blobs of all nodes, named ones first."""

@@ -179,6 +179,8 @@ class WebUi:
                 return await self._require_cluster_views.work.summary()
             case "GET", "/store":
                 return await self._require_cluster_views.cluster.kv_store_status()
+            case "GET", "/gateways":
+                return await self._require_cluster_views.cluster.gateways()
             case "GET", "/blobs":
                 return await self._require_cluster_views.cluster.blobs()
             case "GET", "/output":

@@ -5,9 +5,11 @@ This module can be imported only inside a guest.
 
 from __future__ import annotations
 
+import errno
 import json
+import operator
 import os
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypedDict
 
 from wetware.base.data_file_names import DATA_FILE_PREFIX
 
@@ -41,6 +43,11 @@ if TYPE_CHECKING:
         def disk_space(self, path: str) -> str: ...
         def duplicate(self, descriptor: int) -> int: ...
         def appends(self, descriptor: int) -> bool: ...
+        def swap(self, first: int, second: int) -> bool: ...
+        def spawn_process(self, *texts_and_numbers: str | int) -> int: ...
+        def spawn_hint(self) -> str: ...
+        def control_process(self, operation: int, first: int, second: int) -> int: ...
+        def process_start(self) -> str: ...
         def process_cpu(self) -> int: ...
         def thread_cpu(self) -> int: ...
 
@@ -67,6 +74,7 @@ __all__ = [
     "CHANNEL_DESCRIPTOR",
     "FILES_ACCESSED_FLAG",
     "FILES_OPEN_FLAG",
+    "IN_SUBPROCESS",
     "READABLE",
     "REQUESTS_READABLE",
     "REQUESTS_WRITABLE",
@@ -75,9 +83,11 @@ __all__ = [
     "STDIN_READABLE",
     "WRITABLE",
     "WRITE_REFUSED",
+    "ProcessStart",
     "call_object",
     "cancel_call",
     "changed_files",
+    "control_process",
     "describe_threads",
     "disk_space",
     "duplicate_descriptor",
@@ -94,6 +104,7 @@ __all__ = [
     "print_bytes",
     "print_files",
     "process_cpu_ns",
+    "process_start",
     "put_file",
     "read",
     "read_input",
@@ -103,6 +114,9 @@ __all__ = [
     "serve",
     "set_interrupt_signal",
     "set_thread_exclusive",
+    "spawn_hint",
+    "spawn_process",
+    "swap_descriptors",
     "thread_count",
     "thread_cpu_ns",
     "wait",
@@ -132,6 +146,23 @@ CALL_REPLIES_READY: Final = 128
 
 FILES_ACCESSED_FLAG: Final = 1
 FILES_OPEN_FLAG: Final = 2
+
+IN_SUBPROCESS: Final[list[int]] = []
+"""Holds the pid if this interpreter is the `python` command."""
+
+
+class ProcessStart(TypedDict):
+    """What a subprocess has inherited. `ignored` lists signals."""
+
+    pid: int
+    path: str
+    arguments: list[str]
+    environment: list[str]
+    directory: str
+    umask: int
+    ignored: list[int]
+    descriptors: list[tuple[int, bool, bool, bool]]
+    has_data_files: bool
 
 
 def read(limit: int) -> bytes | None:
@@ -338,6 +369,42 @@ def duplicate_descriptor(descriptor: int) -> int:
 def is_in_append_mode(descriptor: int) -> bool:
     """Return whether a descriptor is in append mode."""
     return _host.appends(descriptor)
+
+
+def swap_descriptors(first: int, second: int) -> bool:
+    """Exchange two descriptors. Return False, and do nothing, unless both are open."""
+    return _host.swap(first, second)
+
+
+def _signed(number: int, bits: int) -> int:
+    """Check a program's number. The bindings would end the process for one that does not fit."""
+    if (number := operator.index(number)).bit_length() >= bits:
+        raise OverflowError(f"{number} does not fit into {bits} bits")
+    return number
+
+
+def spawn_process(texts: list[bytes], umask: int, group: int, default_signals: int) -> int:
+    """Start a subprocess, and return its pid or a negated errno. See `spawn-process` for the arguments."""
+    numbers = _signed(umask, 32), _signed(group, 32), default_signals
+    return _host.spawn_process(*(str(each, "latin-1") for each in texts), *numbers)
+
+
+def spawn_hint() -> str:
+    """Return the reason why the last subprocess did not start, or "" if its errno says it all."""
+    return _host.spawn_hint()
+
+
+def control_process(operation: int, first: int = 0, second: int = 0, /) -> int:
+    """Perform an operation of `base/process_calls.py`, and return its result. Raises `OSError`."""
+    return _check_errno(_host.control_process(int(operation), _signed(first, 64), _signed(second, 64)))
+
+
+def process_start() -> ProcessStart:
+    """Return what this subprocess has inherited. Raises `OSError` in any other process."""
+    start: ProcessStart | None = json.loads(_host.process_start())
+    if start is None:
+        raise OSError(errno.EINVAL, "this process is not a subprocess")
+    return start
 
 
 def process_cpu_ns() -> int:

@@ -33,6 +33,7 @@ from wetware.capnp.pending import set_inline_waiter
 from wetware.errors import LocalError
 from wetware.guest import host, threads
 from wetware.guest.host_selector import HostSelector
+from wetware.guest.processes.waiting import ChildWatcher
 
 if TYPE_CHECKING:
     from wetware.capnp.hooks import Answer
@@ -60,6 +61,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self._blocked = False  # whether it is blocked in the host with nothing ready
         self._signals: set[int] = set()  # signals with a handler on this loop
         super().__init__(self._host)
+        self._watcher = ChildWatcher()
 
     # --- the connection with the host
     def check_no_connection(self) -> None:
@@ -309,9 +311,8 @@ class GuestLoop(asyncio.SelectorEventLoop):
         if thread is not None and thread != get_ident():
             host.wake_loop(thread)
 
-    # Signals never come from outside, but a program can raise one itself.
     def add_signal_handler(self, sig: int, callback: Callable[..., Any], *args: Any) -> None:  # type: ignore[override]  # generic in both
-        """Call a function in the loop when the program raises a signal."""
+        """Call a function in the loop when the process receives a signal."""
         signal.signal(sig, lambda _number, _frame: self.call_soon(callback, *args))
         self._signals.add(sig)
 

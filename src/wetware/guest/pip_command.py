@@ -23,11 +23,10 @@ from typing import Final
 
 from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError, WetwareError
+from wetware.guest import host
+from wetware.guest.runner.package_patches import SITE_PACKAGES, use_site_packages
 
 __all__ = ["FAILED_PACKAGES", "run"]
-
-SITE_PACKAGES: Final = "/tmp/.local/site-packages"  # noqa: S108 - the sandbox's own
-"""Files under /tmp are saved with the session, but not returned as a snippet's results."""
 
 FAILED_PACKAGES: Final[set[str]] = set()
 """The packages that the host has refused, which hints must not recommend installing again."""
@@ -171,6 +170,11 @@ def _install(requirements: list[str]) -> list[str]:
             lines.append(f"Skipped {name}: it is not needed to install packages here")
         else:
             missing.append(text)
+    if missing and host.IN_SUBPROCESS:  # it has none of the session's capabilities
+        raise LocalError(
+            f"a subprocess cannot download packages: run `%pip install {shlex.join(missing)}` as Python code "
+            f"of the session. {_HOW_TO_GRANT}"
+        )
     if missing:
         _unpack(_download(missing, list(present)))
         added = [f"{each.name}-{each.version}" for name, each in _present().items() if name not in present]
@@ -224,8 +228,6 @@ def _refusal(missing: list[str], why: str) -> LocalError:
 
 
 def _unpack(content: io.BytesIO) -> None:
-    from wetware.guest.runner.package_patches import patch_packages_in
-
     target = Path(SITE_PACKAGES)
     target.mkdir(parents=True, exist_ok=True)
     before = set(target.iterdir())
@@ -239,7 +241,5 @@ def _unpack(content: io.BytesIO) -> None:
             else:
                 path.unlink()
         raise
-    if SITE_PACKAGES not in sys.path:
-        sys.path.append(SITE_PACKAGES)
-        patch_packages_in(SITE_PACKAGES)
+    use_site_packages()
     importlib.invalidate_caches()

@@ -1,4 +1,4 @@
-"""Runs `multiprocessing.Pool` and `ProcessPoolExecutor` on threads, because a guest cannot fork.
+"""Runs `multiprocessing.Pool` and `ProcessPoolExecutor` on threads, unless `processes/pool_size.py` is set.
 
 Invariants:
 
@@ -24,6 +24,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.guest.processes import pool_size
 from wetware.guest.worker_state import WorkerState
 
 if TYPE_CHECKING:
@@ -34,8 +35,8 @@ __all__ = ["ProcessPoolExecutor", "Workers", "patch_pool_to_use_threads"]
 MAX_QUEUED_CALLS: Final = 1000
 """How far a pool reads ahead in an iterable, which may be endless."""
 NOT_PARALLEL_MESSAGE: Final = (
-    "a guest cannot start processes, so this pool's workers are threads: nothing runs in parallel, and the "
-    "workers share global variables, `os.environ` and `sys.stdout`"
+    "this pool's workers are threads: nothing runs in parallel, and the workers share global variables, "
+    f"`os.environ` and `sys.stdout`; for processes, set the environment variable {pool_size.VARIABLE}=4"
 )
 
 _has_warned: Final = threading.Event()
@@ -104,6 +105,13 @@ class ProcessPoolExecutor(ThreadPoolExecutor):
 
     BROKEN: type[Any]
     """The base class raises this after an initializer has failed. `runner/package_patches.py` sets it."""
+    WITH_PROCESSES: type[Any]
+    """The standard class, which is set there too."""
+
+    def __new__(cls, *given: object, **named: object) -> Any:
+        """Return the standard executor instead, if pools have processes."""
+        is_standard = cls is ProcessPoolExecutor and pool_size.processes()
+        return cls.WITH_PROCESSES(*given, **named) if is_standard else super().__new__(cls)
 
     def __init__(
         self,
@@ -361,7 +369,20 @@ class _PoolMethods:
         self._taskqueue.join()
 
 
+class _MethodByMode:
+    """A method of `Pool` in two versions. Each pool chooses for itself, as the module may be preloaded."""
+
+    def __init__(self, with_processes: Callable[..., None], with_threads: Callable[..., None]) -> None:
+        self._versions = with_threads, with_processes
+
+    def __get__(self, pool: Any, _owner: object = None) -> Callable[..., None]:
+        if pool is None:  # a subclass calls `Pool.__init__(self)`
+            return lambda pool, *given, **named: self.__get__(pool)(*given, **named)
+        wanted = pool._wrap_exception and bool(pool_size.processes())  # noqa: SLF001 - it is False in `ThreadPool`
+        return partial(self._versions[vars(pool).setdefault("_has_processes", wanted)], pool)
+
+
 def patch_pool_to_use_threads(module: Any) -> None:
     """Make the classes of `multiprocessing.pool` run on threads."""
     for name in ("__init__", "close", "terminate", "join"):
-        setattr(module.Pool, name, getattr(_PoolMethods, name))
+        setattr(module.Pool, name, _MethodByMode(getattr(module.Pool, name), getattr(_PoolMethods, name)))

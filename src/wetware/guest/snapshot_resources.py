@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
 from wetware.guest import host
 from wetware.guest.loop import CONNECTION_LOST_MESSAGE
+from wetware.guest.processes import descriptors, signals, waiting
 from wetware.guest.runner import file_control, os_functions
 from wetware.guest.session import forget_host
 
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
 __all__ = ["record_open_resources", "restore_resources"]
 
 _UNLINKED_FILE_PREFIX: Final = "/tmp/.open-"  # noqa: S108 - the host's name for an unlinked file
+_SEMAPHORES_MODULE: Final = "wetware.guest.multiprocess.semaphores"
 _BUFFERED_FILE_TYPES: Final = (io.BufferedReader, io.BufferedWriter, io.BufferedRandom)
 _SOCKET_CALLS: Final = (
     *("accept", "connect", "recv", "recv_into", "recvfrom", "send", "sendall", "sendto", "getpeername"),
@@ -71,11 +73,14 @@ def record_open_resources() -> Collection[str]:
     _files.clear()
     _lost.clear()
     _lost_files.clear()
+    waiting.collect_exit_codes()
+    if _SEMAPHORES_MODULE in sys.modules:
+        sys.modules[_SEMAPHORES_MODULE].record_values()
     host.prepare_for_snapshot()
-    if not host.file_usage_flags() & ~host.FILES_ACCESSED_FLAG:
+    if not host.file_usage_flags() & ~host.FILES_ACCESSED_FLAG and not descriptors.has_duplicated_streams():
         return ()
     named = {each.fileno(): each for each in gc.get_objects() if type(each) is io.FileIO and not each.closed}
-    for descriptor in range(3, os_functions.descriptor_upper_bound()):
+    for descriptor in range(3, descriptors.descriptor_upper_bound()):
         try:
             state = os.fstat(descriptor)
         except OSError as error:
@@ -84,7 +89,10 @@ def record_open_resources() -> Collection[str]:
             continue
         object_ = named.get(descriptor)
         is_socket = stat.S_ISSOCK(state.st_mode)
-        if not is_socket and (found := json.loads(file_control.run_command(descriptor, "describe"))):
+        if descriptors.is_standard_stream(state):
+            _lost[descriptor] = "a duplicate of a standard stream"
+            _lost_files.add(descriptor)
+        elif not is_socket and (found := json.loads(file_control.run_command(descriptor, "describe"))):
             path, reads, writes, lock, blocking = found
             flags = os.O_RDWR if reads and writes else os.O_WRONLY if writes else os.O_RDONLY
             if host.is_in_append_mode(descriptor):
@@ -108,6 +116,10 @@ def restore_resources(loop: GuestLoop | None) -> None:
     host.forget_inherited_handles()
     forget_host("this session was resumed in another process")
     os_functions.restore_umask()
+    signals.CONNECTED.clear()
+    descriptors.reset_standard_streams()
+    if _SEMAPHORES_MODULE in sys.modules:
+        sys.modules[_SEMAPHORES_MODULE].restore_values()
     if _files or _lost or _lost_files:
         spare, missing = _reopen(_files)
         lost_files = _lost_files | {file.descriptor for file in missing}

@@ -34,11 +34,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data, snippet_request
 from wetware.base.plain_values import to_plain
+from wetware.base.process_calls import Operation
 from wetware.errors import LocalError
 from wetware.guest import display, host, snapshot_resources, threads, unstarted
 from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
 from wetware.guest.notebook import changed_modules, hooks
+from wetware.guest.processes import signals, spawning
 from wetware.guest.relay import ACTIVE_RELAYS, Relay
 from wetware.guest.runner import figures, preload, time_zone
 from wetware.guest.runner.ending import end_program, flush_files
@@ -56,6 +58,7 @@ _VALUE_VARIABLE: Final = "__value__"
 _TOP_LEVEL_AWAIT_FLAG: Final = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
 _COROUTINE_FLAG: Final = inspect.CO_COROUTINE
 _asyncio_run: Final = asyncio.run
+_create_task: Final = asyncio.create_task
 _MAX_REPR_LENGTH: Final = 10_000
 _MAX_SHORT_VALUE_BYTES: Final = 16 << 10
 _BYTES_PER_ARRAY_ELEMENT: Final = 8
@@ -93,7 +96,7 @@ class SnippetRunner:
     def install(self) -> None:
         """Patch asyncio to use one shared event loop, and patch `os._exit` to send a reply before exiting."""
         ACTIVE_RELAYS[:] = [self._relay]
-        real_exit = os._exit
+        self.real_exit = real_exit = os._exit
 
         def reply_and_exit(status: int) -> None:
             threads.pause_others()
@@ -223,6 +226,8 @@ class SnippetRunner:
         """Send a snippet's outcome, and the files that it changed."""
         if flush:
             flush_output()
+        if signals.CONNECTED:  # or a background job could write into the middle of the reply
+            host.control_process(Operation.HOLD_OUTPUT, True)
         files = host.changed_files() if host.file_usage_flags() else []
         if files:
             reply["files"] = files
@@ -354,6 +359,9 @@ class SnippetRunner:
             flush_files()
             self.reply(reply)
             _write_all(2, self._token.encode())
+            if signals.CONNECTED:
+                host.control_process(Operation.HOLD_OUTPUT, False)
+                spawning.STARTED.clear()
 
     def _detach_stdin(self) -> None:
         """Separate descriptor 0 from the requests, and keep it open for all snippets."""
@@ -398,6 +406,8 @@ class SnippetRunner:
             self._short_value = ""
             if interruption.happened:  # computing threads would use up the time that is left to reply
                 threads.pause_others()
+                while spawning.STARTED:
+                    spawning.kill_job(spawning.STARTED.pop())
             print_traceback(error, request["name"])
             threads.resume_others()
             return {
@@ -526,6 +536,18 @@ def prepare_snippet_runner() -> None:
     hooks.install()
     sys.path.insert(0, "")  # let snippets import modules from the current directory
     _runners.append(runner)
+
+
+def remove_snippet_runner() -> None:
+    """Undo `prepare_snippet_runner` in a subprocess, which behaves like standard Python."""
+    if _runners:
+        vars(os)["_exit"] = _runners.pop().real_exit
+        asyncio.run = asyncio.runners.run = _asyncio_run
+        asyncio.create_task = asyncio.tasks.create_task = _create_task
+        ACTIVE_RELAYS.clear()
+        del vars(builtins)["display"]
+        hooks.uninstall()
+        sys.path.remove("")
 
 
 def is_persistent() -> bool:

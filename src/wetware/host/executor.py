@@ -40,8 +40,18 @@ from wetware.process.instructions import (
     Suspend,
 )
 from wetware.process.reasons import Exited, ExitReason, Limit
-from wetware.process.states import Activity, DisplayState
-from wetware.process.stimuli import Kill, Released, ShutdownAll, Spawn, Started, Stimulus, Stopped
+from wetware.process.states import PAUSED, Activity, DisplayState
+from wetware.process.stimuli import (
+    Kill,
+    Pause,
+    Released,
+    Resume,
+    ShutdownAll,
+    Spawn,
+    Started,
+    Stimulus,
+    Stopped,
+)
 from wetware.process.table import ProcessTable
 from wetware.services.outbound.grants import guest_network_for
 from wetware.spawn.process_info import ProcessInfo
@@ -63,6 +73,8 @@ if TYPE_CHECKING:
     from wetware.spawn.usage import Usage, UsageTotals
     from wetware.wasm.isolation.guest import IsolatedGuest
     from wetware.wasm.isolation.workers import Workers
+    from wetware.wasm.loading.loader import Loader
+    from wetware.wasm.posix.launcher import Launcher
 
 __all__ = ["Executor", "default_max_processes"]
 
@@ -111,6 +123,10 @@ class Executor:
         self.table = ProcessTable(max_processes=max_processes or default_max_processes())
         self.memory = NodeMemory(default_node_memory_limit() if max_memory is None else max_memory)
         self._scheduler = Scheduler(engine, self._on_end, self.memory, runners)
+        self._scheduler.launcher_for = self._launcher_for
+        self._loop = asyncio.get_running_loop()
+        self.loader: Loader | None = None
+        """Loads the programs of subprocesses. Set by the node; without it, there are none."""
         self._ahead = PrestartedProcesses(self._scheduler, standby)
         self._heap = HeapTrimmer(engine.free_pooled_allocations)
         self._workers: Workers | None = None
@@ -181,7 +197,7 @@ class Executor:
             process = Process(self, plan, stdin, outputs[0], outputs[1], channel)
             process.above = self._ancestor_usages(plan)
             dirs = normalize_granted_directories(plan.get("dirs"))
-            if program.uses_native_wasi or dirs:
+            if (program.uses_native_wasi or dirs) and process.launch is None:
                 cid = str(process.cid)
                 words = ("", "", cid, *process.args) if process.numbered else (process.name, *process.args)
                 wasi = WasiSetup(words, plan.get("env"), dirs)
@@ -200,6 +216,8 @@ class Executor:
                 late = kind == "auto" and connect is not None and not _grants_any_capability(plan)
                 fiber.connect(channel, listening=not channel.connected, late=late)
             parent = plan.get("parent") or INIT_PID
+            if process.launch is not None:
+                process.join_sandbox(_process_of(parent))
             ppid, under = (parent.pid, parent.entry) if isinstance(parent, Process) else (parent, None)
             linked, by, owner = None if link is None else link.entry, plan.get("by"), plan.get("owner")
             spawn = Spawn(
@@ -231,6 +249,13 @@ class Executor:
         if connect is not None and channel is not None:
             channel.notify_on_first_write(partial(connect, process))
         return process
+
+    def add_worker_subprocess(self, root: Process, fiber: IsolatedGuest, words: Sequence[str]) -> None:
+        """Enter a subprocess that runs in the worker of `root`. Raises the errors documented on `Spawn`."""
+        plan: SpawnPlan = {"program": fiber.program, "name": words[0], "args": words[1:]}
+        fiber.owner = process = Process(self, plan, fiber.inputs[0], fiber.outputs[1], fiber.outputs[2], None)
+        process.fiber, process.root = fiber, root
+        self.apply(Spawn(root.pid, time.time(), process, root.entry, parent=root.entry))
 
     def run_now(self, wake: Callable[[], object] | None = None) -> None:
         """Call the function `wake`, then run the ready processes on this thread. See `Scheduler.run_now`."""
@@ -271,10 +296,18 @@ class Executor:
             from wetware.wasm.isolation.guest import IsolatedGuest  # most nodes never need it
 
             fiber = IsolatedGuest(program, isolated, limits, *streams, wasi, process, self.memory)
+            fiber.open_sandbox = partial(_open_isolated_sandbox, process)
         process.fiber = fiber
         if requests := plan.get("requests"):
             fiber.attach_request_stream(requests, plan.get("application", ""))
         return fiber
+
+    def _launcher_for(self, fiber: Fiber) -> Launcher:
+        from wetware.host.subprocesses import NodeLauncher  # most runs start no subprocess
+
+        if self.loader is None or fiber.owner is None:
+            raise LocalError("a module cannot start a subprocess while it is preloaded; import it later")
+        return NodeLauncher(fiber.owner, self._scheduler, self.loader, self._loop)
 
     def _reserve_memory(self, fiber: Fiber | IsolatedGuest) -> None:
         """Atomically reserve the memory maps and the memory that a process may need.
@@ -389,15 +422,24 @@ class Executor:
             elif kind is Suspend:
                 fiber = _process_of_entry(item.entry).fiber
                 self._runner_of(fiber).suspend(fiber)
+                self._pause_subprocesses(item.entry)
             elif kind is Continue:
                 fiber = _process_of_entry(item.entry).fiber
                 self._runner_of(fiber).resume(fiber)
+                self._pause_subprocesses(item.entry)
             elif kind is DeliverPause or kind is DeliverResume:
                 self.deliver(_process_of_entry(item.entry), kind is DeliverPause)
+                self._pause_subprocesses(item.entry)
             elif kind is NotifyForeignLink:
                 self.on_linked_exit(item.entry, item.peer, item.reason)
             else:  # pragma: no cover - the list is exhaustive
                 raise RuntimeError(f"unhandled instruction {item!r}")
+
+    def _pause_subprocesses(self, root: Entry) -> None:
+        """Pause or resume a sandbox's subprocesses, to match its root."""
+        for child in (root.children or {}).values():
+            if isinstance(child.what, Process) and child.what.root is not None:
+                self._stimuli.append(Pause(child, force=True) if root.state == PAUSED else Resume(child))
 
     def _start(self, entry: Entry) -> None:
         process = _process_of_entry(entry)
@@ -411,6 +453,8 @@ class Executor:
         reason = self._runner_of(fiber).start(fiber)
         if reason is None:
             self._stimuli.append(Started(entry))
+            if process.root is not None and process.root.entry.state == PAUSED:
+                self._stimuli.append(Pause(entry, force=True))
         else:
             self._on_process_ended(fiber, entry, reason)
 
@@ -419,7 +463,9 @@ class Executor:
         entry.cpu_seconds = fiber.cpu_ns / 1e9
         entry.memory_bytes = fiber.memory_bytes
         entry.output_bytes = fiber.output_used
-        _process_of_entry(entry).ended()
+        (process := _process_of_entry(entry)).ended()
+        if process.root is not None and isinstance(fiber, Fiber) and fiber.posix is not None:
+            fiber.posix.ended(reason)
         fiber.program.process_ended()
         if fiber.wasi is not None:
             fiber.wasi.close()
@@ -455,7 +501,9 @@ class Executor:
     ) -> ProcessInfo:
         entry, fiber = process.entry, process.fiber
         whole = None if process.site is None else usage
-        cpu, memory = process.cpu_and_memory() if whole is None else (whole.cpu, whole.memory)
+        # In a listing, which has no `usage`, subprocesses have their own rows.
+        own = process.cpu_and_memory(subprocesses=usage is not None)
+        cpu, memory = own if whole is None else (whole.cpu, whole.memory)
         return ProcessInfo(
             pid=entry.pid,
             ppid=entry.ppid,
@@ -521,6 +569,12 @@ class Executor:
             if self._workers is not None:
                 await self._workers.close()
         self._scheduler.close()
+
+
+def _open_isolated_sandbox(process: Process) -> None:
+    from wetware.host.isolated_subprocesses import sandbox_server_of  # most runs start no subprocess
+
+    sandbox_server_of(process)
 
 
 def _grants_any_capability(plan: SpawnPlan) -> bool:

@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from wetware.host.guest_sessions import Guests
     from wetware.host.process import Process
     from wetware.host.remote_nodes import RemoteNodes
+    from wetware.host.sandbox_capability import SandboxFacade
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.process.owner import Owner
     from wetware.schema.core_capnp import Session, SpawnRequest, Started_Fields
@@ -393,7 +394,20 @@ class ExecutorFacade(Executor_Server):
         }
         if (reason := process.reason) is not None:
             started["reason"] = exit_reason_fields(reason)
-        return {"process": ProcessFacade(self, process), "isolated": isolated is not None, "started": started}
+        results = {
+            "process": ProcessFacade(self, process),
+            "isolated": isolated is not None,
+            "started": started,
+        }
+        return {**results, "sandbox": self._sandbox_of(process)} if request.sandbox else results
+
+    def _sandbox_of(self, spawned: Process) -> SandboxFacade | None:
+        from wetware.host.sandbox_capability import SandboxFacade
+
+        # Calls on it run on the event loop, where a program's CPU limit would not count them.
+        if self.root is not None or (self.client_session is not None and self.client_session.for_program):
+            return None
+        return SandboxFacade(spawned, self.check)
 
     async def _inherit_executor(self, plan: SpawnPlan, seconds: float | None) -> None:
         """If the executor in a plan is behind a proxy, arrange for the child's own to be behind it too."""

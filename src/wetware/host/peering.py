@@ -11,7 +11,7 @@ Tests: `tests/host/test_remote_nodes.py`.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.cluster.keys.identity import PeerId
@@ -27,7 +27,8 @@ if TYPE_CHECKING:
     from wetware.host.executor_capability import ProcessFacade
     from wetware.host.guest_sessions import Guests
     from wetware.schema.core_capnp import Session_Builder
-    from wetware.schema.peering_capnp import LinkEnd
+    from wetware.schema.kept_capnp import Sandboxes_Server
+    from wetware.schema.peering_capnp import LinkEnd, Peering_SandboxesResults_Fields
 
 __all__ = ["PeeringServer"]
 
@@ -100,6 +101,10 @@ class PeeringServer(Peering_Server):
 
     async def questions(self, *, account: Any, context: Any) -> Any:
         return {"questions": self._extension_capability("questions", PeerId(bytes(account)))}
+
+    async def sandboxes(self, *, account: memoryview, context: object) -> Peering_SandboxesResults_Fields:
+        found = self._extension_capability("sandboxes", PeerId(bytes(account)))
+        return {"sandboxes": cast("Sandboxes_Server", found)}
 
     def _extension_capability(self, method: str, account: PeerId) -> Server:
         for extension in self._guests.extensions:

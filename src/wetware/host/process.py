@@ -10,7 +10,7 @@ from wetware.errors import LocalError
 from wetware.host.bootstrap import Offer
 from wetware.process.entry import Entry
 from wetware.process.reasons import ExitReason
-from wetware.process.states import EXITED
+from wetware.process.states import EXITED, PAUSED
 from wetware.process.stimuli import (
     CancelMonitor,
     CancelWait,
@@ -80,7 +80,9 @@ class Process:
             "entry",
             "executor",
             "fiber",
+            "launch",
             "name",
+            "root",
             "numbered",
             "offer",
             "pid",
@@ -116,6 +118,8 @@ class Process:
         self.connection = None
         self.direct_calls: DirectCalls | None = None
         self.site = None
+        self.launch = plan.get("launch")
+        self.root: Process | None = None  # set if this is a subprocess of that process's sandbox
         self.offer = Offer()
         self._buffers: BufferCharge | None = None
         self._id = 0
@@ -198,6 +202,20 @@ class Process:
         for source in (self.direct_calls, cast("GuestNetwork | None", self.fiber.network)):
             if source is not None:
                 source.on_traffic = self.buffers.add_source(source.held_bytes)
+        if self.launch is not None:
+            launch, self.launch = self.launch, None
+            launch.started()
+
+    def join_sandbox(self, root: Process) -> None:
+        """Make this new process a subprocess of `root`. Raises `LimitError` or `ClosedError`."""
+        fiber, network = self.fiber, cast("GuestNetwork | None", root.fiber.network)
+        assert self.launch is not None
+        assert isinstance(fiber, Fiber)
+        self.root = root
+        self.launch.attach(fiber)
+        fiber.suspended = root.entry.state == PAUSED  # or its first slice could run before it is paused
+        if network is not None and fiber.program.is_component:
+            fiber.network = network.for_subprocess(self.usages)
 
     def ended(self) -> None:
         """Record the process's final resource usage, after the process has stopped executing."""
@@ -301,11 +319,19 @@ class Process:
         self.executor.apply(Unlink(self.entry, other.entry))
         return COMPLETED
 
-    def cpu_and_memory(self) -> tuple[float, int]:
-        """Return the process's own CPU time in seconds and its memory in bytes, faster than `info`."""
+    def cpu_and_memory(self, *, subprocesses: bool = True) -> tuple[float, int]:
+        """Return the process's CPU time in seconds and its memory in bytes, faster than `info`.
+
+        Both include its subprocesses by default, but never the children that it has spawned.
+        """
         fiber = self.fiber
-        cpu_ns = fiber.cpu_now_ns() if isinstance(fiber, Fiber) else fiber.cpu_ns
-        return cpu_ns / 1e9, fiber.memory_bytes or fiber.size
+        memory = fiber.memory_bytes or fiber.size
+        if not isinstance(fiber, Fiber):
+            return fiber.listed_usage or (fiber.cpu_ns / 1e9, memory)
+        cpu_ns = fiber.cpu_now_ns()
+        if (posix := fiber.posix) is not None and subprocesses and self.root is None:
+            return (cpu_ns + fiber.subprocess_ns) / 1e9, memory + posix.sandbox.usage.subprocess_bytes
+        return cpu_ns / 1e9, memory
 
     def info(self) -> ProcessInfo:
         """Return a snapshot of the process's state and usage."""

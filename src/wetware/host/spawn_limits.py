@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import AccountLimits
     from wetware.schema.core_capnp import Limits as WireLimits
 
-__all__ = ["cap_limits", "effective_limits", "max_limits_for"]
+__all__ = ["cap_limits", "effective_limits", "limits_as_fields", "max_limits_for"]
 
 _LIMIT_NAMES: Final = tuple(limit.name for limit in fields(Limits))
 
@@ -30,6 +30,12 @@ def max_limits_for(account: AccountLimits) -> Limits:
     )
 
 
+def limits_as_fields(limits: Limits) -> dict[str, float]:
+    """Return the limits that are set, as in a message: there, `subprocesses` is one more than the limit."""
+    found = {name: value for name in _LIMIT_NAMES if (value := getattr(limits, name)) is not None}
+    return found if limits.subprocesses is None else found | {"subprocesses": limits.subprocesses + 1}
+
+
 def effective_limits(asked: WireLimits, allowed: Limits, *, strict: bool = False) -> Limits:
     """Combine the requested and the allowed limits of a new process. A value of 0 requests the default.
 
@@ -41,7 +47,7 @@ def effective_limits(asked: WireLimits, allowed: Limits, *, strict: bool = False
     Raises:
         LimitError: a limit is too high, and `strict` is set.
     """
-    if asked._is_blank():  # noqa: SLF001 - the common case: skip reading nine fields
+    if asked._is_blank():  # noqa: SLF001 - the common case: skip reading the fields
         return _default_limits(allowed)
     return _cached_effective_limits(
         tuple([getattr(asked, name) for name in _LIMIT_NAMES]), allowed, strict=strict
@@ -54,9 +60,9 @@ def cap_limits(asked: Limits, allowed: Limits) -> Limits:
 
     Fields of `asked` that have their default value count as not requested.
     """
+    given = limits_as_fields(asked)
     values = (
-        0 if getattr(asked, name) == getattr(DEFAULT_LIMITS, name) else getattr(asked, name)
-        for name in _LIMIT_NAMES
+        0 if getattr(asked, name) == getattr(DEFAULT_LIMITS, name) else given[name] for name in _LIMIT_NAMES
     )
     return _cached_effective_limits(tuple(values), allowed, strict=True)
 
@@ -65,6 +71,8 @@ def cap_limits(asked: Limits, allowed: Limits) -> Limits:
 def _cached_effective_limits(values: tuple[Any, ...], allowed: Limits, *, strict: bool) -> Limits:
     """Implement `effective_limits` on hashable values. Cached, since runs often request the same limits."""
     asked = dict(zip(_LIMIT_NAMES, values, strict=True))
+    asked["subprocesses"] -= 1  # -1 if it was not requested
+    counts = [each for each in (asked["subprocesses"], allowed.subprocesses) if each not in (None, -1)]
     for name in _LIMIT_NAMES if strict else ():
         wanted, maximum = asked[name], getattr(allowed, name)
         if maximum is not None and wanted > maximum:
@@ -105,13 +113,17 @@ def _cached_effective_limits(values: tuple[Any, ...], allowed: Limits, *, strict
         total_processes=total("total_processes"),
         total_memory=total("total_memory"),
         total_cpu=total("total_cpu"),
+        subprocesses=min(counts, default=None),
+        files=optional("files"),
     )
 
 
 @lru_cache(maxsize=64)
 def _default_limits(allowed: Limits) -> Limits:
     """Return the default limits for a process that does not request any."""
-    maximum = {name: getattr(allowed, name) for name in ("deadline", "cpu", "output")}
+    maximum = {
+        name: getattr(allowed, name) for name in ("deadline", "cpu", "output", "subprocesses", "files")
+    }
     for name in ("memory", "children", "descriptors"):
         maximum[name] = min(getattr(DEFAULT_LIMITS, name), getattr(allowed, name))
     return Limits(**maximum)

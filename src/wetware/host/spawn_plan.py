@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from wetware.services.outbound.grants import HttpGrant, TcpGrant
     from wetware.spawn.usage import Usage
     from wetware.wasm.isolation.code import WorkerCode
+    from wetware.wasm.posix.process import Launch
     from wetware.wasm.program import Program
     from wetware.wasm.streams.channel import Channel
 
@@ -95,6 +96,7 @@ class SpawnPlan(ProcessSpec, total=False):
         local: the description of the node in the process's session; by default only the host name.
         requests: the channel that delivers HTTP requests to a web application's worker.
         application: the ASGI application that handles these requests.
+        launch: set if the process is a subprocess in the sandbox of `parent` (`subprocesses.py`).
         usage, trace: as in `NodeSpawnSpec`.
     """
 
@@ -110,6 +112,7 @@ class SpawnPlan(ProcessSpec, total=False):
     local: Mapping[str, Any]
     requests: Channel
     application: str
+    launch: Launch
     usage: Usage | None
     trace: Callable[[str], None] | None
 

@@ -13,13 +13,15 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 
 __all__ = ["eviction_hold_for_key", "key_owner", "parse_holds"]
 
-_OWNED_KEY_PATTERN: Final = re.compile(rf"\0(?:work|secret)/([^/]+)/|{TENANT_PREFIX_ROOT}(\w{{46,}})/")
+_OWNED_KEY_PATTERN: Final = re.compile(
+    rf"\0(?:work|secret|kept/\w+)/([^/]+)/|{TENANT_PREFIX_ROOT}(\w{{46,}})/"
+)
 
 
 def key_owner(key: str) -> str:
     """Return the account that owns a key, or "" if the key is shared.
 
-    A key has an owner if it belongs to a job or other work, to a secret, or to a tenant.
+    A key has an owner if it belongs to a job or other work, to a secret, to a sandbox, or to a tenant.
     """
     found = _OWNED_KEY_PATTERN.match(key)
     return "" if found is None else found[1] or found[2]

@@ -22,6 +22,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import random
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -61,6 +62,10 @@ The delay is short, because the blob still counts against the account's limit.
 """
 SCAN_INTERVAL_SECONDS: Final = 5.0
 """The interval between scans of the records."""
+QUIET_SECONDS_PER_BLOB: Final = 0.03
+"""Stretches that interval while nothing changes, so that many blobs do not keep an idle node busy."""
+MAX_CHECKS_PER_SCAN: Final = 100
+"""How many of the blobs that a node holds already are looked up on its disk again in one scan."""
 
 log: Final = logging.getLogger("wetware.store")
 
@@ -83,6 +88,9 @@ class ReferencedBlobs:
         self._unreferenced_since: dict[tuple[BlobCid, Hold], float] = {}
         self._previously_referenced: set[BlobCid] = set()
         self._committed: set[tuple[BlobCid, Hold]] = set()  # seen named, with no write under way since
+        self._scanned_state: object = None
+        self._quiet_until = 0.0
+        self._failed: set[BlobCid] = set()
         self._following: asyncio.Task[None] | None = None
 
     # --- before a value is written
@@ -256,7 +264,12 @@ class ReferencedBlobs:
         self._last_seen = {
             peer: at for peer, at in self._last_seen.items() if now - at < NODE_LOST_AFTER_SECONDS
         }
+        revision, own = (await self._store.get(()))[1], copies[self._neighbours.me]
+        state = revision, own, tuple(await self._store.voters()), set(self._last_seen)
+        if state == self._scanned_state and now < self._quiet_until:
+            return
         named = await self._referenced_blobs()
+        quiet_until = now + QUIET_SECONDS_PER_BLOB * (len(named) - MAX_CHECKS_PER_SCAN)
         voters, mine = await self._store.voters(), set()
         for cid in named:
             candidates, wanted = _replica_candidates(cid, self._last_seen, voters)
@@ -266,13 +279,18 @@ class ReferencedBlobs:
         held = await asyncio.to_thread(_blobs_held_by_store_values, fetcher.store)
         # A copy that is here already needs all its holds too, or an earlier version's pin stays unclaimed.
         needed = mine | {cid for cid, _ in held}
+        failed_before, self._failed = self._failed, set()
+        checked = (failed_before & mine).union(random.sample(list(mine), min(len(mine), MAX_CHECKS_PER_SCAN)))
         for cid in filter(needed.__contains__, named):  # in key order, which does not depend on hashes
             try:
                 for hold in named[cid]:
-                    if cid in mine or (cid, hold) not in held:
+                    if cid in checked or (cid, hold) not in held:
                         await self.fetch_and_hold(cid, hold)
             except (WetwareError, OSError) as error:
-                log.warning("this node could not fetch the referenced blob %s: %s", cid, error)
+                if cid in failed_before:  # otherwise its value may just have been replaced during this scan
+                    log.warning("this node could not fetch the referenced blob %s: %s", cid, error)
+                self._failed.add(cid)
+                quiet_until = now
         self._committed = {
             (cid, hold) for cid, hold in held if (cid, hold) in self._committed or hold in named.get(cid, ())
         }
@@ -300,6 +318,7 @@ class ReferencedBlobs:
                 release = fetcher.store.discard if hold.private and hold.owner else fetcher.store.release
                 await asyncio.to_thread(release, cid, hold.__eq__)
         self._previously_referenced = set(named)
+        self._scanned_state, self._quiet_until = state, quiet_until
 
     async def _referenced_blobs(self) -> dict[BlobCid, set[Hold]]:
         """Return the blobs that stored values reference, with their owners' `Hold` records.

@@ -70,11 +70,18 @@ EFFECTS: Final = {
     "core:State": "info keep forget",
     "core:Terminal": "login",
     "core:Volume": "writable directory* readOnly*",
+    "gateway:Gateway": "open report",
     "host_object:HostObject": "call",
     "http:Requester": "request get>request post>request narrowed*",
+    "kept:HeldSession": "save end",
+    "kept:KeptSandbox sandbox:Sandbox": (
+        "file start>file run>file,start info setTimeout>kill pause resume save kill fork commands attach"
+    ),
+    "kept:OutputSink": "write",
+    "kept:Sandboxes": "create list open hold",
     "peering:Half,Witness": "ended undo",
     "peering:LinkEnd": "link",
-    "peering:Peering": "sessionFor bytecode process decide offered blobs resume store questions",
+    "peering:Peering": "sessionFor bytecode process decide offered blobs resume store questions sandboxes",
     "process:BytecodeCache": "put get=part has",
     "process:Events": "pause resume",
     "process:Process": (
@@ -96,6 +103,7 @@ EFFECTS: Final = {
     "raft:SnapshotSink": "write done",
     "relay:Relay": "wants",
     "relay:Relay_Receiver": "deliver=deliverRow",
+    "sandbox:Command": "write read signal wait",
     "secrets:Secrets": "set list remove",
     "serve:Addresses": "reserve",
     "serve:Site": "url ready drain connect",

@@ -1,4 +1,4 @@
-"""The Model Context Protocol tool `run_python`, which `ww mcp` serves to agents.
+"""The Model Context Protocol tools `run_python` and `run_shell`, which `ww mcp` serves to agents.
 
 Invariants:
 
@@ -31,7 +31,7 @@ from wetware.errors import LocalError, WetwareError
 from wetware.mcp.responses import RESOURCE_PREFIX, Resources, response
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 
     from mcp.server.lowlevel.helper_types import ReadResourceContents
     from mcp.server.mcpserver import Context
@@ -65,6 +65,16 @@ The result has small new text files in `files`, and small binary ones in `files_
 as in a notebook (`display(value)`, or the value of the last expression). Larger files and HTML charts are
 named in `resources`.
 """
+_SHELL_DESCRIPTION: Final = """Run a bash command. Returns its output and its exit code.
+
+It has GNU bash, grep and sed, jq, busybox's file and text tools, and `python`. There is no git or compiler.
+
+Args:
+    command: the command. Each call starts a new shell, so `cd` and variables do not persist.
+    session: files persist between calls with the same name, and `run_python` sees them under that name.
+    stdin: the command's standard input.
+    cwd: its working directory.
+"""
 
 
 class _Sessions:
@@ -83,6 +93,10 @@ class _Sessions:
         self._queued: list[str] = []  # the session of each call that holds that lock or waits for it
 
     async def run(self, name: str, source: str, **given: Unpack[StepInput]) -> Step:
+        """Run Python code in the session with this name."""
+        return await self.step(name, lambda session: session.run(source, **given))
+
+    async def step(self, name: str, work: Callable[[AsyncSession], Awaitable[Step]]) -> Step:
         """Run a step in the session with this name."""
         if name not in self._open or name in self._queued:  # a call must not overtake one of its session
             self._queued.append(name)
@@ -95,7 +109,7 @@ class _Sessions:
                 self._queued.remove(name)
         self._open.move_to_end(name)
         session = self._open[name]
-        step = await session.run(source, **given)
+        step = await work(session)
         if step.ended is not None:  # the next call with this name may come from another conversation
             session.report_loss(f"it {step.ended}")
         return step
@@ -153,12 +167,14 @@ def server(
     functions: Sequence[str] = (),
     *,
     keep: bool = False,
+    shell_tool: bool = False,
     **spec: Unpack[SessionSpec],
 ) -> MCPServer[None]:
     """Create an MCP server whose `run_python` tool runs snippets with the grants in `spec`.
 
     `network` lists the granted hosts, and `functions` lists the signatures of the granted objects. Both are
     shown to the language model, and by default taken from `spec`. With `keep`, sessions outlive the server.
+    `shell_tool` adds the tool `run_shell`, which needs the extra `shell` on the node.
     """
     sessions = _Sessions(node, spec, keep=keep)
     granted = describe_sandbox(spec, network=network, objects=functions)
@@ -199,6 +215,20 @@ def server(
             raise ToolError(join_texts(str(error))) from error
         return response(step, made.linked)
 
+    async def run_shell(
+        command: str, session: str = "default", stdin: str = "", cwd: str = "/"
+    ) -> Annotated[CallToolResult, dict[str, object]]:
+        try:
+            step = await sessions.step(
+                session or "default", lambda it: it.run_command(command, stdin=stdin, cwd=cwd)
+            )
+        except WetwareError as error:
+            raise ToolError(join_texts(str(error))) from error
+        return response(step, made.linked)
+
+    if shell_tool:
+        reachable = describe_sandbox({**spec, "capabilities": None, "values": None}, network=network)
+        made.tool(description=f"{_SHELL_DESCRIPTION}\n{lifetime}\n\n{reachable}")(run_shell)
     return made
 
 

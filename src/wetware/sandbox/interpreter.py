@@ -13,6 +13,7 @@ Invariants:
    delivers on every loop iteration, does not shorten the grace period.
 3. The interpreter ends when its block exits, or after `idle` seconds without a snippet.
 4. With `step_limits`, an interpreter that uses more CPU time between two snippets than one may is killed.
+5. Commands and file operations do not wait for snippets. For 3 and 4, they count as snippets.
 """
 
 from __future__ import annotations
@@ -20,15 +21,15 @@ from __future__ import annotations
 import asyncio
 import inspect
 import time
+from contextlib import asynccontextmanager
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from wetware.base import snippet_request
 from wetware.base.keyword_arguments import check_names, positive_count
 from wetware.base.renamed import renamed_keywords
 from wetware.base.uninterrupted import uninterrupted
-from wetware.base.units import parse_duration
 from wetware.capnp.client import Client
 from wetware.errors import ClosedError, LocalError
 from wetware.host.process import Process
@@ -56,16 +57,25 @@ from wetware.sandbox.run import (
 )
 from wetware.sandbox.session_streams import SessionStreams
 from wetware.sandbox.snapshots.saved import saved_sessions_of
-from wetware.sandbox.step_limits import MIN_CPU_BETWEEN_STEPS, CpuWatch, checked_step_limits
+from wetware.sandbox.step_limits import (
+    MIN_CPU_BETWEEN_STEPS,
+    CpuWatch,
+    checked_step_limits,
+    duration_in_seconds,
+    expire,
+)
 from wetware.sandbox.tracing import trace_calls, traced_snippet
 from wetware.spawn.spec import capability_of
 from wetware.spawn.waiting import timeout_excluding_approval_waits
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import AsyncIterator, Mapping, Sequence
 
     from wetware.process.reasons import ExitReason
+    from wetware.sandbox.commands import Commands
+    from wetware.sandbox.connection import Connection
+    from wetware.sandbox.files import Files
     from wetware.sandbox.snapshots.saved import SavedSession, Start
     from wetware.sandbox.traced_calls import TracedCalls
 
@@ -78,28 +88,15 @@ INTERRUPT_GRACE_SECONDS: Final = 1.0
 """How long an interrupted snippet may take to stop before the interpreter is killed."""
 
 
-def _duration_in_seconds(name: str, given: float | str) -> float:
-    """Convert the duration argument `name` to seconds. Raises `LocalError` if it is invalid."""
-    try:
-        return parse_duration(given) if isinstance(given, str) else float(given)
-    except ValueError as error:
-        raise LocalError(f"{name}: {error}") from None
-
-
 def expiry_time(after: float | str | None) -> float:
     """Return the Unix time at which a session expires, or 0 for never. Raises `LocalError`."""
-    return 0.0 if after is None else time.time() + _duration_in_seconds("expires", after)
+    return 0.0 if after is None else time.time() + duration_in_seconds("expires", after)
 
 
 def _snippet_request(source: str, name: str, inputs: dict[str, object]) -> bytes:
     if inputs:
         return encode_request({"source": source, "name": name, **inputs})
     return with_length_prefix(snippet_request.encode_persistent_request(source, name))
-
-
-async def _expire(limit: asyncio.Timeout, _why: Limit) -> None:
-    if not limit.expired():
-        limit.reschedule(0)
 
 
 class InterpreterSpec(RunSpec, total=False):
@@ -126,7 +123,13 @@ class Interpreter:
             interpreter's whole lifetime, except `output`, which applies to each snippet.
         start: The saved session to resume from.
         renewed: Whether to reseed the random number generators when resuming.
+
+    Attributes:
+        notice: With `keep` on a remote node, says if the name's previous interpreter was lost.
     """
+
+    notice = ""
+    _start_up_source = "None"
 
     def __init__(
         self,
@@ -138,11 +141,13 @@ class Interpreter:
         renewed: bool = False,
     ) -> None:
         check_names(spec, InterpreterSpec, "interpreter")
-        self._idle = _duration_in_seconds("idle", idle)
+        self._idle = duration_in_seconds("idle", idle)
         if "stdin" in spec:
             raise LocalError("each snippet has its own stdin: pass `stdin` to `run` instead")
         if "on_output" in spec:
             raise LocalError("an interpreter does not support on_output: read the output from each result")
+        if "shell" in spec or "cwd" in spec:
+            raise LocalError("`shell` and `cwd` apply to a single run: use the interpreter's `commands.run`")
         self._node = node
         self._spec = spec
         self._start, self._renewed = start, renewed
@@ -171,6 +176,10 @@ class Interpreter:
         self._calls: TracedCalls | None = None
         self._streams: SessionStreams  # set together with `_process`
         self._is_starting = False
+        self._startup: Result | None = None  # of the empty snippet, until the first real one reports it
+        self._ready = asyncio.Event()  # the process has its initial files, and is not being suspended
+        self._connection: Connection | None = None
+        self._uses = 0  # the commands and file operations in progress
         self._lock = asyncio.Lock()
         self._count = 0
         self._cpu_used: float | None = None  # the process's CPU time after the last snippet, if still current
@@ -205,19 +214,21 @@ class Interpreter:
             self._limits = self._limits_for_resumed_session(start)
             program: Any = await sessions.program(start, self._limits)
         self._calls = trace_calls(options)
+        options["limits"] = replace(self._limits, output=None)
         first = initial_request(self._token, options)
         # These are added after the first request is built, so that they do not become variables.
         options["capabilities"] |= export_capabilities(self._own_capabilities)[1]
-        options["limits"] = replace(self._limits, output=None)
         if self._start is None:
             program = await snippet_runner_for(self._node, options)
             first["persistent"] = True
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
-        self._process = await self._node.spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
-        self._streams = SessionStreams(self._process, self._token, self._output_limit)
+        spawn = getattr(self._node, "spawn_sandbox", self._node.spawn)
+        self._process = await spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
+        self._streams = SessionStreams(self._process, self._token, self._output_limit, self._limits.files)
         self._streams.exit.add_done_callback(self._stop_idle_watch)
         self._is_starting, self._cpu_used = True, None
+        self._connection = self._startup = None
         try:
             # Send this now, so that the interpreter is ready when the first snippet arrives.
             await self._streams.send(encode_request(first))
@@ -266,8 +277,70 @@ class Interpreter:
         """
         if self._process is None or not self._streams.exit.done():
             return None
-        reason: ExitReason = self._streams.exit.result()
+        reason: ExitReason = Killed() if self._streams.exit.cancelled() else self._streams.exit.result()
         return self._kill_reason if self._kill_reason is not None and isinstance(reason, Killed) else reason
+
+    @cached_property
+    def commands(self) -> Commands:
+        """Runs shell commands and programs on the session's files."""
+        from wetware.sandbox.commands import Commands
+
+        return Commands(
+            self._connect,
+            lambda: replace(self._step_limits, deadline=self._step_seconds, output=self._output_limit),
+            self._cpu_and_memory,
+            self._granted_clients,
+        )
+
+    @cached_property
+    def files(self) -> Files:
+        """Reads, writes and lists the session's files."""
+        from wetware.sandbox.files import Files
+
+        return Files(self._connect)
+
+    @asynccontextmanager
+    async def _connect(self) -> AsyncIterator[Connection]:
+        from wetware.sandbox.connection import Connection
+
+        self._uses += 1
+        try:
+            while not self._ready.is_set():
+                await self._wait_until_ready()
+            await self._check_alive()
+            self._stop_idle_watch()
+            self._connection = self._connection or Connection(self._process, self._wait_for_exit)
+            yield self._connection
+        finally:
+            self._uses -= 1
+            self._cpu_used = None  # the next snippet must not be charged for a command
+            if self._ready.is_set() and self.alive and not self._lock.locked():
+                self._start_idle_timer()
+
+    async def _wait_until_ready(self) -> None:
+        async def start_up() -> None:
+            async with self._lock:
+                await self._check_alive()
+                try:
+                    if self._is_starting:
+                        await self._start_up(DEFAULT_DEADLINE_SECONDS)
+                    self._ready.set()
+                finally:
+                    self._start_idle_timer()
+
+        # A snippet that has the lock starts the process itself, and may then wait for this very call.
+        tasks = asyncio.create_task(start_up()), asyncio.create_task(self._ready.wait())
+        try:
+            done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            for task in done:
+                task.result()
+        finally:
+            for task in tasks:
+                task.cancel()
+
+    async def _wait_for_exit(self) -> ExitReason:
+        await asyncio.wait([self._streams.exit])
+        return self.ended or Killed()
 
     async def run(
         self,
@@ -294,7 +367,7 @@ class Interpreter:
             ClosedError: The interpreter has ended; the message says why.
             LocalError: An argument is invalid.
         """
-        seconds = self._step_seconds if timeout is None else _duration_in_seconds("timeout", timeout)
+        seconds = self._step_seconds if timeout is None else duration_in_seconds("timeout", timeout)
         inputs: dict[str, object] = {}
         if (content := as_bytes(stdin)) or values or files or not isinstance(source, str):
             inputs = {
@@ -324,7 +397,7 @@ class Interpreter:
         """
         self._is_starting = False
         allowed = max(seconds, DEFAULT_DEADLINE_SECONDS) if self._has_step_limits else seconds
-        startup = await self._run(_snippet_request("None", "<start>", {}), allowed, None)
+        startup = await self._start_up(allowed)
         if not self.alive or (isinstance(startup.reason, Limit) and startup.reason.which == "deadline"):
             return startup
         result = await self._run(message, seconds, max_cpu)
@@ -335,10 +408,18 @@ class Interpreter:
             stderr_bytes=startup.stderr_bytes + result.stderr_bytes,
         )
 
+    async def _start_up(self, seconds: float) -> Result:
+        if self._startup is None:
+            self._startup = await self._run(
+                _snippet_request(self._start_up_source, "<start>", {}), seconds, None
+            )
+        self._ready.set()
+        return self._startup
+
     async def _check_alive(self) -> None:
         """Restart the interpreter's process if it is suspended, and raise `ClosedError` if it has ended.
 
-        The caller must hold the lock.
+        The caller must hold the lock, unless `_ready` is set.
         """
         await self._wake()
         if not self.alive:
@@ -434,7 +515,7 @@ class Interpreter:
             else:
                 async with timeout_excluding_approval_waits(seconds, self._granted_clients) as limit:
                     if max_cpu is not None:
-                        watch = CpuWatch(self._cpu_and_memory, used, max_cpu, partial(_expire, limit))
+                        watch = CpuWatch(self._cpu_and_memory, used, max_cpu, partial(expire, limit))
                     try:
                         if not is_sent:
                             await streams.send(message)
@@ -520,7 +601,7 @@ class Interpreter:
         if self._timer is None:  # a running timer is left alone, which is faster than replacing it
             self._timer = asyncio.get_running_loop().call_later(self._idle, self._check_idle)
         self._watch_cpu_between_steps(
-            DEFAULT_DEADLINE_SECONDS if self._is_starting else MIN_CPU_BETWEEN_STEPS
+            DEFAULT_DEADLINE_SECONDS if self._is_starting and self._startup is None else MIN_CPU_BETWEEN_STEPS
         )
 
     def _watch_cpu_between_steps(self, at_least: float) -> None:
@@ -528,7 +609,7 @@ class Interpreter:
         if not self._has_step_limits:
             return
         self._stop_idle_watch()
-        if not self._streams.exit.done():
+        if not self._streams.exit.done() and not self._uses:
             cpu = self._step_limits.cpu
             allowed = max(self._step_seconds if cpu is None else cpu, at_least)
             self._idle_watch = CpuWatch(self._cpu_and_memory, self._cpu_used, allowed, self._kill)
@@ -539,7 +620,7 @@ class Interpreter:
 
     def _check_idle(self) -> None:
         self._timer = None
-        if self._lock.locked():  # its holder starts the timer again, or closes the interpreter
+        if self._lock.locked() or self._uses:  # its user starts the timer again, or closes the interpreter
             return
         if (left := self._last_used + self._idle - time.monotonic()) > 0:
             self._timer = asyncio.get_running_loop().call_later(left, self._check_idle)

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LocalError, WetwareError
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, expiry_time
+from wetware.sandbox.snapshots.saved import saved_sessions_of
 from wetware.sandbox.snapshots.session_index import NoSessionError
 from wetware.wasm.limits import Limits
 
@@ -62,29 +63,39 @@ class NamedInterpreter(Interpreter):
 
     @property
     def _session_store(self) -> SessionStore:
-        # only a `Node` has named sessions
+        # a `RemoteNode` gets a subclass
         sessions: SessionStore = self._node.sessions  # type: ignore[attr-defined]
         return sessions
 
-    async def _start_process(self) -> None:
+    async def _take_name(self) -> Start | None:
+        """Lock the name unless this interpreter has it, and return the session that is saved under it."""
         kept = await self._session_store.index()
         if self._session_lock is None:
             self._session_lock = await asyncio.to_thread(kept.lock, self._name)
         try:
-            try:
-                found = await asyncio.to_thread(kept.find, self._name)
-                self._start: Any = found.cid
-                self._renewed = found.forked
-                given: Any = {
-                    name: what for name, what in self._full_spec.items() if name not in NEW_SESSION_ARGUMENTS
-                }
-                self._spec = given
-            except NoSessionError:
-                self._start, self._spec = None, self._full_spec
-            await super()._start_process()
-        except BaseException:
+            found = await asyncio.to_thread(kept.find, self._name)
+        except NoSessionError:
+            return None
+        self._renewed = found.forked
+        return found.cid
+
+    async def _store_under_name(self, taken: SavedSession) -> None:
+        await self._session_store.keep(taken, self._name, expires=expiry_time(self._expires))
+
+    async def _release_name(self) -> None:
+        if self._session_lock is not None:
             self._session_lock.release()
             self._session_lock = None
+
+    async def _start_process(self) -> None:
+        try:
+            self._start = await self._take_name()
+            omitted = () if self._start is None else NEW_SESSION_ARGUMENTS
+            given: Any = {name: what for name, what in self._full_spec.items() if name not in omitted}
+            self._spec = given
+            await super()._start_process()
+        except BaseException:
+            await self._release_name()
             raise
         self._suspended = False
 
@@ -106,12 +117,15 @@ class NamedInterpreter(Interpreter):
         async with self._lock:
             # while waiting for the lock
             is_used = time.monotonic() < self._last_used + self._idle / 2
-            if is_used or self._suspended or not self.alive:
+            if is_used or self._uses or self._suspended or not self.alive:
                 return
+            was_ready = self._ready.is_set()
             try:
                 await self._save_under_name()
             except WetwareError as error:
                 _log.warning("cannot save session %s, so it keeps running: %s", self._name, error)
+                if was_ready:
+                    self._ready.set()
                 self._start_idle_timer()
                 return
             self._suspended = True
@@ -119,9 +133,10 @@ class NamedInterpreter(Interpreter):
 
     async def _save_under_name(self) -> None:
         """Save the session. The caller must hold the lock."""
-        sessions = self._session_store
+        self._ready.clear()  # or a file that is written after the snapshot would be lost
+        sessions = saved_sessions_of(self._node)
         taken = await sessions.snapshot_from_capture(await self._capture_process(), self._limits)
-        await sessions.keep(taken, self._name, expires=expiry_time(self._expires))
+        await self._store_under_name(taken)
 
     async def close(self) -> None:
         """Save the session, and end its process."""
@@ -129,14 +144,14 @@ class NamedInterpreter(Interpreter):
             async with self._lock:
                 if not self._suspended:
                     try:
+                        if self._uses:  # a running command would prevent saving
+                            await asyncio.gather(*(each.kill() for each in self.commands.running))
                         if super().alive:
                             await self._save_under_name()
                     finally:
                         await super().close()
         finally:
-            if self._session_lock is not None:
-                self._session_lock.release()
-                self._session_lock = None
+            await self._release_name()
 
 
 def interpreter(

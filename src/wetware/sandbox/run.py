@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. A `str` is Python source, never a path.
+1. A `str` is Python source or a shell command, never a path.
 2. Time and output are always bounded: defaults apply if the caller sets no limit.
 3. No process of the run remains when the call returns, raises or is cancelled.
 """
@@ -95,6 +95,8 @@ class RunSpec(TypedDict, total=False):
         isolation: "process" to run in a separate operating-system process.
         on_output: Called with text from stdout and stderr as it is printed. It also receives the output of a
             run that is stopped, or whose node is lost.
+        shell: Whether the source is a command for `bash -c` instead of Python.
+        cwd: The working directory of that command.
     """
 
     stdin: str | bytes
@@ -115,6 +117,8 @@ class RunSpec(TypedDict, total=False):
     usage: Usage | None
     isolation: Literal["shared", "process"]
     on_output: Callable[[str], object] | None
+    shell: bool
+    cwd: str | None
 
 
 class Spawner(Protocol):
@@ -154,6 +158,8 @@ async def _run(node: Spawner, source: str | Path | Program | bytes, options: dic
     ):
         limits = replace(limits, deadline=seconds)
     on_output = options.pop("on_output", None)
+    if "shell" in options or "cwd" in options:
+        source = _apply_shell_options(node, source, options)
     if isinstance(source, str):
         reject_file_name(source)
     start = _start_snippet if isinstance(source, str) else _start_program
@@ -178,6 +184,22 @@ async def _run(node: Spawner, source: str | Path | Program | bytes, options: dic
         memory=info.memory if info is not None else 0,
         seconds=time.monotonic() - started,
     )
+
+
+def _apply_shell_options(
+    node: Spawner, source: str | Path | Program | bytes, options: dict[str, object]
+) -> str | Path | Program | bytes:
+    """Remove `shell` and `cwd` from `options`, and return what to run."""
+    from wetware.sandbox.shell_source import shell_source
+
+    cwd = options.pop("cwd", None)
+    if not options.pop("shell", False):
+        if cwd is not None:
+            raise LocalError("`cwd` needs `shell=True`: in Python source, call `os.chdir`")
+        return source
+    if check := getattr(node, "check_runs_commands", None):
+        check()
+    return shell_source(source, cwd)
 
 
 async def _start_program(
@@ -271,12 +293,14 @@ def initial_request(token: str, options: dict[str, Any]) -> dict[str, object]:
     The options that the request consumes are removed, so that only the arguments for `spawn` remain.
     """
     files = files_as_bytes(options.pop("files", None))
-    if (size := sum(map(len, files.values()))) > MAX_FILE_BYTES:
+    allowed = Limits.of(options.get("limits")).file_bytes
+    if (size := sum(map(len, files.values()))) > allowed:
         raise LimitError(
-            f"the files are too large: {size} bytes (maximum {MAX_FILE_BYTES}); use `dirs` for larger data",
+            f"the files are too large: {size} bytes (maximum {allowed}); use `dirs` for larger data, "
+            "or raise the limit `files`",
             limit="files",
             used=size,
-            allowed=MAX_FILE_BYTES,
+            allowed=allowed,
         )
     names, options["capabilities"] = export_capabilities(options.get("capabilities"))
     options.setdefault("name", _PROGRAM_NAME)
@@ -307,7 +331,7 @@ def apply_output_limit(reason: ExitReason, output: bytearray, errors: bytearray,
 @lru_cache(64)
 def _with_extra_output_for_reply(limits: Limits) -> Limits:
     """Return the limits of a snippet's process, with extra output allowance for the reply."""
-    return replace(limits, output=(limits.output or 0) + 2 * MAX_FILE_BYTES)
+    return replace(limits, output=(limits.output or 0) + MAX_FILE_BYTES + limits.file_bytes)
 
 
 def with_default_limits(limits: Limits | Mapping[str, Any] | None) -> Limits:

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["ActiveRun", "EndedRun", "read_until_eof"]
+__all__ = ["ActiveRun", "EndedRun", "OutputForwarder", "read_until_eof"]
 
 READ_CHUNK_BYTES: Final = 1 << 18
 STOP_GRACE_SECONDS: Final = 2.0
@@ -80,7 +80,7 @@ class ActiveRun:
         self.max_output = max_output
         self.output, self.errors = bytearray(), bytearray()
         self._forwarders = (
-            None if on_output is None else (_OutputForwarder(on_output, token), _OutputForwarder(on_output))
+            None if on_output is None else (OutputForwarder(on_output, token), OutputForwarder(on_output))
         )
         self._kill_task: asyncio.Future[Any] | None = None
 
@@ -193,7 +193,7 @@ class ActiveRun:
             self._kill_task.add_done_callback(_ignore_kill_error)
 
 
-class _OutputForwarder:
+class OutputForwarder:
     """Decodes one output stream incrementally, and passes new text to a callback.
 
     Args:

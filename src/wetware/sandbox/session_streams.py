@@ -11,13 +11,16 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.errors import BrokenError, ClosedError, RemoteError
 from wetware.host.process import Process
 from wetware.sandbox.replies import extract_reply
 from wetware.sandbox.running import read_until_eof
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 __all__ = ["SessionStreams"]
 
@@ -29,17 +32,21 @@ class SessionStreams:
         process: The process, whose three streams are pipes.
         token: The marker of its replies.
         max_output: The number of bytes that a snippet may print.
+        max_files: The process's limit `files`.
 
     Attributes:
         output, errors: What the current snippet has written to stdout and stderr.
         exit: The task that returns the process's exit reason.
+        on_wait: Called before each wait for more output of a snippet.
     """
 
-    def __init__(self, process: Any, token: str, max_output: int) -> None:
-        self._max_output, self._max_buffered = max_output, max_output + 2 * MAX_FILE_BYTES
+    def __init__(self, process: Any, token: str, max_output: int, max_files: int | None = None) -> None:
+        self._max_output = max_output
+        self._max_buffered = max_output + MAX_FILE_BYTES + (max_files or MAX_FILE_BYTES)
         self.output, self.errors = bytearray(), bytearray()
         self.exit = asyncio.create_task(process.monitor())
         self.exit.add_done_callback(self._wake)
+        self.on_wait: Callable[[], None] | None = None
         self._process = process
         self._token = token
         self._sources = (process.stdout, self.output), (process.stderr, self.errors)
@@ -112,6 +119,8 @@ class SessionStreams:
             is_replying = self._reply is not None or self._token.encode() in self.output
             if checked and size > self._max_output and not is_replying:
                 return None
+            if self.on_wait is not None:
+                self.on_wait()
             await self._next_output_or_exit()
             self._read_available()
         return reply

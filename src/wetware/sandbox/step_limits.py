@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 from dataclasses import fields
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.units import parse_duration
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Limit
 from wetware.wasm.limits import DEFAULT_LIMITS, Limits
@@ -18,13 +20,14 @@ from wetware.wasm.limits import DEFAULT_LIMITS, Limits
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
-__all__ = ["MIN_CPU_BETWEEN_STEPS", "CpuWatch", "checked_step_limits"]
+__all__ = ["MIN_CPU_BETWEEN_STEPS", "CpuWatch", "checked_step_limits", "duration_in_seconds", "expire"]
 
 MIN_CPU_BETWEEN_STEPS: Final = 1.0
 """The seconds of CPU time that an interpreter may always use after a reply, for example to free memory."""
 _STEP_LIMITS: Final = ("deadline", "cpu", "output")
 _BUSY_CHECK_SECONDS: Final = 0.01
 _IDLE_CHECK_SECONDS: Final = 0.25
+_CORES: Final = max(8, os.cpu_count() or 1)  # a remote node may have more than this machine
 
 
 def checked_step_limits(given: Limits | Mapping[str, object] | None) -> Limits:
@@ -34,6 +37,20 @@ def checked_step_limits(given: Limits | Mapping[str, object] | None) -> Limits:
         if name not in _STEP_LIMITS and getattr(limits, name) != getattr(DEFAULT_LIMITS, name):
             raise LocalError(f"step_limits takes only {', '.join(_STEP_LIMITS)}: pass {name} in `limits`")
     return limits
+
+
+def duration_in_seconds(name: str, given: float | str) -> float:
+    """Convert the duration argument `name` to seconds. Raises `LocalError` if it is invalid."""
+    try:
+        return parse_duration(given) if isinstance(given, str) else float(given)
+    except ValueError as error:
+        raise LocalError(f"{name}: {error}") from None
+
+
+async def expire(limit: asyncio.Timeout, _why: Limit) -> None:
+    """Make a timeout expire now: the `stop` of a `CpuWatch` over a step."""
+    if not limit.expired():
+        limit.reschedule(0)
 
 
 class CpuWatch:
@@ -62,7 +79,7 @@ class CpuWatch:
         self.task = asyncio.create_task(self._watch(used, allowed))
 
     async def _watch(self, start: float | None, allowed: float) -> None:
-        used, delay = 0.0, 0.0 if start is None else allowed
+        used, delay = 0.0, 0.0 if start is None else allowed / _CORES
         while used <= allowed:
             await asyncio.sleep(delay)
             before = used
@@ -70,9 +87,11 @@ class CpuWatch:
                 total, _ = await self._measure()
                 start = total if start is None else start
                 used = total - start
-            # Threads take turns, so CPU time passes no faster than real time. Without the minimum, a process
-            # that sleeps just below its limit would keep the host busy.
-            delay = max(allowed - used, _IDLE_CHECK_SECONDS if used == before else _BUSY_CHECK_SECONDS)
+            # Subprocesses can use all cores at once. Without the minimum, a process that sleeps just below
+            # its limit would keep the host busy.
+            delay = max(
+                (allowed - used) / _CORES, _IDLE_CHECK_SECONDS if used == before else _BUSY_CHECK_SECONDS
+            )
         self.exceeded = Limit("cpu", used, allowed)
         with contextlib.suppress(WetwareError):  # the process was lost with its node
             await self._stop(self.exceeded)

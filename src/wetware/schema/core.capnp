@@ -29,7 +29,7 @@ struct Session {
     # The host name, as reported by the operating system.
     revision @7 :UInt16;
     # The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
-    # `wetware.guest.granted` in Python programs.
+    # `wetware.guest.granted` in Python programs; 2 adds subprocesses.
     coreOnly @9 :Bool;
     # True if the node runs without the built-in features, such as the key-value store and jobs.
     maxOutput @10 :UInt64;
@@ -76,7 +76,8 @@ interface Executor {
   # `Session.dialKey`, the caller counts as a program, and gets only the capabilities meant for programs.
   # A client that has logged in without `sendsDialKey` needs no key on the connection of that login.
 
-  spawn @5 (request :SpawnRequest) -> (process :Process.Process, isolated :Bool, end :End, started :Started);
+  spawn @5 (request :SpawnRequest)
+    -> (process :Process.Process, isolated :Bool, end :End, started :Started, sandbox :Capability);
   # Run a program with POSIX-style arguments and only the resources that the request lists. `isolated` is true
   # if it runs in its own operating-system process; nodes without that feature return false. If `request.soon`
   # is set and the process ends quickly, `end` is returned instead of `process`. `started` accompanies
@@ -169,6 +170,9 @@ struct SpawnRequest {
   # Wait briefly for the process to end and return its result, so that a short run needs only one call.
   state @21 :State;
   # Resume from this snapshot instead of starting a program.
+  sandbox @22 :Bool;
+  # Also return the `sandbox.capnp:Sandbox` of a Python program. It is null if the caller is a program, and
+  # from older nodes.
 
   struct Directory {
     path @0 :Text;
@@ -254,6 +258,11 @@ struct Limits {
   totalCpu @8 :Float64;
   # The `total` limits apply to the process and its descendants together. With 0, only its ancestors' limits
   # apply.
+
+  files @9 :UInt64;
+  # The size of a sandbox's in-memory files.
+  subprocesses @10 :UInt32;
+  # The number of a sandbox's live subprocesses plus one, so that 1 allows none.
 }
 
 interface MonitorHandler {

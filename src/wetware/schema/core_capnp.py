@@ -128,7 +128,7 @@ class Session_Local(_rt.StructReader, size=(4, 8), id=0xbce33359b4dd6c02):
     server: _rt.UInt64 = _rt.at(0, doc="""The random number that the node chose when it started.""")
     host: _rt.Text = _rt.at(1, doc="""The host name, as reported by the operating system.""")
     revision: _rt.UInt16 = _rt.at(4, doc="""The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
-    `wetware.guest.granted` in Python programs.
+    `wetware.guest.granted` in Python programs; 2 adds subprocesses.
     """)
     core_only: _rt.Bool = _rt.at(80, doc="""True if the node runs without the built-in features, such as the key-value store and jobs.""")
     max_output: _rt.UInt64 = _rt.at(2)
@@ -284,7 +284,7 @@ class Executor_SpawnParams_Builder(Executor_SpawnParams, _rt.StructBuilder):
     __slots__ = ()
     init_request: _rt.InitStruct[SpawnRequest_Builder] = _rt.init("request")
 
-class Executor_SpawnResults(_rt.StructReader, size=(1, 3), id=0xe07113a66bea48db):
+class Executor_SpawnResults(_rt.StructReader, size=(1, 4), id=0xe07113a66bea48db):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Executor_SpawnResults_Builder"
     process: _rt.Interface[process_capnp.Process, process_capnp.Process_Server] = _rt.at(0)
@@ -293,6 +293,7 @@ class Executor_SpawnResults(_rt.StructReader, size=(1, 3), id=0xe07113a66bea48db
     has_end = _rt.has("end")
     started: _rt.Struct[Started, Started_Builder, Started_Fields] = _rt.at(2)
     has_started = _rt.has("started")
+    sandbox: _rt.Capability = _rt.at(3)
     @staticmethod
     def new(**fields: _rt.Unpack[Executor_SpawnResults_Fields]) -> Executor_SpawnResults_Builder:
         return _rt.new_message(Executor_SpawnResults_Builder, fields)
@@ -303,6 +304,7 @@ class Executor_SpawnResults_Builder(Executor_SpawnResults, _rt.StructBuilder):
 class Executor_SpawnResults_Pipeline(_rt.Pipeline):
     __slots__ = ()
     process: _rt.Pipelined[process_capnp.Process] = _rt.pipelined(0)
+    sandbox: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(3)
 class Executor_SpawnResults_Promise(Executor_SpawnResults_Pipeline, _rt.PendingCall[Executor_SpawnResults]): __slots__ = ()
 
 class Executor_FindParams(_rt.StructReader, size=(1, 0), id=0xcad0ff76692b378f):
@@ -738,6 +740,9 @@ class SpawnRequest(_rt.StructReader, size=(2, 12), id=0xf69d33cffa6b4459):
     isolated: _rt.Bool = _rt.at(67, doc="""Run it in its own confined operating-system process, as a second isolation layer.""")
     soon: _rt.Bool = _rt.at(68, doc="""Wait briefly for the process to end and return its result, so that a short run needs only one call.""")
     state: _rt.Interface[State, State_Server] = _rt.at(11, doc="""Resume from this snapshot instead of starting a program.""")
+    sandbox: _rt.Bool = _rt.at(69, doc="""Also return the `sandbox.capnp:Sandbox` of a Python program. It is null if the caller is a program, and
+    from older nodes.
+    """)
     @staticmethod
     def new(**fields: _rt.Unpack[SpawnRequest_Fields]) -> SpawnRequest_Builder:
         return _rt.new_message(SpawnRequest_Builder, fields)
@@ -874,7 +879,7 @@ class Volume_Server(_rt.Server, client=Volume):
         self, *, context: _rt.CallContext,
     ) -> _rt.Returns[Volume_WritableResults, Volume_WritableResults_Fields]: ...
 
-class Limits(_rt.StructReader, size=(8, 0), id=0x9e2a19844d93b659):
+class Limits(_rt.StructReader, size=(9, 0), id=0x9e2a19844d93b659):
     """The resource limits of a process. 0 selects the node's default, which is finite for memory, children and
     descriptors.
     """
@@ -891,6 +896,8 @@ class Limits(_rt.StructReader, size=(8, 0), id=0x9e2a19844d93b659):
     total_cpu: _rt.Float64 = _rt.at(7, doc="""The `total` limits apply to the process and its descendants together. With 0, only its ancestors' limits
     apply.
     """)
+    files: _rt.UInt64 = _rt.at(8, doc="""The size of a sandbox's in-memory files.""")
+    subprocesses: _rt.UInt32 = _rt.at(11, doc="""The number of a sandbox's live subprocesses plus one, so that 1 allows none.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Limits_Fields]) -> Limits_Builder:
         return _rt.new_message(Limits_Builder, fields)
@@ -1083,6 +1090,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Executor_SpawnResults_Fields = _rt.TypedDict("Executor_SpawnResults_Fields", {
         "process": "process_capnp.Process | process_capnp.Process_Server | None", "isolated": "bool",
         "end": "End | End_Fields", "started": "Started | Started_Fields",
+        "sandbox": "_rt.AnyClient | _rt.AnyServer | None",
     }, total=False)
     Executor_FindParams_Fields = _rt.TypedDict("Executor_FindParams_Fields", {"pid": "int"}, total=False)
     Executor_FindResults_Fields = _rt.TypedDict("Executor_FindResults_Fields", {
@@ -1145,7 +1153,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "parent": "process_capnp.Process | process_capnp.Process_Server | None",
         "source": "process_capnp.BytecodeCache | process_capnp.BytecodeCache_Server | None",
         "dirs": "_rt.Iterable[SpawnRequest_Directory | SpawnRequest_Directory_Fields]", "numbered": "bool",
-        "isolated": "bool", "soon": "bool", "state": "State | State_Server | None",
+        "isolated": "bool", "soon": "bool", "state": "State | State_Server | None", "sandbox": "bool",
     }, total=False)
     Started_Fields = _rt.TypedDict("Started_Fields", {
         "pid": "int", "time": "int", "cid": "_rt.Bytes",
@@ -1170,6 +1178,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Limits_Fields = _rt.TypedDict("Limits_Fields", {
         "memory": "int", "deadline": "float", "cpu": "float", "output": "int", "children": "int",
         "descriptors": "int", "total_processes": "int", "total_memory": "int", "total_cpu": "float",
+        "files": "int", "subprocesses": "int",
     }, total=False)
     MonitorHandler_EndedParams_Fields = _rt.TypedDict("MonitorHandler_EndedParams_Fields", {
         "reason": "process_capnp.ExitReason | process_capnp.ExitReason_Fields | None",

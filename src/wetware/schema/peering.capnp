@@ -3,6 +3,7 @@
 
 using Blobs = import "blobs.capnp";
 using Core = import "core.capnp";
+using Kept = import "kept.capnp";
 using Process = import "process.capnp";
 using Questions = import "questions.capnp";
 using Store = import "store.capnp";
@@ -46,6 +47,9 @@ interface Peering {
 
   questions @8 (account :Data) -> (questions :Questions.Questions);
   # Return this node's approval requests for an account that the calling node vouches for.
+
+  sandboxes @9 (account :Data) -> (sandboxes :Kept.Sandboxes);
+  # Return the kept sandboxes of an account that the calling node vouches for.
 
   struct Found {
     union {

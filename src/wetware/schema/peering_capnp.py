@@ -199,6 +199,28 @@ class Peering_QuestionsResults_Pipeline(_rt.Pipeline):
     questions: _rt.Pipelined[questions_capnp.Questions] = _rt.pipelined(0)
 class Peering_QuestionsResults_Promise(Peering_QuestionsResults_Pipeline, _rt.PendingCall[Peering_QuestionsResults]): __slots__ = ()
 
+class Peering_SandboxesParams(_rt.StructReader, size=(0, 1), id=0x84771b3f71eab5d4):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Peering_SandboxesParams_Builder"
+    account: _rt.Data = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Peering_SandboxesParams_Fields]) -> Peering_SandboxesParams_Builder:
+        return _rt.new_message(Peering_SandboxesParams_Builder, fields)
+class Peering_SandboxesParams_Builder(Peering_SandboxesParams, _rt.StructBuilder): __slots__ = ()
+
+class Peering_SandboxesResults(_rt.StructReader, size=(0, 1), id=0x8e03e389a70e479a):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Peering_SandboxesResults_Builder"
+    sandboxes: _rt.Interface[kept_capnp.Sandboxes, kept_capnp.Sandboxes_Server] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Peering_SandboxesResults_Fields]) -> Peering_SandboxesResults_Builder:
+        return _rt.new_message(Peering_SandboxesResults_Builder, fields)
+class Peering_SandboxesResults_Builder(Peering_SandboxesResults, _rt.StructBuilder): __slots__ = ()
+class Peering_SandboxesResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    sandboxes: _rt.Pipelined[kept_capnp.Sandboxes] = _rt.pipelined(0)
+class Peering_SandboxesResults_Promise(Peering_SandboxesResults_Pipeline, _rt.PendingCall[Peering_SandboxesResults]): __slots__ = ()
+
 class Peering(_rt.Client, id=0x85c191f63af930c8):
     """Issued to one peer node, which is identified by its key."""
     __slots__ = ()
@@ -221,6 +243,8 @@ class Peering(_rt.Client, id=0x85c191f63af930c8):
     StoreResults: _rt.TypeAlias = "Peering_StoreResults"
     QuestionsParams: _rt.TypeAlias = "Peering_QuestionsParams"
     QuestionsResults: _rt.TypeAlias = "Peering_QuestionsResults"
+    SandboxesParams: _rt.TypeAlias = "Peering_SandboxesParams"
+    SandboxesResults: _rt.TypeAlias = "Peering_SandboxesResults"
     Server: _rt.TypeAlias = "Peering_Server"
     @_rt.method(0)
     def session_for(self, **params: _rt.Unpack[Peering_SessionForParams_Fields]) -> Peering_SessionForResults_Promise:
@@ -273,6 +297,10 @@ class Peering(_rt.Client, id=0x85c191f63af930c8):
     def questions(self, **params: _rt.Unpack[Peering_QuestionsParams_Fields]) -> Peering_QuestionsResults_Promise:
         """Return this node's approval requests for an account that the calling node vouches for."""
         ...
+    @_rt.method(9)
+    def sandboxes(self, **params: _rt.Unpack[Peering_SandboxesParams_Fields]) -> Peering_SandboxesResults_Promise:
+        """Return the kept sandboxes of an account that the calling node vouches for."""
+        ...
 class Peering_Server(_rt.Server, client=Peering):
     __slots__ = ()
     @_rt.abstractmethod
@@ -312,6 +340,10 @@ class Peering_Server(_rt.Server, client=Peering):
     async def questions(
         self, *, account: memoryview, context: _rt.CallContext,
     ) -> _rt.Returns[Peering_QuestionsResults, Peering_QuestionsResults_Fields]: ...
+    @_rt.abstractmethod
+    async def sandboxes(
+        self, *, account: memoryview, context: _rt.CallContext,
+    ) -> _rt.Returns[Peering_SandboxesResults, Peering_SandboxesResults_Fields]: ...
 
 class LinkEnd_LinkParams(_rt.StructReader, size=(2, 1), id=0xb7197bbb0c9b2a92):
     __slots__ = ()
@@ -410,6 +442,10 @@ if _rt.TYPE_CHECKING:
 else:
     core_capnp = _rt.schema_module(globals(), 'core.capnp', 'core_capnp', 0xe82706a772b0927b)
 if _rt.TYPE_CHECKING:
+    from . import kept_capnp
+else:
+    kept_capnp = _rt.schema_module(globals(), 'kept.capnp', 'kept_capnp', 0xe4a7c2d91b6f3a85)
+if _rt.TYPE_CHECKING:
     from . import process_capnp
 else:
     process_capnp = _rt.schema_module(globals(), 'process.capnp', 'process_capnp', 0x9a51e53177277763)
@@ -468,6 +504,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Peering_QuestionsResults_Fields = _rt.TypedDict("Peering_QuestionsResults_Fields", {
         "questions": "questions_capnp.Questions | questions_capnp.Questions_Server | None",
+    }, total=False)
+    Peering_SandboxesParams_Fields = _rt.TypedDict("Peering_SandboxesParams_Fields", {
+        "account": "_rt.Bytes | None",
+    }, total=False)
+    Peering_SandboxesResults_Fields = _rt.TypedDict("Peering_SandboxesResults_Fields", {
+        "sandboxes": "kept_capnp.Sandboxes | kept_capnp.Sandboxes_Server | None",
     }, total=False)
     LinkEnd_LinkParams_Fields = _rt.TypedDict("LinkEnd_LinkParams_Fields", {
         "id": "int", "pid": "int", "witness": "Witness | Witness_Server | None",

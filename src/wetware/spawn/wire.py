@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 __all__ = ["PROTOCOL_REVISION", "decode_spawn_arguments", "new_spawn_request", "session_arguments"]
 
-PROTOCOL_REVISION: Final = 1
+PROTOCOL_REVISION: Final = 2
 """The protocol revision offered to clients and guests (`core.capnp:Session.local`)."""
 
 _OUTPUT_MODES_TO_WIRE: Final = {
@@ -140,6 +140,8 @@ def _output_mode_to_wire(kind: Any, *, inherits: bool) -> SpawnRequest.Output:
 def _limits_to_wire(limits: Limits | Limits_Fields | None) -> Limits_Fields:
     """Return the limits that differ from the defaults. The node caps them at the spawner's limits."""
     if limits is None or not is_dataclass(limits):
+        if limits and (count := limits.get("subprocesses")) is not None:
+            return {**limits, "subprocesses": count + 1}  # 0 would select the default
         return limits or {}
     return _non_default_limits(limits)
 
@@ -150,6 +152,8 @@ def _non_default_limits(limits: Limits) -> Limits_Fields:
     for name in (limit.name for limit in fields(limits)):
         value = getattr(limits, name)
         if value is not None and value != getattr(default, name):
+            if name == "subprocesses":
+                value += 1
             if not value:
                 raise LocalError(
                     f"a limit of 0 on {name} is not supported for a remote process; use a positive value"

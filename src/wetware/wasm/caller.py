@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from wetware.wasm.buffered_output import BufferedGuestOutput
     from wetware.wasm.image_memory import ImageMemory
     from wetware.wasm.limits import Limits
+    from wetware.wasm.posix.process import SandboxProcess
     from wetware.wasm.program import Program
     from wetware.wasm.stacks import StackUsage
     from wetware.wasm.streams.channel import Channel
@@ -92,6 +93,8 @@ class Caller(Waker, Protocol):
         has_own_data: Whether a component has made a host call that other processes could not share.
         handles: A component's resource table.
         threads: The scheduler of a Python process's threads; None until it creates one or waits for a lock.
+        posix: Its place in a sandbox with subprocesses; None until it needs one (`posix/sandbox.py`).
+        subprocess_ns: The CPU time of its subprocesses, in nanoseconds.
         keep: State that the program stores for this process, such as its router.
         for_host: Whether memory that the engine allocates now belongs to the host, and so is not counted.
         memory_bytes, max_memory: The total size of the process's memories and the maximum size, in bytes.
@@ -123,6 +126,8 @@ class Caller(Waker, Protocol):
     has_own_data: bool
     handles: Any
     threads: Threads | None
+    posix: SandboxProcess | None
+    subprocess_ns: int
     keep: Any
     on_rest: IdleCallback | None
     for_host: bool

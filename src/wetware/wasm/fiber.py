@@ -39,6 +39,8 @@ if TYPE_CHECKING:
     from wetware.process.budget import Budgets
     from wetware.wasm.caller import IdleCallback
     from wetware.wasm.image_memory import ImageMemory
+    from wetware.wasm.posix.launcher import Launcher
+    from wetware.wasm.posix.process import SandboxProcess
     from wetware.wasm.preemption import Clock
     from wetware.wasm.program import Program
     from wetware.wasm.stacks import StackUsage
@@ -85,6 +87,9 @@ class FiberScheduler(Protocol):
 
     def charge_memory_growth(self, fiber: Fiber) -> Limit | None:
         """Charge a fiber's memory growth to its node. Return the limit that would be exceeded, if any."""
+
+    def launcher_for(self, fiber: Fiber, /) -> Launcher:
+        """Return a launcher for a fiber's subprocesses. Raises `LocalError` if it cannot have any."""
 
 
 class Fiber(FiberStreams):
@@ -137,7 +142,7 @@ class Fiber(FiberStreams):
             "refused_memory",
         ),
         *("reserved", "short_slices", "short_writes", "stacks", "state", "suspended", "threads", "unchanged"),
-        *("waiting_for", "wanted", "wasi", "woken", "yield_now"),
+        *("errands", "posix", "subprocess_ns", "waiting_for", "wanted", "wasi", "woken", "yield_now"),
     )
 
     def __init__(
@@ -205,6 +210,9 @@ class Fiber(FiberStreams):
         self.interrupt: Callable[[], None] | None = None
         self.on_rest: IdleCallback | None = None
         self.threads: Threads | None = None
+        self.posix: SandboxProcess | None = None
+        self.subprocess_ns = 0
+        self.errands: tuple[Callable[[], None], ...] = ()  # to be called before the next slice, by its thread
 
     def assign_to_process(
         self, limits: Limits, stdin: Input, stdout: Output, stderr: Output, wasi: WasiSetup, owner: Any
@@ -222,6 +230,12 @@ class Fiber(FiberStreams):
     @property
     def has_files(self) -> bool:
         return self.wasi is not None and bool(self.wasi.directories)
+
+    @property
+    def may_wait_for_disk(self) -> bool:
+        """Whether the process or its sandbox was granted a directory."""
+        wasi = self.wasi if self.posix is None else self.posix.sandbox.root_fiber.wasi
+        return wasi is not None and bool(wasi.directories)
 
     @property
     def size(self) -> int:
@@ -247,6 +261,10 @@ class Fiber(FiberStreams):
         """Make the fiber runnable if it is waiting. Thread-safe."""
         self._scheduler.wake(self)
 
+    def new_launcher(self) -> Launcher:
+        """Return a launcher for the process's subprocesses. Raises `LocalError` if it cannot have any."""
+        return self._scheduler.launcher_for(self)
+
     def call_on_loop(self, callback: Callable[[], object]) -> None:
         """Schedule `callback` on the event loop.
 
@@ -265,13 +283,15 @@ class Fiber(FiberStreams):
     def interrupt_if_requested(self) -> bool:
         """Interrupt the guest if the host has requested it, and return whether the guest was interrupted.
 
-        The host makes the request by writing to the guest's stdin or closing it.
+        The host makes the request by writing to the guest's stdin or closing it. A pending signal from
+        another process of its sandbox also interrupts it.
 
         Does nothing unless the guest has enabled interrupts. Only the main thread is interrupted.
         """
-        if self.interrupt is None or self.inputs[0].available(self) is None:
+        if self.interrupt is not None and self.inputs[0].available(self) is not None:
+            self.interrupt()
+        elif (posix := self.posix) is None or posix.deliver is None or not posix.deliver():
             return False
-        self.interrupt()
         return self.threads is None or self.threads.current is self.threads.main
 
     def wake_at(self, deadline: int) -> None:
@@ -340,8 +360,14 @@ class Fiber(FiberStreams):
             store = self.store
             if store is None:
                 store = self._create_store_and_instantiate()
-            elif self.interrupt is not None and store.is_calling:  # an idle guest is about to read that input
+            elif (self.interrupt or self.posix) and store.is_calling:  # an idle guest will read that input
                 self.interrupt_if_requested()
+                if (posix := self.posix) is not None and posix.on_signal is not None and posix.pending:
+                    posix.on_signal()
+            if self.errands:
+                errands, self.errands = self.errands, ()
+                for errand in errands:
+                    errand()
             if self.attempt is not None:
                 # The epoch may have advanced while the guest waited, which would end this slice at its start.
                 store.renew_time_slice()
@@ -394,6 +420,8 @@ class Fiber(FiberStreams):
             self.host_ns = 0
             if self.stacks is not None and self.cpu_ns >= self.stacks.due_ns:
                 self.over = self.stacks.charge(self) or self.over
+            if self.posix is not None:
+                self.posix.sandbox.charge_slice(self, spent)
 
     def next_phase(self, store: Store) -> bool:
         """Collect the result of the phase that has just finished, such as instantiation, and start the next.
@@ -414,6 +442,8 @@ class Fiber(FiberStreams):
 
         Returns the final exit reason, which may name a limit that caused the exit.
         """
+        if (posix := self.posix) is not None and posix is posix.sandbox.root:
+            posix.sandbox.close(reason)
         if self.threads is not None:  # before the main thread's store, which owns their memory
             self.threads.close()
             self.threads = None
@@ -437,12 +467,20 @@ class Fiber(FiberStreams):
         self.program.release_instance(self)
         self.network = self.keep = self.attempt = self.waiting_for = None
         self.arguments = ()
+        if posix is not None and posix is not posix.sandbox.root:
+            posix.on_fiber_closed(self, reason)
         self.close_streams()
         return reason
 
     # --- memory accounting ---
     def charge_memory(self, more: int) -> bool:
         """Account for `more` bytes of memory (negative to release). Return False if a limit refuses them."""
+        if (posix := self.posix) is not None:
+            return posix.sandbox.usage.charge_memory(self, more)
+        return self.charge_own_memory(more)
+
+    def charge_own_memory(self, more: int) -> bool:
+        """Like `charge_memory`, without regard to the other processes of a sandbox."""
         if self.memory_bytes + more > self.max_memory:
             self.refused_memory = True
             return False

@@ -13,7 +13,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from threading import get_ident
 from typing import TYPE_CHECKING, Final
 
@@ -46,19 +46,25 @@ def raise_off_the_stack(error: BaseException) -> None:
 
 
 def host_function(
-    name: str, attempt: Attempt, *, inline: bool, shortcut: Attempt | None = None
+    name: str,
+    attempt: Attempt,
+    *,
+    inline: bool,
+    shortcut: Attempt | None = None,
+    table: Mapping[str, tuple[str, ...]] = abi.PARAMETERS,
 ) -> CoreCallback:
     """Create a function that core modules import. It is never freed, so create each function once.
 
     Args:
-        name: The function of WASI preview 1 whose type it has.
+        name: The function of `table` whose type it has.
         attempt: Performs the call, given the fiber and the arguments as unsigned integers. Returns an errno,
             or None for "would block; the fiber will be woken".
         inline: Whether the first attempt is made inside the callback (invariant 4).
         shortcut: Like `attempt`, but always tried inside the callback. It returns None for other cases.
+        table: The kinds of each function's parameters.
     """
     current, ident = CURRENT_FIBERS, get_ident
-    limits = [(at, abi.LIMITS[kind]) for at, kind in enumerate(abi.PARAMETERS[name]) if kind in abi.LIMITS]
+    limits = [(at, abi.LIMITS[kind]) for at, kind in enumerate(table[name]) if kind in abi.LIMITS]
 
     def on_call(store: Store, arguments: tuple[int, ...]) -> None:
         caller = current[ident()]
@@ -75,4 +81,4 @@ def host_function(
         if errno is not None and errno != abi.EAGAIN:
             caller.complete_call(errno)
 
-    return CoreCallback(abi.SIGNATURES[name], on_call, raise_off_the_stack, returns=name != "proc_exit")
+    return CoreCallback(abi.signature(table[name]), on_call, raise_off_the_stack, returns=name != "proc_exit")

@@ -68,6 +68,9 @@ class Limits:
         total_memory: The maximum bytes of memory in its subtree; None for no limit.
         total_cpu: The maximum seconds of CPU time for its subtree; None for no limit. When that CPU time is
             used up, the process and all its descendants end.
+        subprocesses: The maximum number of live subprocesses; 0 turns them off. They also count as
+            `children`, and share the process's `memory`, `cpu` and `output`.
+        files: The maximum bytes in a snippet's in-memory files outside `/tmp`; None for 16 MiB.
     """
 
     memory: int = 256 * MIB
@@ -79,6 +82,8 @@ class Limits:
     total_processes: int | None = None
     total_memory: int | None = None
     total_cpu: float | None = None
+    subprocesses: int | None = None
+    files: int | None = None
 
     if TYPE_CHECKING:  # arguments may be text, attributes are numbers
 
@@ -94,6 +99,8 @@ class Limits:
             total_processes: int | None = ...,
             total_memory: int | str | None = ...,
             total_cpu: float | str | None = ...,
+            subprocesses: int | None = ...,
+            files: int | str | None = ...,
         ) -> None: ...
 
     @classmethod
@@ -137,6 +144,13 @@ class Limits:
         return Budget(self.total_processes, self.total_memory, self.total_cpu)
 
     @property
+    def file_bytes(self) -> int:
+        """The maximum size of a snippet's in-memory files outside `/tmp`."""
+        from wetware.base.snippet_request import MAX_FILE_BYTES  # not needed to run a core module
+
+        return MAX_FILE_BYTES if self.files is None else min(self.files, self.memory)
+
+    @property
     def own(self) -> Limits:
         """A copy without the `total_` limits, for a child process that already shares its parent's budget."""
         from dataclasses import replace  # slow to import, and not needed by `ww run`
@@ -144,9 +158,9 @@ class Limits:
         return replace(self, total_processes=None, total_memory=None, total_cpu=None)
 
 
-_SIZE_FIELDS: Final = ("memory", "output", "total_memory")
+_SIZE_FIELDS: Final = ("memory", "output", "total_memory", "files")
 _DURATION_FIELDS: Final = ("deadline", "cpu", "total_cpu")
 _INTEGER_FIELDS: Final = ("memory", "children", "descriptors")
-_OPTIONAL_INTEGER_FIELDS: Final = ("output", "total_processes", "total_memory")
+_OPTIONAL_INTEGER_FIELDS: Final = ("output", "total_processes", "total_memory", "subprocesses", "files")
 
 DEFAULT_LIMITS: Final = Limits()

@@ -131,7 +131,11 @@ class LoopThread:
 
         `polling` is the number of busy threads to ignore.
         """
-        if fiber.short_slices < SHORT_SLICES_FOR_AFFINITY or fiber.program.debt > 0 or fiber.has_files:
+        if (
+            fiber.short_slices < SHORT_SLICES_FOR_AFFINITY
+            or fiber.program.debt > 0
+            or fiber.may_wait_for_disk
+        ):
             return False
         if fiber.ns_per_response <= self.thresholds.tiny:
             return True
@@ -145,7 +149,7 @@ class LoopThread:
         Call this on that thread. See invariant 1 in the module docstring.
         """
         program = fiber.program
-        if not program.brief or fiber.suspended or fiber.has_files:
+        if not program.brief or fiber.suspended or fiber.may_wait_for_disk:
             return False
         # For such a program, `brief` excludes the startup, which would block the loop here.
         if program.reads_first and not fiber.store:

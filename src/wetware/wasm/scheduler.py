@@ -28,7 +28,7 @@ from collections.abc import Callable
 from functools import partial
 from itertools import compress
 from queue import SimpleQueue
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Limit, Trapped
@@ -40,6 +40,9 @@ from wetware.wasm.node_memory import NodeMemory
 from wetware.wasm.preemption import Clock
 from wetware.wasm.signal_mask import SignalMask
 from wetware.wasm.thread_hop import LoopThreadThresholds, measure_thread_switches, median_thread_switch_ns
+
+if TYPE_CHECKING:
+    from wetware.wasm.posix.launcher import Launcher
 
 __all__ = ["Scheduler"]
 
@@ -59,6 +62,9 @@ class Scheduler:
         on_end: Called on the event loop with each ended fiber and its exit reason, after its store is
             released.
     """
+
+    launcher_for: Callable[[Fiber], Launcher]
+    """Returns a launcher for a fiber's subprocesses. Set by the executor."""
 
     def __init__(
         self,
@@ -215,7 +221,8 @@ class Scheduler:
                 self._enqueue(fiber, self._woken)
 
     def _enforce_deadline(self, fiber: Fiber) -> None:
-        if fiber.deadline is not None and (left := fiber.deadline.seconds_left(fiber.cpu_ns / 1e9)):
+        cpu = (fiber.cpu_ns + fiber.subprocess_ns) / 1e9
+        if fiber.deadline is not None and (left := fiber.deadline.seconds_left(cpu)):
             self.clock.set_fiber_deadline(fiber, time.monotonic_ns() + int(left * 1e9))
             return
         self.end(fiber, Limit("deadline", fiber.limits.deadline, fiber.limits.deadline))

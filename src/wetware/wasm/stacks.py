@@ -129,6 +129,8 @@ class StackUsage:
             self._charged += more
         elif (excess := process.memory_bytes + more - process.max_memory) > 0:
             return Limit("memory", process.limits.memory + excess, process.limits.memory)
+        elif more > 0 and process.posix is not None:  # the rest of its sandbox holds the memory
+            return Limit("memory", None, process.limits.memory)
         return None
 
     def trim_main_stack(self, process: Caller) -> None:

@@ -383,7 +383,10 @@ class Threads:
         if deadlines:
             self._wake_at(self._fiber, min(deadlines))
         elif self._fiber.interrupt is None and all(thread.parked_at is not None for thread in waiting):
-            raise EndOfProcess(Trapped(DEADLOCK_MESSAGE))
+            posix = self._fiber.posix
+            # A subprocess, or a root with a signal handler, may be waiting for a signal.
+            if posix is None or (posix is posix.sandbox.root and posix.deliver is None):
+                raise EndOfProcess(Trapped(DEADLOCK_MESSAGE))
         return BLOCKED
 
     # --- the life of a thread other than the main thread

@@ -59,6 +59,11 @@ class WorkExtension(Extension):
         self._open_session = open_session
         self._admission: AdmissionControl | None = None  # while the worker runs
 
+    @property
+    def accounts(self) -> WorkAccounts:
+        """The rights of accounts on this node, once it is in a cluster."""
+        return self._accounts
+
     @cached_property
     def secrets(self) -> SecretStore:
         """The secrets of all accounts."""

@@ -49,7 +49,7 @@ from wetware.work.core.functions import (
     FUNCTIONS_QUEUE,
     REGISTERED_FUNCTION_PREFIX,
     RESULT_PREFIX,
-    RUNTIME_VERSION,
+    RUNTIME_OF_FORMAT_5,
     STATE_PREFIX,
     Function,
     FunctionDefinition,
@@ -217,7 +217,7 @@ class Functions:
         self._queue.warn(await self._access.refusal_reason(given.spec))
         task = Function(started=time.time(), named=needs_newer_node(given.spec))
         if "grants" in given.spec or _NEEDS_NEW_RUNTIME_PATTERN.search(given.source):
-            task = replace(task, runtime=RUNTIME_VERSION, unique=True)  # an older node would fail it
+            task = replace(task, runtime=RUNTIME_OF_FORMAT_5, unique=True)  # an older node would fail it
         digest = blake2b(content, digest_size=32).digest()
         absent = {f"{kind}{name}": 0 for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, RESULT_PREFIX)}
         put = {
@@ -302,11 +302,22 @@ class Functions:
             if name not in ended:  # else it ended between the two listings
                 yield _unfinished_function_state(name, content, answered, reasons)
         for name, content in ended.items():
-            try:
-                reason = unpack(FunctionOutcome.read(content).result)["reason"]
-            except (LocalError, LookupError, ValueError) as error:  # one record must not fail the listing
-                reason = Trapped(f"its result cannot be read: {error}")
-            yield FunctionState(name, "done" if reason == Exited(0) else "failed", reason=reason)
+            yield _finished_function_state(name, content)
+
+    async def state(self, name: str) -> FunctionState | None:
+        """Return the state of one function, or None if it does not exist."""
+        _check_name(name)
+        # In this order, a function that ends in between is found.
+        active = await self._with_function_records(lambda store: store.get(f"{FUNCTION_PREFIX}{name}"))
+        if active is None:
+            ended = await self._with_function_records(lambda store: store.get(f"{RESULT_PREFIX}{name}"))
+            return None if ended is None else _finished_function_state(name, ended.value)
+        answered = {
+            item.key
+            for kind in (ANSWER_PREFIX, EARLY_ANSWER_PREFIX)
+            for item in await self._list_records(f"{kind}{name}/")
+        }
+        return _unfinished_function_state(name, active.value, answered, await self._queue.waiting())
 
     async def result(self, name: str) -> JobResult | None:
         """Return the result of a function, or None if it has not finished."""
@@ -435,6 +446,14 @@ def _encode_definition(given: FunctionDefinition) -> bytes:
             allowed=MAX_DEFINITION_BYTES,
         )
     return content
+
+
+def _finished_function_state(name: str, content: bytes) -> FunctionState:
+    try:
+        reason = unpack(FunctionOutcome.read(content).result)["reason"]
+    except (LocalError, LookupError, ValueError) as error:  # one record must not fail the listing
+        reason = Trapped(f"its result cannot be read: {error}")
+    return FunctionState(name, "done" if reason == Exited(0) else "failed", reason=reason)
 
 
 def _unfinished_function_state(

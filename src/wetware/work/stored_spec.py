@@ -87,7 +87,7 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
         )
     if stored.get("limits") is not None:
         limits = asdict(Limits.of(stored["limits"]))
-        if zero := [name for name, value in limits.items() if value == 0]:
+        if zero := [name for name, value in limits.items() if value == 0 and name != "subprocesses"]:
             raise LocalError(f"invalid limit of 0 on {zero[0]}: use a positive value")
         stored["limits"] = {name: value for name, value in limits.items() if value is not None}
     if dirs := stored.get("dirs"):

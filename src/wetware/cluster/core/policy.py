@@ -99,6 +99,8 @@ class AccountLimits:
         store: bytes written to the key-value store, by key prefix; empty if only the store's capacity
             applies.
         jobs: bytes of the records of jobs, services and functions; None to use the limit of `store`.
+        sandboxes: the maximum number of kept sandboxes and named sessions in the cluster.
+        subprocesses: live subprocesses per sandbox; 0 turns them off; None if only `children` applies.
     """
 
     processes: int | None = 1000
@@ -111,6 +113,8 @@ class AccountLimits:
     blobs: int | None = None
     store: Mapping[str, int] = field(default_factory=dict)
     jobs: int | None = None
+    sandboxes: int = 10_000
+    subprocesses: int | None = None
 
 
 _DURATION_LIMITS: Final = {"deadline", "cpu"}
@@ -288,6 +292,10 @@ class Policy:
         """
         if self.rule == "allow" and not self.accounts and self.default.everything and not _is_peer_id(name):
             return True
+        return self.has_own_name(account, name)
+
+    def has_own_name(self, account: PeerId, name: str) -> bool:
+        """Like `has_name`, but no account matches a name that the policy does not give it."""
         return self.names.get(name) == account or name == str(account)
 
 

@@ -47,7 +47,7 @@ export async function process({ path: [, key] }) {
 }
 
 export async function nodes(route, { lost = [] }) {
-  const state = await request("/state");
+  const [state, { gateways }] = await Promise.all([request("/state"), request("/gateways")]);
   const gone = lost.map((name) => ({ key: `lost ${name}`, name, meta: [], store: true, why: "unreachable", gone: true }));
   return [heading([], "Nodes"), paged(route, [...gone, ...state.nodes], (rows) => table(rows, (row) => row.key, {
     Node: (row) => (row.gone ? row.name : link(row.name, ["node", row.peer])),
@@ -57,6 +57,13 @@ export async function nodes(route, { lost = [] }) {
     "#Processes": (row) => (row.why ? badge("unreachable") : number(row.processes)),
     "#CPU": (row) => !row.why && percent(row.share),
     Store: (row) => storeRole(row) && link(storeRole(row), ["store"]),
+  })), gateways.length > 0 && section("Gateways", table(gateways, (row) => `${row.on} ${row.url}`, {
+    Address: (row) => row.url,
+    Node: (row) => row.on,
+    "#Active": (row) => number(row.active),
+    "#Requests": (row) => number(row.requests),
+    "#Refused": (row) => number(row.refused),
+    "#Failed": (row) => number(row.failed),
   }))];
 }
 

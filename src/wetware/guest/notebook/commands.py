@@ -1,31 +1,42 @@
-"""Runs the commands of `!` lines, `subprocess` and `os.system`: pip works, and any other is refused."""
+"""Runs a snippet's `!` lines, and its pip commands however it starts them.
+
+Only the session's own process can ask the host for packages. So a line that has only pip commands runs there.
+For any other line, its packages are installed first, and the subprocess then finds them present.
+"""
 
 from __future__ import annotations
 
-import errno
+import contextlib
 import importlib
-import inspect
 import io
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
-from itertools import groupby
-from typing import TYPE_CHECKING, Final
+import tempfile
+from itertools import groupby, takewhile
+from typing import IO, TYPE_CHECKING, Any, Final
+
+from wetware.guest.processes import spawning
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Mapping
 
-__all__ = ["complete_process", "run", "system"]
+__all__ = ["complete_process", "install_ahead", "run", "system"]
 
 _PIP_PATTERN: Final = re.compile(
     r"(sudo )?((((\S*/)?python[\d.]*|None|) )?(-[uIsE] )*-m |uv |\S*/)?pip[\d.]* "
 )
-"""The words before pip's arguments. `sys.executable` may be empty or None in a guest."""
+"""The words before pip's arguments."""
 _OUTPUT_FILTER_PATTERN: Final = re.compile(r"\s[12&]?>\s*(/dev/null|&[12])|\|\s*(tail|head)\b[-\w ]*")
 """The ways to shorten pip's output. They are ignored: it is short, and explains a refusal."""
 _SEPARATOR_CHARACTERS: Final = ";&|\n"
+_SHELL_WORD_PATTERN: Final = re.compile(r"\d?[<>]|.*[$`]")
+"""A redirection or a substitution. `pip install name>=1` means a version, although a shell would redirect."""
+_HERE_DOCUMENT_PATTERN: Final = re.compile(r"(?ms)<<-? *['\"]?(\w+).*?^\t*\1$")
+_QUOTED_PATTERN: Final = re.compile(r"'[^']*'|\"[^\"$`]*\"")
 
 
 def _split(line: str) -> list[tuple[str, list[str]]]:
@@ -53,19 +64,28 @@ def _pip_arguments(words: list[str]) -> list[str] | None:
     return None if found is None else words[found[0].count(" ") :]
 
 
-def run(command: str | list[str]) -> tuple[int, str, str]:
-    """Run a shell line or a list of words. Return the exit code, the output and the errors.
+def _is_only_pip(parts: list[tuple[str, list[str]]]) -> bool:
+    return all(
+        _pip_arguments(words) is not None and not any(map(_SHELL_WORD_PATTERN.match, words))
+        for _, words in parts
+    )
 
-    Raises `OSError`, before anything has run, unless all commands are pip.
-    """
-    parts = _split(command) if isinstance(command, str) else [("", command)]
-    if others := [words for _, words in parts if _pip_arguments(words) is None]:
-        name = "".join(others[0][:1])
-        error = OSError(
-            errno.ENOTSUP, f"cannot run {name or 'python'!r}: there are no subprocesses and no shell"
-        )
-        vars(error)["refused_commands"] = others  # for the hint
-        raise error
+
+def install_ahead(command: str | list[str], directory: str = ".") -> None:
+    """Install the packages that a line's `pip install` commands name, and print any refusal."""
+    # The text of a here-document is not a command.
+    parts = _split(_HERE_DOCUMENT_PATTERN.sub("", command)) if isinstance(command, str) else [("", command)]
+    for _, words in parts:
+        if len(words) == 2 and words[0] == "cd":  # for requirements files
+            directory = os.path.join(directory, words[1])  # noqa: PTH118 - both are text
+        plain = list(takewhile(lambda word: not _SHELL_WORD_PATTERN.match(word), words))
+        if "install" in (_pip_arguments(plain) or [])[:-1]:
+            with contextlib.chdir(directory if os.path.isdir(directory) else "."):  # noqa: PTH112 - as above
+                sys.stderr.write(_run_pip([("", plain)])[2])
+
+
+def _run_pip(parts: list[tuple[str, list[str]]]) -> tuple[int, str, str]:
+    """Run pip commands. Return the exit code, the output and the errors."""
     code, output, errors = 0, "", ""
     for operator, words in parts:
         if operator != ("&&" if code else "||"):
@@ -75,27 +95,71 @@ def run(command: str | list[str]) -> tuple[int, str, str]:
     return code, output, errors
 
 
-def system(command: str | bytes) -> int:
-    """Run a shell line, print its output, and return a wait status, like `os.system`."""
-    code, output, errors = run(os.fsdecode(command))
+def system(line: str) -> int:
+    """Run a shell line, and return a wait status, like `os.system`."""
+    if not _is_only_pip(parts := _split(line)):
+        install_ahead(line)
+        return spawning.system(line)
+    code, output, errors = _run_pip(parts)
     sys.stdout.write(output)
     sys.stderr.write(errors)
     return code << 8
 
 
-def complete_process(original: Callable[..., None], process: object, *given: object, **named: object) -> None:
-    """Run the command of a new `Popen`, and leave the object as if its process had ended.
+def run(line: str) -> int:
+    """Run a notebook's shell line, and return its exit code. Raises `OSError` if it needs a missing shell."""
+    if _is_only_pip(parts := _split(line)):
+        return system(line) >> 8
+    words = ["/bin/bash", "-c", line]
+    if shutil.which(words[0]) is None and not set(_QUOTED_PATTERN.sub("", line.strip())) & set(
+        ";&|<>$`*?(\n"
+    ):
+        words = parts[0][1]  # `python` needs no shell
+    with contextlib.ExitStack() as copies:
+        output = _destination(sys.stdout, sys.__stdout__, copies)
+        errors = output if sys.stderr is sys.stdout else _destination(sys.stderr, sys.__stderr__, copies)
+        try:
+            process = subprocess.Popen(words, stdout=output, stderr=errors)  # noqa: S603 - the purpose
+        except OSError as error:
+            vars(error)["refused_commands"] = [words for _, words in parts]  # for the hint
+            raise
+        try:
+            return process.wait()
+        except BaseException:  # an interrupt must end the whole pipeline
+            spawning.kill_job(process.pid)
+            process.wait()
+            raise
 
-    `original` is the real `Popen.__init__`, and the other arguments are its own.
+
+def _destination(stream: IO[str], original: IO[str] | None, copies: contextlib.ExitStack) -> IO[bytes] | None:
+    """Return a file that `copies` copies to a replaced stream, or None if the child can inherit it."""
+    stream.flush()
+    if stream is original:
+        return None
+    file = copies.enter_context(tempfile.TemporaryFile())  # noqa: SIM115 - `copies` closes it
+    copies.callback(lambda: stream.write(file.read().decode(errors="replace")))
+    copies.callback(file.seek, 0)
+    return file
+
+
+def complete_process(process: object, options: Mapping[str, Any], *, needs_process: bool) -> bool:
+    """Run the pip commands of a new `Popen`, and leave the object as if its process had ended.
+
+    Return False if the caller must start a real process. `options` are the arguments of `Popen`.
     """
-    options = inspect.signature(original).bind(process, *given, **named).arguments
     command = options["args"]
     listed = [command] if isinstance(command, str | bytes | os.PathLike) else command
     words = [os.fsdecode(word or "") for word in listed]
     if words[:1] in (["bash"], ["sh"], ["/bin/bash"], ["/bin/sh"]) and words[1:2] in (["-c"], ["-lc"]):
         words = words[2:3]
-    # An empty word is `sys.executable`. As a shell line, it would succeed without running anything.
-    code, output, errors = run(words[0] if len(words) == 1 and words[0] else words)
+    line = words[0] if len(words) == 1 and words[0] else words
+    parts = _split(line) if isinstance(line, str) else [("", line)]
+    directory = os.fsdecode(options.get("cwd") or ".")
+    if needs_process or not _is_only_pip(parts):
+        install_ahead(line, directory)
+        return False
+    with contextlib.chdir(directory):
+        code, output, errors = _run_pip(parts)
     if options.get("stderr") == subprocess.STDOUT:
         output, errors = output + errors, ""
     is_text = any(map(options.get, ("text", "universal_newlines", "encoding", "errors")))
@@ -113,3 +177,4 @@ def complete_process(original: Callable[..., None], process: object, *given: obj
         return tuple(None if pipe is None else pipe.read() for pipe in (pipes["stdout"], pipes["stderr"]))
 
     vars(process).update(pipes, args=command, returncode=code, pid=0, communicate=communicate)
+    return True

@@ -1,39 +1,48 @@
-"""Connects `subprocess`, `os.system` and `import IPython` to this package, which is loaded on first use."""
+"""Connects pip commands and `import IPython` to this package, which is loaded on first use."""
 
 from __future__ import annotations
 
-import errno
 import functools
 import importlib.abc
+import inspect
 import os
 import subprocess
 import sys
 from importlib.machinery import ModuleSpec
 from typing import TYPE_CHECKING, Final
 
+from wetware.guest.processes import spawning
+
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from types import ModuleType
 
-__all__ = ["install"]
+__all__ = ["install", "uninstall"]
 
 _IPYTHON_MODULES: Final = frozenset({"IPython", "IPython.core", "IPython.core.display", "IPython.display"})
-_popen_init: Final = subprocess.Popen.__init__
+_popen_init: Final[Callable[..., None]] = subprocess.Popen.__init__
 
 
 def _system(command: str | bytes) -> int:
+    if "pip" not in (line := os.fsdecode(command)):
+        return spawning.system(line)
     from wetware.guest.notebook import commands
 
-    return commands.system(command)
+    return commands.system(line)
 
 
 @functools.wraps(_popen_init)
-def _start_process(*given: object, **named: object) -> None:
-    from wetware.guest.notebook import commands
+def _start_process(process: subprocess.Popen[bytes], *given: object, **named: object) -> None:
+    if "pip" in repr(given[0] if given else named.get("args")):
+        from wetware.guest.notebook import commands
 
-    if sys._getframe(1).f_globals.get("__package__") == "asyncio":  # noqa: SLF001 - there is no public way
-        # It would wait for a real process, so even pip is refused.
-        raise OSError(errno.ENOTSUP, "there are no subprocesses; only pip runs, through subprocess.run")
-    commands.complete_process(_popen_init, *given, **named)
+        is_awaited = sys._getframe(1).f_globals.get("__package__") == "asyncio"  # noqa: SLF001 - there is no public way
+        options = inspect.signature(_popen_init).bind(process, *given, **named).arguments
+        if commands.complete_process(process, options, needs_process=is_awaited):
+            return
+    _popen_init(process, *given, **named)
+    # `wait` would poll after an interrupt, and the host's next one could leave the object's lock held.
+    vars(process)["_sigint_wait_secs"] = 0
 
 
 class _IPythonImporter(importlib.abc.MetaPathFinder, importlib.abc.Loader):
@@ -62,5 +71,12 @@ class _IPythonImporter(importlib.abc.MetaPathFinder, importlib.abc.Loader):
 def install() -> None:
     """Install the hooks in an interpreter that runs snippets."""
     vars(os)["system"] = _system
-    subprocess.Popen.__init__ = _start_process  # type: ignore[method-assign]  # it takes the same arguments
+    subprocess.Popen.__init__ = _start_process  # type: ignore[assignment, method-assign]  # it takes the same arguments
     sys.meta_path.append(_IPythonImporter())
+
+
+def uninstall() -> None:
+    """Undo `install`."""
+    vars(os)["system"] = spawning.system
+    subprocess.Popen.__init__ = _popen_init  # type: ignore[method-assign]  # it is the original
+    sys.meta_path[:] = [each for each in sys.meta_path if not isinstance(each, _IPythonImporter)]

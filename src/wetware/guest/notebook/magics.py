@@ -10,6 +10,7 @@ import os
 import re
 import runpy
 import shlex
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -50,10 +51,12 @@ class UsageError(LocalError):
 def run_shell(command: str, *, capture: bool) -> list[str] | None:
     """Run a `!` line. With `capture`, return the lines of its output."""
     command = _expand(command, _variables_of_caller())
-    if capture:
-        return "".join(commands.run(command)[1:]).splitlines()
-    commands.system(command)
-    return None
+    if not capture:
+        commands.run(command)
+        return None
+    with contextlib.redirect_stdout(text := io.StringIO()), contextlib.redirect_stderr(text):
+        commands.run(command)
+    return text.getvalue().splitlines()
 
 
 def run_line(name: str, rest: str) -> object:
@@ -67,7 +70,7 @@ def run_line(name: str, rest: str) -> object:
         with Timer():
             exec(rest, variables)  # noqa: S102 - it is the snippet's code
     elif name in _SHELL_MAGICS:
-        commands.system(f"{name} {_expand(rest, variables)}")
+        commands.run(f"{name} {_expand(rest, variables)}")
     elif name not in _IGNORED_MAGICS:
         known = ", %".join(sorted([*_LINE_MAGICS, "matplotlib", "pip", "time", "timeit"]))
         raise UsageError(f"%{name} is not available: use plain Python, or one of %{known}")
@@ -82,11 +85,12 @@ def run_cell(name: str, rest: str, body: str) -> object:
     if name in {"writefile", "file"}:
         _write_file(shlex.split(_expand(rest, variables)), body)
     elif name in {"bash", "sh", "shell"}:
-        commands.system(body)
+        if code := commands.run(body):  # as in IPython
+            raise subprocess.CalledProcessError(code, f"%%{name}")
     elif name.lower() in _MEDIA_TYPES:
         display.display({_MEDIA_TYPES[name.lower()]: body}, raw=True)
     else:
-        known = ", %%".join(sorted([*_MEDIA_TYPES, "capture", "time", "timeit", "writefile"]))
+        known = ", %%".join(sorted([*_MEDIA_TYPES, "bash", "capture", "time", "timeit", "writefile"]))
         raise UsageError(f"%%{name} is not available: use plain Python, or one of %%{known}")
     return None
 

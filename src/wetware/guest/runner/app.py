@@ -166,8 +166,10 @@ import wetware.guest.session  # noqa: E402 - 70 ms, which no process has to spen
 import wetware.guest.snippet_warm_up  # noqa: E402 - likewise
 import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
+from wetware.base.process_calls import RUN_AS_COMMAND  # noqa: E402
 from wetware.base.snippet_request import JOB_VARIABLE  # noqa: E402
 from wetware.guest import host, loop, threads, unstarted  # noqa: E402
+from wetware.guest.processes import pool_size, python_command, signals, spawning  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
     cpu_clocks,
     extensions,
@@ -200,6 +202,8 @@ watch_warnings()
 cpu_clocks.install()
 key_derivation.install()
 os_functions.install()
+pool_size.install()
+spawning.install()
 threads.install()
 time_format.install()
 time_zone.install()
@@ -216,7 +220,7 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         self.name = name
         # With relative paths, a snippet's `os.chdir` would make packages lose their data files, or find
         # someone else's. Other programs keep the path that their author typed, for tracebacks.
-        runs_snippets = _SNIPPET_RUNNER_NAMES[0].encode() in files.get(main, b"")
+        self.runs_snippets = runs_snippets = _SNIPPET_RUNNER_NAMES[0].encode() in files.get(main, b"")
         self._folder = os.path.abspath(name) if runs_snippets else name  # noqa: PTH100 - as above
         self.main_code: CodeType | None = None
         self.is_large = _SOURCE_PLACEHOLDER in files.values() or (
@@ -354,6 +358,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
 
     def _load(self, files: list[tuple[str, str]], main: str, name: str) -> None:
         _finish_building()  # in case the builder did not trigger it
+        signals.prepare_preemption()
         contents = {path: content.encode("latin-1") for path, content in files}
         imports = contents.pop(preload.PRELOAD_LIST_FILE, b"").decode().split()
         loader = _ProgramImporter(contents, main, name)
@@ -404,8 +409,10 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         if not _loaded_programs:
             return 1, True
         _seed_random_module()
-        preload.reset_per_process_state()
         hints.set_hint_audience(reader)
+        if serve == RUN_AS_COMMAND:
+            return _run_to_outcome(python_command.main)
+        preload.reset_per_process_state()
         sys.argv = arguments
         if environment and (JOB_VARIABLE, "1") in environment:
             environment.remove((JOB_VARIABLE, "1"))
@@ -458,7 +465,7 @@ def _run_to_outcome(work: Callable[[], bool]) -> tuple[int, bool] | None:
 
 
 def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
-    code, out_of_memory = 0, False
+    code, out_of_memory, is_interrupted = 0, False, False
     try:
         if work():
             return None
@@ -466,15 +473,18 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
         code = _exit_code(end)
     except BaseException as error:  # noqa: BLE001 - a program may raise anything
         code, out_of_memory = 1, is_out_of_memory(error)
-        if isinstance(error, KeyboardInterrupt):
+        if is_interrupted := isinstance(error, KeyboardInterrupt):
             code = _INTERRUPTED_EXIT_CODE
-        report(error, _loaded_programs[0].files, _RUNNER_FILENAME)
+        program = _loaded_programs[0]
+        report(error, () if program.runs_snippets else program.files, _RUNNER_FILENAME)
     del work
     end_program()
     if not code and (problem := unstarted.first_problem()):
         code = _exit_code(SystemExit(problem))
     if not flush_output():
         code = code or 1
+    if is_interrupted and host.IN_SUBPROCESS:
+        python_command.end_by_interrupt()
     return code, out_of_memory
 
 

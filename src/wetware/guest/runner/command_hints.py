@@ -1,10 +1,7 @@
-"""The Python alternatives to shell commands, for the hint after a refused command (`hints.py`)."""
+"""The Python alternatives to shell commands, for the hint after a missing command (`hints.py`)."""
 
 from __future__ import annotations
 
-import re
-import shlex
-from importlib.util import find_spec
 from typing import Final
 
 __all__ = ["alternatives"]
@@ -50,28 +47,7 @@ _BY_COMMAND: Final = {name: text for names, text in _ALTERNATIVES.items() for na
 
 def alternatives(commands: list[list[str]]) -> str:
     """Return advice for the commands, each given as its words; "" if there is none."""
-    advice = [*map(_alternative, commands), *map(_pytest_plugin, commands)]
-    return "; ".join(dict.fromkeys(filter(None, advice)))
-
-
-def _pytest_plugin(words: list[str]) -> str | None:
-    if re.search(r"\bpytest .*--cov\b", " ".join(words)) and find_spec("pytest_cov") is None:
-        return "--cov needs the package pytest-cov: install that first, or leave the option out"
-    return None
-
-
-def _alternative(words: list[str]) -> str | None:
-    program, *rest = (words[1:] if words[:1] == ["sudo"] else words) or [""]
-    name = program.rpartition("/")[2]
-    if name.endswith(".py") or name.startswith("-"):  # `sys.executable` may be empty in a guest
-        return _alternative(["python", program, *rest])
-    if name == "pytest":
-        return f"instead of pytest, use pytest.main({rest})"
-    if not re.fullmatch(r"python[\d.]*|", name):
-        return f"instead of {name}, use {_BY_COMMAND[name]}" if name in _BY_COMMAND else None
-    rest = rest[1:] if rest[:1] == ["-u"] else rest
-    if rest[:1] in (["-V"], ["--version"]):
-        return "instead of python, use sys.version"
-    if not rest or (rest[0].startswith(("-", "<")) and rest[0] != "-m"):
-        return "instead of python, run the code directly, or with exec(code, {})"
-    return f"instead of python, use the line `%run {shlex.join(rest)}`"
+    names = ["".join(words[words[:1] == ["sudo"] :][:1]).rpartition("/")[2] for words in commands]
+    return "; ".join(
+        f"instead of {name}, use {_BY_COMMAND[name]}" for name in dict.fromkeys(names) if name in _BY_COMMAND
+    )

@@ -70,6 +70,8 @@ def _try_flush_or_close(file: Any, finish: Callable[[], object]) -> None:
     try:
         if not file.closed:
             finish()
+    except BufferError:  # a `BytesIO` that a daemon thread still views; nothing is lost
+        pass
     except Exception as error:  # noqa: BLE001 - a custom file class may raise anything
         unraisable = _UnraisableHookArgs(error, file)
         if sys.unraisablehook is not sys.__unraisablehook__:

@@ -32,13 +32,8 @@ _NATIVE_FILE_PATTERN = re.compile(r"\.(so|pyd|dylib)(\.\d+)*$")
 _SOCKET_MODULE_PATTERN = re.compile(
     r"(^|/)(socket|ssl|socketserver|asyncio/(base_events|selector_events|sslproto)|http/client)\.py$"
 )
-_SUBPROCESS_MODULE_PATTERN = re.compile(
-    r"(^|/)(subprocess|multiprocessing/(?!pool\.).*|pty)\.py$"
-)  # pools run on threads
 _STUB_MODULE_PATTERN = re.compile(r"(^|/)runner/stubs/\w+\.py$")
-_PROCESS_CALLS = re.compile(
-    r"module 'os' has no attribute '(system|fork|forkpty|popen|exec\w*|spawn\w*|posix_spawn\w*|kill)'"
-)
+_FORK_CALLS = re.compile(r"module 'os' has no attribute '(fork|forkpty|spawn\w*)'")
 _THREAD_START_ERROR = "can't start new thread"
 _NULL_CAPABILITY_PATTERN = re.compile(r"^the capability (\w+) is null")
 _UNAWAITED_OBJECT_PATTERN = re.compile(r"'\w+_Promise' object|'coroutine' object")
@@ -93,16 +88,6 @@ _SCRYPT_HINTS: _HintByAudience = dict.fromkeys(
     "a guest has no scrypt: hash passwords with PBKDF2 (hashlib.pbkdf2_hmac; Werkzeug's "
     'generate_password_hash takes method="pbkdf2")',
 )
-_SUBPROCESS_HINTS: _HintByAudience = {
-    "shell": "a guest cannot start native programs: spawn WebAssembly or Python programs with the "
-    "executor of its session (--grant executor)",
-    "python": "a guest cannot start native programs: spawn WebAssembly or Python programs with the "
-    "executor of its session (executor=True)",
-    "snippet": "a snippet cannot start native programs: do the work in Python, or pass it a function that "
-    "does what it needs, "
-    'capabilities={"name": function}',
-    "agent": "there is no shell, and no program can be started: do the work in Python",
-}
 _INPUT_HINTS: _HintByAudience = {
     "shell": "a program has no input by default: --stdin connects it to this terminal or pipe",
     "python": 'a program has no input by default: pass stdin=b"…", or stdin="inherit"',
@@ -268,17 +253,19 @@ def _current_hint_audience(files: Collection[str]) -> str:
     return _reader[0] if files or _reader[0] == "agent" else "snippet"
 
 
-def hint(error: BaseException, files: Collection[str]) -> str | None:
+def hint(error: BaseException, files: Collection[str], *, in_subprocess: bool = False) -> str | None:
     """Return a hint for the error that ended a program, or None if there is none.
 
     Args:
         error: The uncaught exception.
         files: The names of the program's files.
+        in_subprocess: Whether a parent, and not the host, chose the program's input and directory.
     """
+    skipped = (_input_hint, _missing_file_hint) if in_subprocess else ()
     for each in _exception_and_its_causes(error, set()):
         if _traceback_includes(each, _STUB_MODULE_PATTERN):  # the stub's message already explains it
             return None
-        for rule in _HINT_FUNCTIONS:
+        for rule in (rule for rule in _HINT_FUNCTIONS if rule not in skipped):
             with suppress(BaseException):  # the program defines the error's `__str__`, which may fail
                 if (found := rule(each, files)) is not None:
                     return found
@@ -324,8 +311,6 @@ def _missing_module_hint(error: BaseException, files: Collection[str]) -> str | 
         return f"{native} is native machine code, which a guest cannot load: use pure Python"
     if not isinstance(error, ModuleNotFoundError) or own:
         return None
-    if top in {"_posixsubprocess", "_multiprocessing"}:
-        return _hint_for_audience(_SUBPROCESS_HINTS, files)
     if top == "wetware":
         if files:
             return f"this program runs others, and so belongs outside of a sandbox: python {sys.argv[0]}"
@@ -473,19 +458,14 @@ def _scrypt_hint(error: BaseException, files: Collection[str]) -> str | None:
 
 
 def _subprocess_hint(error: BaseException, files: Collection[str]) -> str | None:
-    if commands := vars(error).get("refused_commands"):  # see `notebook/commands.py`
+    if commands := vars(error).get("refused_commands"):  # see `processes/spawning.py`
         from wetware.guest.runner.command_hints import alternatives
 
-        return "; ".join(filter(None, (alternatives(commands), _hint_for_audience(_SUBPROCESS_HINTS, files))))
+        return "; ".join(filter(None, (vars(error).get("spawn_hint"), alternatives(commands)))) or None
     if isinstance(error, NameError) and error.name == "get_ipython" and not files:
         return "write magics as lines of their own, such as `%matplotlib inline` or `%pip install NAME`"
-    unable = isinstance(error, OSError | NotImplementedError) or "module 'os' has no attribute" in str(error)
-    called = isinstance(error, AttributeError) and _PROCESS_CALLS.search(str(error))
-    return (
-        _hint_for_audience(_SUBPROCESS_HINTS, files)
-        if called or (unable and _traceback_includes(error, _SUBPROCESS_MODULE_PATTERN))
-        else None
-    )
+    forks = isinstance(error, AttributeError) and _FORK_CALLS.search(str(error))
+    return "a guest cannot fork: use subprocess or multiprocessing" if forks else None
 
 
 def _input_hint(error: BaseException, files: Collection[str]) -> str | None:

@@ -15,36 +15,14 @@ from typing import Any, Final
 from wetware.guest import host
 from wetware.guest.runner.file_control import open_descriptor_by_command, run_command
 
-__all__ = ["MODULE_PATCHES", "descriptor_upper_bound", "install", "restore_umask"]
+__all__ = ["MODULE_PATCHES", "install", "restore_umask"]
 
-_MAX_OPEN_FILES: Final = 1100
-"""An upper bound on a process's open files (`wasm/wasi2/file_tree.py`)."""
+_OPEN_MAX: Final = 1024
+_wasi_sysconf: Final = os.sysconf
 _BLOCK_BYTES: Final = 512
 _DEFAULT_UMASK: Final = 0o022
 _C_LOCALES: Final = frozenset({"c", "posix", "c.utf-8", "c.utf8"})
 _wasi_open, _wasi_mkdir, _wasi_access, _wasi_set_blocking = os.open, os.mkdir, os.access, os.set_blocking
-
-
-_highest_duplicate = 0
-
-
-def dup(fd: int, /) -> int:
-    """Return a new descriptor for a file or a pipe. The two descriptors share their offset and flags."""
-    global _highest_duplicate  # noqa: PLW0603 - it is state of the process
-    mode = os.fstat(fd := operator.index(fd)).st_mode
-    if not stat.S_ISREG(mode) and not stat.S_ISFIFO(mode):
-        raise OSError(errno.ENOTSUP, "a guest can duplicate only the descriptors of regular files and pipes")
-    new = host.duplicate_descriptor(fd)
-    _highest_duplicate = max(_highest_duplicate, new)
-    return new
-
-
-def descriptor_upper_bound() -> int:
-    """Return an upper bound on this process's file descriptors.
-
-    The bound can exceed the host's limit on open files, which does not count descriptors created by `dup`.
-    """
-    return _MAX_OPEN_FILES + _highest_duplicate
 
 
 def _root_user_id() -> int:
@@ -124,6 +102,11 @@ def pipe() -> tuple[int, int]:
         raise
 
 
+def mkfifo(path: Any, mode: int = 0o666, *, dir_fd: int | None = None) -> None:
+    """Create a named pipe."""
+    run_command(path, "mkfifo", operator.index(mode) & 0o7777, dir_fd=dir_fd)
+
+
 def set_blocking(fd: int, blocking: bool, /) -> None:
     """Set a descriptor's blocking mode.
 
@@ -132,6 +115,11 @@ def set_blocking(fd: int, blocking: bool, /) -> None:
     _wasi_set_blocking(fd, blocking)
     if stat.S_ISFIFO(os.fstat(fd).st_mode):
         run_command(fd, "blocking", bool(blocking))
+
+
+def sysconf(name: str | int, /) -> int:
+    """Return a limit of the system. libc knows no limit on open files."""
+    return _OPEN_MAX if name == "SC_OPEN_MAX" else _wasi_sysconf(name)
 
 
 def _statvfs(path: str | bytes | os.PathLike[str]) -> os.statvfs_result:
@@ -177,9 +165,8 @@ MODULE_PATCHES: Final = {"getpass": _patch_getuser_fallback, "locale": _warn_abo
 def install() -> None:
     """Add this module's emulated functions to the `os` module."""
     system: Any = os
-    system.dup = dup
     system.getuid = system.geteuid = system.getgid = system.getegid = _root_user_id
-    system.statvfs = _statvfs
+    system.statvfs, system.mkfifo, system.sysconf = _statvfs, mkfifo, sysconf
     system.umask, system.pipe, system.set_blocking = umask, pipe, set_blocking
     system.open, system.mkdir, system.access = _open, mkdir, access
     system.chmod = system.fchmod = chmod

@@ -14,11 +14,19 @@ from __future__ import annotations
 import contextlib
 import io
 import sys
+from functools import partial
 from typing import Any, Final
 
 from wetware.guest import host
 
-__all__ = ["flush_output", "is_closed", "open_output"]
+__all__ = [
+    "flush_output",
+    "follow_descriptor",
+    "is_closed",
+    "open_inherited_streams",
+    "open_output",
+    "stop_buffering",
+]
 
 _HEADER_BYTES: Final = 64
 _BUFFER_CAPACITY_BYTES: Final = 16384 - _HEADER_BYTES
@@ -70,6 +78,37 @@ def open_output() -> None:
         for each in (name, f"__{name}__"):
             if before is None or getattr(sys, each, None) is before:
                 setattr(sys, each, stream)
+
+
+def follow_descriptor(number: int) -> None:
+    """Make a standard stream write to its descriptor, which has been redirected, instead of to the host."""
+    with contextlib.suppress(KeyError, AttributeError, ValueError):  # the stream is missing or detached
+        raw = _opened_streams["stdout" if number == 1 else "stderr"].buffer.raw  # type: ignore[attr-defined]  # it is buffered
+        raw.write = partial(io.FileIO.write, raw)
+
+
+def open_inherited_streams(numbers: set[int]) -> None:
+    """Connect a subprocess's standard streams to its descriptors, of which `numbers` are open."""
+    # The objects stay, because preloaded modules may hold them.
+    for number, name in enumerate(("stdin", "stdout", "stderr")):
+        if number not in numbers:
+            vars(sys).update({name: None, f"__{name}__": None})
+        elif number:
+            follow_descriptor(number)
+        else:
+            stream = open(0, encoding="utf-8", errors="surrogateescape", newline="\n", closefd=False)  # noqa: SIM115 - it stays open
+            stream.buffer.raw.name = "<stdin>"  # type: ignore[attr-defined]  # it is buffered
+            vars(sys).update(stdin=stream, __stdin__=stream)
+    _opened_streams["stdout"].reconfigure(line_buffering=False)  # as in CPython without a terminal
+
+
+def stop_buffering() -> None:
+    """Replace a subprocess's standard output and error by unbuffered streams."""
+    for number, (name, before) in enumerate(_opened_streams.items(), 1):
+        if getattr(sys, name) is not None:
+            raw = io.FileIO(number, "w", closefd=False)
+            stream = io.TextIOWrapper(raw, "utf-8", before.errors, write_through=True)
+            vars(sys).update({name: stream, f"__{name}__": stream})
 
 
 def flush_output() -> bool:

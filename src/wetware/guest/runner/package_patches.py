@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import sys
+from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import display
@@ -15,9 +17,18 @@ from wetware.guest.runner.linear_algebra import patch_linalg_to_raise_errors
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
-    from types import ModuleType
+    from types import ModuleType, SimpleNamespace
 
-__all__ = ["MODULE_PATCHES", "STANDARD_LIBRARY_PATCHES", "patch_packages_in"]
+__all__ = [
+    "MODULE_PATCHES",
+    "SITE_PACKAGES",
+    "STANDARD_LIBRARY_PATCHES",
+    "remove_stream_patches",
+    "use_site_packages",
+]
+
+SITE_PACKAGES: Final = "/tmp/.local/site-packages"  # noqa: S108 - the sandbox's own
+"""Where pip installs. Files under /tmp are saved with the session, but not returned as results."""
 
 
 class _PatchingLoader(SourceFileLoader):
@@ -40,9 +51,16 @@ class _PatchingFinder:
         return spec
 
 
-def patch_packages_in(folder: str) -> None:
-    """Patch the packages in a folder too. The program's importer patches only the bundled ones."""
-    sys.meta_path.insert(0, _PatchingFinder(folder))
+def use_site_packages() -> None:
+    """Make pip's packages importable, and patch them: the program's importer patches only bundled ones."""
+    if SITE_PACKAGES not in sys.path:
+        sys.path.append(SITE_PACKAGES)
+        sys.meta_path.insert(0, _PatchingFinder(SITE_PACKAGES))
+
+
+def remove_stream_patches() -> None:
+    """Let pytest redirect descriptors in a subprocess, whose standard streams are ordinary files."""
+    del MODULE_PATCHES["_pytest.capture"]
 
 
 def _run_synchronously(module: ModuleType) -> None:
@@ -97,7 +115,7 @@ def _show_altair(module: ModuleType) -> None:
 def _make_pytest_capture_at_sys_level(module: ModuleType) -> None:
     """Make pytest capture output by replacing `sys.stdout` and `sys.stderr`, not their file descriptors.
 
-    WASI has no `os.dup2`, and a guest has no subprocesses whose output would be missed.
+    Redirecting them would slow down all later output of the session.
     """
     vars(module).update(FDCapture=module.SysCapture, FDCaptureBinary=module.SysCaptureBinary)
 
@@ -133,11 +151,44 @@ def _executor_on_threads(module: ModuleType) -> None:
     """Replace `ProcessPoolExecutor` with an executor that uses threads."""
     from wetware.guest.pools import ProcessPoolExecutor
 
+    ProcessPoolExecutor.WITH_PROCESSES = module.ProcessPoolExecutor
     ProcessPoolExecutor.BROKEN = module.BrokenProcessPool
     vars(module)["ProcessPoolExecutor"] = ProcessPoolExecutor
 
 
+def _patch_from(name: str, function: str) -> Callable[[ModuleType], None]:
+    """Return a patch that loads its module of `guest/multiprocess/` only when it is applied."""
+    return lambda module: getattr(import_module(f"wetware.guest.multiprocess.{name}"), function)(module)  # noqa: PLW0108 - it is lazy
+
+
+def _keep_joblib_serial(module: ModuleType) -> None:
+    """Stop joblib from starting workers. They would need `mmap`, and would prevent saving the session."""
+    vars(module)["mp"] = None
+
+
+def _add_scripts_to_venv(module: ModuleType) -> None:
+    """Give virtual environments `activate` and `pip`. The guest's standard library has no data files."""
+
+    def setup_scripts(_self: object, context: SimpleNamespace) -> None:
+        folder = Path(context.bin_path)
+        (folder / "activate").write_text(
+            f'export VIRTUAL_ENV={module.shlex.quote(context.env_dir)}\nPATH="$VIRTUAL_ENV/bin:$PATH"\n'
+            'deactivate() { PATH=${PATH#"$VIRTUAL_ENV/bin:"}; unset VIRTUAL_ENV; }\n'
+        )
+        for name in ("pip", "pip3", "pytest"):
+            (folder / name).unlink(missing_ok=True)  # writing would follow a link
+            module.shutil.copy(f"/usr/bin/{name}", folder / name)
+
+    module.EnvBuilder.setup_scripts = setup_scripts
+
+
 STANDARD_LIBRARY_PATCHES: Final = {
+    "venv": _add_scripts_to_venv,
+    "multiprocessing": _patch_from("contexts", "patch_contexts"),
+    "multiprocessing.connection": _patch_from("connections", "patch_connections"),
+    "multiprocessing.synchronize": _patch_from("contexts", "patch_locks"),
+    "multiprocessing.heap": _patch_from("shared_values", "patch_heap"),
+    "multiprocessing.sharedctypes": _patch_from("shared_values", "patch_shared_types"),
     "concurrent.futures.process": _executor_on_threads,
     "multiprocessing.pool": _pool_on_threads,
 }
@@ -149,6 +200,7 @@ MODULE_PATCHES: Final[dict[str, Callable[[Any], object]]] = {
     "_pytest.faulthandler": _disable_fault_handler,
     "altair": _show_altair,
     "anyio._backends._asyncio": _run_synchronously,
+    "joblib._multiprocessing_helpers": _keep_joblib_serial,
     "numpy": warn_of_32_bit_numpy,
     "numpy.linalg._linalg": patch_linalg_to_raise_errors,
     "numpy.random": _give_pool_workers_own_numpy_rngs,

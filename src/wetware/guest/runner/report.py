@@ -17,6 +17,7 @@ import warnings
 from collections.abc import Collection
 from types import TracebackType
 
+from wetware.guest import host
 from wetware.guest.runner.hints import AWAIT_HINT, hint, is_parser_overflow
 
 __all__ = ["is_out_of_memory", "report", "restore_emergency_memory_reserve", "watch_warnings"]
@@ -25,6 +26,10 @@ _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = (
     *("guest/interruption.py", "guest/snapshot_resources.py", "wetware/guest/loop.py"),
     *("guest/runner/file_control.py", "guest/runner/os_functions.py"),
+    *(
+        f"guest/processes/{name}.py"
+        for name in ("descriptors", "python_command", "signals", "spawning", "waiting")
+    ),
     *(f"guest/notebook/{name}.py" for name in ("commands", "hooks", "ipython_display", "magics")),
 )
 """Modules of wetware that raise errors on behalf of a snippet."""
@@ -62,7 +67,7 @@ def report(error: BaseException, files: Collection[str], runner: str, *, advise:
             else:
                 return
         traceback.print_exception(error)
-        advice = hint(error, files) if advise else None
+        advice = hint(error, files, in_subprocess=bool(host.IN_SUBPROCESS)) if advise else None
         if advice is not None:
             print(f"hint: {advice}", file=sys.stderr)  # noqa: T201 - it belongs to the traceback
 

@@ -6,10 +6,10 @@ The holder of a state can resume processes from it. A saved state is given only 
 from __future__ import annotations
 
 import asyncio
-from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LimitError
+from wetware.host.spawn_limits import limits_as_fields
 from wetware.schema.core_capnp import State_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
 
@@ -107,8 +107,7 @@ class _SnapshotCapability(State_Server):
 
     async def info(self, *, context: Any) -> Any:
         saved = await self.wait_for_snapshot()
-        limits = {name: value for name, value in asdict(saved.limits).items() if value is not None}
-        return {"memory": saved.size, "limits": limits}
+        return {"memory": saved.size, "limits": limits_as_fields(saved.limits)}
 
     async def keep(self, *, copies: int, until: int, context: Any) -> Any:
         kept = await self._store.keep(await self.wait_for_snapshot(), copies=copies, expires=until)

@@ -276,7 +276,7 @@ class SessionStore:
             layout.PROGRAM_PATH: source,
             layout.COMPONENT_PATH: parts.source,
             layout.IMAGE_PATH: parts.image.file,
-            layout.FILE_CONTENTS_PATH: _memory_file(layout.concatenate_file_contents(state.files)),
+            layout.FILE_CONTENTS_PATH: _memory_file(layout.concatenate_file_contents(state.files, limits)),
             **{layout.pages_file_path(number): file for number, file in enumerate(page_files)},
         }
         hashed = {path: self._hash_file(file) for path, file in files.items()}

@@ -215,6 +215,13 @@ class GuestNetwork:
         self._has_activity = False
         self._waker: Waker | None = None
 
+    def for_subprocess(self, usages: Sequence[Usage]) -> GuestNetwork:
+        """Return a network with its own sockets, over the same capabilities and so the same leashes."""
+        network = GuestNetwork(self._tcp, self.http, usages)
+        # A process may pass an address that it has looked up to another.
+        network._lock, network._names, network._by_name = self._lock, self._names, self._by_name
+        return network
+
     # --- from any thread
     def lookup(self, name: str) -> list[str]:
         try:

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 __all__ = ["add_dup_support_module"]
 
 _HOST_INTERFACE: Final = "ww:guest/host"
-_LINKED_FUNCTIONS: Final = frozenset({"duplicate", "appends"})
+_LINKED_FUNCTIONS: Final = frozenset({"duplicate", "appends", "swap"})
 """The functions in `guest.wit` whose calls are redirected to this module."""
 _METHOD_TABLE_BYTES: Final = 256
 """An upper bound on the size of a table of methods. A copy is followed by the original's address."""
@@ -110,6 +110,14 @@ _MODULE_WAT: Final = f"""(module
               (then (return (i32.const 0))))))
           (call $unshare_if_last (local.get $entry))))))
       (call $close (local.get $descriptor)))
+
+    (func (export "swap") (param $first i32) (param $second i32) (result i32) (local $kept i64)
+      (if (i32.eqz (local.tee $first (call $entry (local.get $first)))) (then (return (i32.const 0))))
+      (if (i32.eqz (local.tee $second (call $entry (local.get $second)))) (then (return (i32.const 0))))
+      (local.set $kept (i64.load (local.get $first)))
+      (i64.store (local.get $first) (i64.load (local.get $second)))
+      (i64.store (local.get $second) (local.get $kept))
+      (i32.const 1))
 
     (func (export "appends") (param $descriptor i32) (result i32) (local $flags i32)
       (local.set $flags (call $fcntl (local.get $descriptor) (i32.const {_GET_FLAGS}) (i32.const 0)))

@@ -14,16 +14,19 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
-from typing import TYPE_CHECKING, Any, Final
+import threading
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.process.reasons import Limit
 from wetware.wasm.traps import EndOfProcess, trap
+from wetware.wasm.wasi2.file_types import FileUser
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from wetware.wasm.host_memory import HostMemory
     from wetware.wasm.streams.inputs import BytesInput
+    from wetware.wasm.wasi.setup import OpenDirectory
     from wetware.wasm.wasi2.file_store import FileStore
     from wetware.wasm.wasi2.file_tree import FileTree
 
@@ -37,12 +40,25 @@ MAX_HANDLE_NUMBER: Final = (1 << 28) - 1
 """The largest handle in the component model. Guests use 0 and negative numbers to mean no handle."""
 
 
+class SharedFiles(Protocol):
+    """A process's view of the files of a sandbox that has subprocesses."""
+
+    directories: Sequence[OpenDirectory]
+    is_root: bool
+
+    def redirect(self, arguments: tuple[object, ...]) -> tuple[object, ...] | None:
+        """Return other arguments for a failed call, if its path leads to another mount or to a descriptor."""
+
+
 class Handles:
     """A table of the host objects that implement a process's resources, keyed by resource number.
 
     Attributes:
         files: The file store of the granted directories; None if there are none.
         tree: The process's in-memory files; None until it first accesses a file.
+        lock: Guards `files` and `tree`. All processes of a sandbox have the same.
+        user: The process's identity in `files` and `tree`.
+        shared: None until the sandbox has subprocesses.
         snippet_input: See `wasi2/snippet_input.py`.
         memory: The charges for the resources and their buffers.
     """
@@ -54,14 +70,20 @@ class Handles:
         "_objects",
         "_types",
         "files",
+        "lock",
         "memory",
+        "shared",
         "snippet_input",
         "tree",
+        "user",
     )
 
     def __init__(self, memory: HostMemory, files: FileStore | None = None) -> None:
         self.memory = memory
         self.files = files
+        self.lock = threading.RLock() if files is None else files.lock
+        self.user = FileUser()
+        self.shared: SharedFiles | None = None
         self.tree: FileTree | None = None
         self.snippet_input: BytesInput | None = None
         self._capacity = 0
@@ -101,6 +123,10 @@ class Handles:
         self._dropped.append(number)
 
     @property
+    def umask(self) -> int:
+        return self.user.umask
+
+    @property
     def has_ever_held_a_resource(self) -> bool:
         """Whether the process has ever held a resource."""
         return self._next != 1
@@ -130,11 +156,17 @@ class Handles:
         self._objects.clear()
         self._types.clear()
         self.snippet_input = None
-        if self.files is not None:
-            self.files.release()
-        if self.tree is not None:  # this object may outlive the run, and must not keep the files alive
-            self.tree.release()
-            self.tree = None
+        with self.lock:
+            # This object may outlive the run, and must not keep the files alive.
+            shared, tree, self.shared, self.tree = self.shared, self.tree, None, None
+            if shared is not None and not shared.is_root and tree is not None:
+                tree.pipes.forget(self.user)
+                self.files = None
+                return
+            if self.files is not None:
+                self.files.release()
+            if tree is not None:
+                tree.release()
 
 
 def _close_resource(resource: Any) -> None:

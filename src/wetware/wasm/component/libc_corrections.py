@@ -17,6 +17,7 @@ from __future__ import annotations
 import stat
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.process_calls import SHARED_OFFSET, SHARED_OFFSET_SHIFT
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.types import FuncType
 from wetware.wasm.wasi2.file_control import COMMAND_PREFIX, PERMISSION_BITS_TAG
@@ -108,6 +109,24 @@ _FILE_CONTROL_WAT: Final = f"""
       (i32.store8 offset=17 (local.get $at) (i32.const 0))
       (i32.add (local.get $at) (i32.const 17)))
 
+    ;; Move an offset that other processes share. The host replies with the new one, in decimal.
+    (func $seek_in_host (param $descriptor i32) (param $offset i64) (param $from i32) (result i64)
+      (local $frame i32) (local $size i32)
+      (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 352))))
+      (drop (call $add_number
+        (call $add_number
+          (call $begin_command (i32.add (local.get $frame) (i32.const 32)) {_i32_const_from_text(b"seek")})
+          (local.get $offset))
+        (i64.extend_i32_u (local.get $from))))
+      (local.set $size (call $readlinkat (local.get $descriptor) (i32.add (local.get $frame) (i32.const 32))
+        (local.get $frame) (i32.const 31)))
+      (local.set $offset (i64.const -1))
+      (if (i32.ge_s (local.get $size) (i32.const 0)) (then
+        (i32.store8 (i32.add (local.get $frame) (local.get $size)) (i32.const 0))
+        (local.set $offset (call $atoll (local.get $frame)))))
+      (global.set $stack (i32.add (local.get $frame) (i32.const 352)))
+      (local.get $offset))
+
     ;; Range locks, for SQLite. `struct flock` has the kind at 0, `whence` at 2, start at 8 and length at 16.
     (func (export "fcntl") (param $descriptor i32) (param $command i32) (param $more i32) (result i32)
       (local $lock i32) (local $frame i32) (local $at i32) (local $tests i32) (local $failed i32)
@@ -194,6 +213,7 @@ _MODULE_BODY_WAT: Final = f"""
     (import "libc" "strlen" (func $strlen (param i32) (result i32)))
     (import "libc" "strcpy" (func $strcpy (param i32 i32) (result i32)))
     (import "libc" "strtol" (func $strtol (param i32 i32 i32) (result i32)))
+    (import "libc" "atoll" (func $atoll (param i32) (result i64)))
     (global $disowning (mut i32) (i32.const 0))
 
     ;; `stat` asks for the inode of a link, not of its target. Then `samefile` would be false for the two,
@@ -276,6 +296,10 @@ _MODULE_BODY_WAT: Final = f"""
           (local.set $at (call $lseek (local.get $descriptor) (local.get $offset) (local.get $from)))
           (call $set_flags (local.get $descriptor) (local.get $flags))
           (return (local.get $at))))))
+      (if (i64.eq (i64.const {SHARED_OFFSET >> SHARED_OFFSET_SHIFT})
+            (i64.shr_u (call $lseek (local.get $descriptor) (i64.const 0) (i32.const {_SEEK_CURRENT}))
+              (i64.const {SHARED_OFFSET_SHIFT}))) (then
+        (return (call $seek_in_host (local.get $descriptor) (local.get $offset) (local.get $from)))))
       (call $lseek (local.get $descriptor) (local.get $offset) (local.get $from)))
 
     ;; libc reports every error of a stream as EIO; a call of fsync reveals the real error

@@ -73,7 +73,7 @@ _REPLACED_NAMES: Final = frozenset(
 _GIL_RELEASING_FUNCTIONS: Final = frozenset(
     {
         *(("ww:guest/host", name) for name in ("wait", "exchange", "serve", "inputs", "request")),
-        ("ww:guest/host", "call-object"),
+        *(("ww:guest/host", name) for name in ("call-object", "control-process", "spawn-process")),
         (THREADS_INTERFACE, "yield-turn"),
     }
 )

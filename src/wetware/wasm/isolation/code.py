@@ -6,13 +6,14 @@ import asyncio
 import copy
 import logging
 import os
+import pickle
 from collections import OrderedDict
 from dataclasses import replace
 from typing import IO, TYPE_CHECKING, Any, Final, cast
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LocalError, WetwareError
-from wetware.wasm.engine import Module
+from wetware.wasm.engine import Engine, Module
 from wetware.wasm.isolation.recipes import (
     ComponentRecipe,
     CoreModuleRecipe,
@@ -33,6 +34,8 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.bytecode import BytecodeCache
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.compiler import Compiler
+    from wetware.wasm.posix.command_loader import CommandLoader
+    from wetware.wasm.posix.command_program import CommandRecipe
     from wetware.wasm.program import Program
     from wetware.wasm.python.module_code import ModuleBytecodeCache
     from wetware.wasm.python.resumed import ProcessSnapshot
@@ -59,6 +62,7 @@ class WorkerCode:
             rebuild the program.
         image: The program's initial memory image; None for zeroed memory.
         modules: The code files of the core modules that the program imports.
+        borrowed: Further descriptors, which many programs share, and which this object does not close.
 
     Attributes:
         files: The descriptors of the code, image and modules, open for this object's lifetime.
@@ -66,7 +70,7 @@ class WorkerCode:
         standard_interpreter: The recipe for `files` if they are the node's standard interpreter, else None.
     """
 
-    __slots__ = ("_owner", "files", "recipe", "source_bytes", "standard_interpreter")
+    __slots__ = ("_borrowed", "_owner", "files", "recipe", "source_bytes", "standard_interpreter")
 
     def __init__(
         self,
@@ -74,7 +78,9 @@ class WorkerCode:
         recipe: Callable[[int], Recipe],
         image: MemoryImage | None = None,
         modules: Sequence[IO[bytes]] = (),
+        borrowed: Sequence[int] = (),
     ) -> None:
+        self._borrowed = borrowed
         self._owner: WorkerCode | None = None
         with file:
             self.files = [os.dup(file.fileno())]
@@ -83,6 +89,7 @@ class WorkerCode:
         for module in modules:
             with module:
                 self.files.append(os.dup(module.fileno()))
+        self.files += borrowed
         self.recipe = recipe
         self.source_bytes = 0
         self.standard_interpreter: InterpreterRecipe | None = None
@@ -98,7 +105,8 @@ class WorkerCode:
 
     def __del__(self, close: Callable[[int], None] = os.close) -> None:
         for descriptor in self.files if self._owner is None else ():
-            close(descriptor)
+            if descriptor not in self._borrowed:
+                close(descriptor)
 
 
 class WorkerCodeCache:
@@ -107,9 +115,15 @@ class WorkerCodeCache:
     Args:
         compiler: The node's compiler.
         bytecode: The cache that holds the sources of the node's programs.
+        commands: Returns the loader of the shell package's programs.
     """
 
-    def __init__(self, compiler: Compiler, bytecode: BytecodeCache) -> None:
+    def __init__(
+        self, compiler: Compiler, bytecode: BytecodeCache, commands: Callable[[], CommandLoader]
+    ) -> None:
+        self._commands = commands
+        self._shell: asyncio.Task[dict[bytes, IO[bytes]]] | None = None
+        self._interpreted: tuple[Engine, CommandLoader] | None = None
         self._compiler = compiler
         self._bytecode = bytecode
         self._code_by_cid: OrderedDict[tuple[Cid, Cid | None], WorkerCode] = OrderedDict()
@@ -142,6 +156,30 @@ class WorkerCodeCache:
         if modules is not None and (modules.isolated is None or modules.isolated.files is not made.files):
             modules.isolated = _code_for_module_compiler(made)
         return made
+
+    async def compile_to_bytecode(self, source: bytes) -> tuple[CommandRecipe, bytes]:
+        """Compile a sandbox's WASI program for a confined worker. See `CommandLoader.load`."""
+        from wetware.wasm.posix.command_loader import CommandLoader
+
+        if self._interpreted is None:
+            engine = Engine(interpreted=True)
+            self._interpreted = engine, CommandLoader(engine, self._compiler)
+        program = await self._interpreted[1].load(source)
+        return program.recipe, await asyncio.to_thread(program.module.serialize)
+
+    async def _shell_programs(self) -> dict[bytes, IO[bytes]]:
+        """Return the recipes and code of the shell package, which a confined worker could not load."""
+        from wetware.wasm.python.command_files import shell_commands
+
+        found = {}
+        for path in sorted(set(shell_commands().values())):
+            try:
+                recipe, file = await self._commands().for_worker(path)
+            except (WetwareError, OSError) as error:  # Python programs still run
+                _log.warning("isolated processes cannot run %s: %s", path.name, error)
+            else:
+                found[pickle.dumps((path.name, recipe))] = file
+        return found
 
     async def _compile_and_cache(self, program: Program) -> WorkerCode:
         made = await (
@@ -185,14 +223,18 @@ class WorkerCodeCache:
                     for cid, code in codes.items()
                 ]
                 self._compile_in_background(runner)
+            self._shell = self._shell or asyncio.create_task(self._shell_programs())
+            shell = await self._shell
             file, *modules = files
             image = runner.parts.image
             parts = runner.cid.binary, runner.parts.memories, runner.parts.tables, runner.parts.landmarks
             interpreter = InterpreterRecipe(
-                *parts, worker, tuple(runner.modules), command, runner.parts.instance_bytes
+                *parts, worker, tuple(runner.modules), command, runner.parts.instance_bytes, tuple(shell)
             )
             python = PythonRecipe(interpreter, program.encoded)
-            made = WorkerCode(file, lambda _memory: python, image, modules)
+            made = WorkerCode(
+                file, lambda _memory: python, image, modules, [each.fileno() for each in shell.values()]
+            )
             made.source_bytes = sum(len(name) + len(content) for name, content in program.encoded)
             if runner.cid == self._standard_cid:  # a hash, which an interpreter from a user cannot match
                 made.standard_interpreter = interpreter
@@ -250,6 +292,11 @@ class WorkerCodeCache:
         for future in making:
             future.cancel()
         await asyncio.gather(*making, return_exceptions=True)
+        for file in (await self._shell).values() if self._shell and not self._shell.cancelled() else ():
+            file.close()
+        if self._interpreted is not None:
+            await self._interpreted[1].close()
+            self._interpreted[0].close()
         self._code_by_cid.clear()
 
 

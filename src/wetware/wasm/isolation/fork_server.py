@@ -81,7 +81,7 @@ def main() -> None:
             if kind == PRELOAD:
                 continue
             if kind == FORK_FOR_COMPONENTS and not complete:
-                engines.component_engine_and_linkage()
+                engines.commands()  # and with them, the engine for components
                 _freeze_heap()
                 complete = True
             count += 1

@@ -22,7 +22,7 @@ import socket
 import time
 import weakref
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 
 from wetware.base.linux import pidfd_send_signal
 from wetware.errors import LocalError
@@ -140,6 +140,12 @@ class Worker:
         os.close(self._pidfd)
 
 
+class _SandboxServer(Protocol):
+    cpu_ns: int
+
+    def close(self) -> None: ...
+
+
 class IsolatedGuest:
     """The node's handle for a guest that runs in a worker. Use it only from the event loop.
 
@@ -161,9 +167,16 @@ class IsolatedGuest:
         ending: The exit reason, once the node has decided to end the guest.
         suspended: Whether the guest is paused.
         charged: The CPU time charged to the budgets so far, in nanoseconds.
+        sandbox: The server for its subprocesses (`sandbox_server.py`), from their first use until its end.
+        open_sandbox: Creates that server for `owner`. Set by the executor.
+        listed_usage: The CPU time and memory for listings, if this only stands for a subprocess.
     """
 
     memory_map_count = 0  # it uses no memory maps in the node's own process
+    listed_usage: tuple[float, int] | None = None
+    open_sandbox: Callable[[], object] | None = None
+    sandbox: _SandboxServer | None = None
+    _sandbox_socket: socket.socket | None = None  # the worker's end, until there is a worker
 
     def __init__(
         self,
@@ -221,13 +234,23 @@ class IsolatedGuest:
         """See `Fiber.serve`."""
         self._requests = requests, application
 
+    def attach_sandbox(self, server: _SandboxServer, connection: socket.socket) -> None:
+        """Take over the sandbox's server, and the worker's end of its socket."""
+        self.sandbox, self._sandbox_socket = server, connection
+        self._send_sandbox_socket()
+
+    def _send_sandbox_socket(self) -> None:
+        if self._sandbox_socket is not None and self._server is not None and not self._server.is_closed():
+            connection, self._sandbox_socket = self._sandbox_socket, None
+            self._server.send_sandbox_socket(connection)
+
     # --- used time, output and memory ---
     @property
     def cpu_ns(self) -> int:
         """The CPU time that the guest has used, in nanoseconds."""
         if self.worker is not None:
             self._cpu_ns = max(self._cpu_ns, self.worker.cpu_ns() - self._cpu_before)
-        return self._cpu_ns + (0 if self._server is None else self._server.cpu_ns)
+        return self._cpu_ns + sum(each.cpu_ns for each in (self._server, self.sandbox) if each is not None)
 
     @property
     def output_used(self) -> int:
@@ -295,6 +318,7 @@ class IsolatedGuest:
         for connection in passed:
             connection.close()
         self._server.start_serving(content[sent:])
+        self._send_sandbox_socket()
         if self.suspended:
             worker.signal(signal.SIGSTOP)
         if self.limits.cpu is not None:
@@ -410,6 +434,15 @@ class IsolatedGuest:
         self._snapshot_request = file, callback
         self._server.request_snapshot(os.fdopen(os.dup(file.descriptor), "wb"))
 
+    def on_sandbox_request(self) -> None:
+        open_sandbox, self.open_sandbox = self.open_sandbox, None
+        if open_sandbox is None:
+            raise MessageError("the worker has asked twice for its sandbox's socket")
+        try:
+            open_sandbox()
+        except LocalError as error:
+            self.end(Trapped(str(error)))
+
     def on_snapshot_written(self, content: bytes) -> None:
         from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot, recycle_snapshot_file
 
@@ -499,7 +532,10 @@ class IsolatedGuest:
         if self.worker is not None:
             self.worker.close()
             self.worker = None
-        self.network = self._snapshot_request = None
+        for part in (self.sandbox, self._sandbox_socket):
+            if part is not None:
+                part.close()
+        self.network = self._snapshot_request = self.sandbox = self.open_sandbox = None
         self._spare_snapshot_files = []
         for carrier in self._relays:
             carrier.close()

@@ -27,6 +27,8 @@ __all__ = ["SignalInterrupter", "SliceTimer", "WatchdogThread"]
 
 TICK_SECONDS: Final = 0.01
 MAX_IDLE_TICKS: Final = 50
+YIELD_SIGNAL: Final = 64
+"""The signal on which Python code without epoch checks calls the host (`guest/processes/signals.py`)."""
 
 
 class Pollable(Protocol):
@@ -88,7 +90,32 @@ class SliceTimer:
         self._fiber = fiber
         self._watch = watch
         self._is_computing = False
+        self._sharing: Fiber | None = None
         self.lock = watch.lock
+
+    def share_thread(self, fiber: Fiber | None) -> None:
+        """Preempt a fiber that is about to run, because others may be waiting. Pass None after its slice."""
+        with self.lock:  # its memory may be freed next
+            self._sharing = fiber
+        if fiber is not None:
+            self._watch.start_watching(self)
+
+    def _preempt_for_others(self, *, last: bool) -> bool:
+        with self.lock:
+            if (fiber := self._sharing) is None:
+                return False
+            if not fiber.program.engine.worker:
+                fiber.program.engine.tick()
+            else:
+                is_handled = fiber.posix is not None and fiber.posix.caught >> (YIELD_SIGNAL - 1)
+                interrupt = fiber.program.interrupt(fiber, YIELD_SIGNAL) if is_handled else fiber.interrupt
+                if interrupt is not None:
+                    interrupt()
+                if fiber.threads is not None and fiber.threads.count:
+                    fiber.threads.request_yield()
+        if last:
+            self._watch.start_watching(self)
+        return True
 
     def start_watching(self, _output: object = None) -> None:
         """Make the watch thread start preempting the guest."""
@@ -111,7 +138,7 @@ class SliceTimer:
             self._fiber.program.engine.tick()
             if last:
                 self._watch.start_watching(self)
-        return self._is_computing
+        return self._preempt_for_others(last=last) or self._is_computing
 
 
 class SignalInterrupter(SliceTimer):
@@ -171,4 +198,4 @@ class SignalInterrupter(SliceTimer):
             gathered.poll_output(last=last)
         if last and self._is_computing:
             self._watch.start_watching(self)
-        return self._is_computing
+        return self._preempt_for_others(last=last) or self._is_computing

@@ -61,6 +61,8 @@ CONNECTION_CLOSED: Final = 11
 """A notice that the guest has closed a connection. The payload is the connection id (u32)."""
 SNAPSHOT_WRITTEN: Final = 12
 """A notice that the requested snapshot is written. The payload is three sizes (u64), or an error message."""
+SANDBOX_REQUEST: Final = 13
+"""A request for `SANDBOX_SOCKET`, because the guest starts its first subprocess."""
 # --- from the node ---
 START_TASK: Final = 16
 INPUT_DATA: Final = 17
@@ -83,6 +85,9 @@ CONNECT_RESPONSE: Final = 22
 
 SNAPSHOT_REQUEST: Final = 23
 """A request for a snapshot when the guest is next idle. The snapshot file is attached."""
+
+SANDBOX_SOCKET: Final = 24
+"""The socket for `sandbox_messages.py` is attached. It is sent at most once."""
 
 MAX_CHUNK_BYTES: Final = 64 * 1024
 """The maximum number of output bytes in one message."""

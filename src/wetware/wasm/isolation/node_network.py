@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.channel import Channel
     from wetware.wasm.streams.waker import Waker
 
-__all__ = ["NodeNetwork", "socket_from_descriptor"]
+__all__ = ["NodeNetwork", "SubprocessNetwork", "socket_from_descriptor"]
 
 
 def socket_from_descriptor(descriptor: int) -> socket.socket:
@@ -68,7 +68,7 @@ class NodeNetwork:
         self._connecting: dict[int, _ConnectionAttempt] = {}
         self._count = 0
         self._lookup_responses: list[list[str]] = []  # the response, once it has arrived
-        self.has_activity = False
+        self.activity = self._seen = 0  # counts of events on the sockets
 
     def lookup(self, name: str) -> list[str]:
         """Resolve a name. This blocks the thread, as the guest is waiting anyway."""
@@ -92,8 +92,8 @@ class NodeNetwork:
         self._send_request(messages.CONNECTION_CLOSED, U32.pack(number))
 
     def poll_activity(self, _waker: Waker) -> bool:
-        has_activity, self.has_activity = self.has_activity, False
-        return has_activity
+        before, self._seen = self._seen, self.activity
+        return before != self._seen
 
     def _send_request(self, kind: int, content: bytes) -> None:
         self._link.drain()
@@ -105,7 +105,7 @@ class NodeNetwork:
         if kind == messages.LOOKUP_RESPONSE:
             self._lookup_responses.append(json.loads(content))
             return
-        self.has_activity = True
+        self.activity += 1
         connecting = self._connecting.pop(U32.unpack_from(content)[0], None)
         problem = content[U32.size :].decode()
         if connecting is None:  # the guest has given up; the node counts the connection until it is closed
@@ -115,3 +115,15 @@ class NodeNetwork:
             connecting.problem = problem
         else:
             connecting.channel = self._make_channel(socket_from_descriptor(files.pop(0)))
+
+
+class SubprocessNetwork:
+    """The root's network as a subprocess sees it. Each process must learn of activity for itself."""
+
+    def __init__(self, network: NodeNetwork) -> None:
+        self._network, self._seen = network, network.activity
+        self.lookup, self.connect = network.lookup, network.connect
+
+    def poll_activity(self, _waker: Waker) -> bool:
+        before, self._seen = self._seen, self._network.activity
+        return before != self._seen

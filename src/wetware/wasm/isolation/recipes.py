@@ -6,8 +6,8 @@ Invariants:
 2. Programs run on the worker engine. Until the Python interpreter has been compiled for it, the interpreter
    runs on an engine with the node's configuration and the node's own code, as other components do.
 3. No recipe starts threads, because Landlock restricts files per thread (`confinement.py`).
-4. The fork server preloads only the node's standard interpreter, which no user supplies. A worker that runs
-   anything else unloads it first.
+4. The fork server preloads only the node's standard interpreter and shell package, which no user supplies.
+   A worker that does not need them unloads them first.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.component.reader import ComponentInfo
+    from wetware.wasm.isolation.worker_commands import WorkerCommands
     from wetware.wasm.linkage import Linkage
     from wetware.wasm.loading.types import MemoryType, TableType
     from wetware.wasm.memory_budget import MemoryBudget
@@ -61,6 +62,16 @@ class Engines:
         self._components: dict[bool, tuple[Engine, ComponentLinkage]] = {}
         self._interpreters: dict[tuple[bool, bool], ComponentLinkage] = {}
         self._preloaded: tuple[InterpreterRecipe, Runner] | None = None
+        self._commands: WorkerCommands | None = None
+
+    def commands(self) -> WorkerCommands:
+        """Return what subprocesses need. The first call must come before confinement."""
+        if self._commands is None:
+            import wetware.wasm.isolation.worker_sandbox  # noqa: F401 - a confined worker cannot import
+            from wetware.wasm.isolation.worker_commands import WorkerCommands
+
+            self._commands = WorkerCommands(self.component_engine_and_linkage()[0])
+        return self._commands
 
     def preload(self, recipe: InterpreterRecipe, *files: str) -> None:
         """Load and link an interpreter for later workers, in place of the previous one. None of it runs."""
@@ -70,9 +81,11 @@ class Engines:
         self._preloaded = recipe, recipe.load(self, *files)
         prepare_calls()
 
-    def unload(self) -> None:
-        """Unmap the preloaded interpreter, if there is one, and close its files."""
+    def unload(self, *, shell: bool = True) -> None:
+        """Unmap the preloaded interpreter and the shell's programs, if any, and close their files."""
         self._preloaded = None
+        if shell and self._commands is not None:
+            self._commands.load_package((), ())
 
     def interpreter(self, recipe: InterpreterRecipe, code: str, image: str, *modules: str) -> Runner:
         """Return the preloaded interpreter if it is the one described, or else load that from its files."""
@@ -88,7 +101,7 @@ class Engines:
             os.dup2(own, runner.parts.image.fileno(), inheritable=False)
             os.close(own)
             return runner
-        self.unload()
+        self.unload(shell=False)
         return recipe.load(self, code, image, *modules)
 
     def interpreters(self, *, worker: bool, command: bool) -> ComponentLinkage:
@@ -183,6 +196,8 @@ class InterpreterRecipe:
         modules: The names of the core modules that the interpreter imports.
         command: Whether the node compiled the code with the `COMMAND` engine configuration.
         instance_bytes: See `ComponentInfo`.
+        shell: The file name and `CommandRecipe` of each program of the shell package, whose files follow the
+            modules. They are pickled, since most workers only compare them with the preloaded ones.
     """
 
     cid: bytes
@@ -193,12 +208,15 @@ class InterpreterRecipe:
     modules: tuple[str, ...]
     command: bool
     instance_bytes: int
+    shell: tuple[bytes, ...] = ()
 
     def load(self, engines: Engines, code: str, image: str, *modules: str) -> Runner:
         """Map the interpreter's files, and resolve its imports."""
         from wetware.wasm.image_memory import MemoryImage
         from wetware.wasm.python.loaded_interpreter import InterpreterParts, Runner
 
+        engines.commands().load_package(self.shell, modules[len(self.modules) :])
+        modules = modules[: len(self.modules)]
         linkage, name = engines.interpreters(worker=self.worker, command=self.command), Cid(self.cid)
         component = linkage.engine.load_component(code)
         parts = InterpreterParts(
@@ -228,7 +246,7 @@ class PythonRecipe:
     @property
     def files(self) -> int:
         """The number of attached files: the native code, the memory image, and one for each module."""
-        return 2 + len(self.interpreter.modules)
+        return 2 + len(self.interpreter.modules) + len(self.interpreter.shell)
 
     def build_program(
         self, engines: Engines, cid: Cid, size: int, code: str, image: str, *modules: str

@@ -61,6 +61,9 @@ class Listener(Protocol):
     def module_code(self, asker: StreamServer, path: str) -> bytes | None:
         """See `Program.module_code`."""
 
+    def on_sandbox_request(self) -> None:
+        """Send the worker the socket for its subprocesses, unless that is on its way."""
+
     def on_snapshot_written(self, report: bytes) -> None:
         """Handle the worker's report of a snapshot, or of its failure. Raises `MessageError`."""
 
@@ -196,6 +199,10 @@ class StreamServer:
         """Ask the worker to write a snapshot to a file when the guest is next idle."""
         self._send(messages.SNAPSHOT_REQUEST, b"", file)
 
+    def send_sandbox_socket(self, connection: socket.socket) -> None:
+        """Hand the socket for `sandbox_messages.py` over to the worker."""
+        self._send(messages.SANDBOX_SOCKET, b"", connection)
+
     def _send(self, kind: int, content: bytes, file: socket.socket | IO[bytes] | None = None) -> None:
         self._unread_responses += 1
         if file is None and not self._messages_with_files:
@@ -293,6 +300,8 @@ class StreamServer:
             self._send_module_code()
         elif kind == messages.MEMORY_SIZE and len(content) == U64.size:
             self._listener.on_memory_size(U64.unpack(content)[0])
+        elif kind == messages.SANDBOX_REQUEST and not content:
+            self._listener.on_sandbox_request()
         elif kind == messages.SNAPSHOT_WRITTEN:
             self._listener.on_snapshot_written(content)
         elif kind == messages.GUEST_ENDED:

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U32, MessageParser, encode_message
+from wetware.wasm.isolation.node_network import socket_from_descriptor
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -44,13 +45,16 @@ class Link:
         on_snapshot_file: The receiver of the file to which the guest's snapshot is written.
         waiting: The guest to wake once all bytes are sent, if its message was not accepted.
         response_waiter: The guest to wake when messages arrive, if it is waiting for a response.
+        sandbox_socket: The socket for `sandbox_messages.py`, once the node has sent it.
+        events: A count that grows whenever something happens for which a guest may have waited.
     """
 
     def __init__(self, connection: socket.socket) -> None:
         connection.setblocking(False)
         self._socket = connection
         self._unsent = b""
-        self._sent = 0
+        self._sent = self.events = 0
+        self.sandbox_socket: socket.socket | None = None
         self._received = MessageParser(max_bytes=1 << 32)
         self.outputs: dict[int, RelayedOutput] = {}
         self.stdin: RelayedInput | None = None
@@ -95,6 +99,7 @@ class Link:
             os._exit(1)
         waiting, self.waiting = self.waiting, None
         if waiting is not None:
+            self.events += 1
             waiting.wake()
         return True
 
@@ -114,6 +119,7 @@ class Link:
             content = b""
         if not content:
             os._exit(1)
+        self.events += 1
         self._received.feed(content)
         for kind, content in self._received:
             if kind == messages.OUTPUT_BROKEN:
@@ -124,6 +130,8 @@ class Link:
                 self.code.on_response(content)
             elif kind == messages.SNAPSHOT_REQUEST:
                 self.on_snapshot_file(self._files.pop(0))
+            elif kind == messages.SANDBOX_SOCKET:
+                self.sandbox_socket = socket_from_descriptor(self._files.pop(0))
             elif kind in {messages.LOOKUP_RESPONSE, messages.CONNECT_RESPONSE}:
                 if self.network is not None:
                     self.network.on_response(kind, content, self._files)
@@ -138,26 +146,26 @@ class Link:
 class ModuleCodeFetcher:
     """Fetches the compiled code of a Python program's modules from the node."""
 
-    __slots__ = ("_link", "_requested", "_response")
+    __slots__ = ("_link", "_requested", "_responses")
 
     def __init__(self, link: Link) -> None:
         self._link = link
-        self._requested = False
-        self._response: bytes | None = None
+        self._requested: str | None = None
+        self._responses: dict[str | None, bytes] = {}
 
     def on_response(self, content: bytes) -> None:
         """Handle the node's response."""
-        self._response = content
+        self._responses[self._requested], self._requested = content, None
 
     def request_code(self, waker: Waker, path: str) -> bytes | None:
-        """See `ModuleBytecodeCache.request_code`. A guest requests one module at a time."""
-        answer, self._response = self._response, None
-        if answer is not None:
-            self._requested = False
-        else:
+        """See `ModuleBytecodeCache.request_code`. The processes of a worker take turns to ask."""
+        answer = self._responses.pop(path, None)
+        if answer is None:
             self._link.response_waiter = waker
-            if not self._requested:
-                self._requested = self._link.send(messages.CODE_REQUEST, path.encode(errors="replace"), waker)
+            if self._requested is None:
+                self._requested = path  # set first, because `send` may already receive the response
+                if not self._link.send(messages.CODE_REQUEST, path.encode(errors="replace"), waker):
+                    self._requested = None
         return answer
 
 

@@ -1,8 +1,8 @@
 """The worker's main loop, which runs one guest and blocks whenever the guest waits.
 
 A worker uses the same fibers, host functions and programs as a node (`fiber.py`), so a guest sees no
-difference. Only the scheduler differs: the single fiber has the thread to itself. Killing and pausing use
-signals, and need no code here.
+difference. Only the scheduler differs: the single fiber has the thread to itself, until the guest has
+subprocesses (`worker_sandbox.py`). Killing and pausing use signals, and need no code here.
 
 Invariants:
 
@@ -38,6 +38,7 @@ from wetware.wasm.program import CoreModuleProgram
 from wetware.wasm.streams.channel import Channel
 from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
 from wetware.wasm.streams.outputs import NULL_OUTPUT
+from wetware.wasm.traps import EndOfProcess
 from wetware.wasm.wasi.setup import OpenDirectory, WasiSetup
 
 if TYPE_CHECKING:
@@ -46,6 +47,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.isolation.messages import Stream, Task
     from wetware.wasm.isolation.recipes import Engines
+    from wetware.wasm.isolation.worker_sandbox import WorkerSandbox
 
 __all__ = ["run"]
 
@@ -58,8 +60,9 @@ class SingleFiberScheduler:
     It also provides the fiber with stand-ins for the clock, the event loop and the loop's thread.
     """
 
-    def __init__(self, link: Link) -> None:
-        self._link = link
+    def __init__(self, link: Link, engines: Engines) -> None:
+        self._link, self._engines = link, engines
+        self._sandbox: WorkerSandbox | None = None
         self._wake_at: int | None = None
         self._woken = False
         self._reported_memory_bytes = 0
@@ -70,14 +73,28 @@ class SingleFiberScheduler:
         self.loop_thread: Any = self
 
     # --- the scheduler's methods, for the fiber ---
-    def wake(self, _fiber: Fiber) -> None:
+    def wake(self, fiber: Fiber) -> None:
         self._woken = True
+        if self._sandbox is not None:
+            self._sandbox.ready[fiber] = None
 
-    def wake_at(self, _fiber: Fiber, deadline: int) -> None:
+    def wake_at(self, fiber: Fiber, deadline: int) -> None:
+        if self._sandbox is not None:
+            self._sandbox.wake_at(fiber, deadline)
+            return
         self._wake_at = deadline if self._wake_at is None else min(self._wake_at, deadline)
 
     def charge_memory_growth(self, _fiber: Fiber) -> None:
         """Do nothing, because the node enforces the guest's memory limits."""
+
+    def launcher_for(self, fiber: Fiber) -> WorkerSandbox:
+        from wetware.wasm.isolation.worker_sandbox import WorkerSandbox  # `Engines.commands` has loaded it
+
+        if self._sandbox is None:
+            assert self.slices is not None
+            self._sandbox = WorkerSandbox(fiber, self, self._link, self.slices, self._engines.commands())
+            self.slices.share_thread(fiber)
+        return self._sandbox
 
     def call(self, _fiber: Fiber, callback: Callable[[], object]) -> None:
         callback()
@@ -120,8 +137,9 @@ class SingleFiberScheduler:
         for carrier in list(self._relays):
             if carrier.send_and_receive():
                 came = True
+                self._link.events += 1
                 if self._network is not None:
-                    self._network.has_activity = True
+                    self._network.activity += 1
             if carrier.is_finished:
                 self._relays.remove(carrier)
                 carrier.close()
@@ -139,26 +157,56 @@ class SingleFiberScheduler:
                     self.slices.on_computing_stopped()
                 if fiber.over is not None:
                     outcome, fiber.reason = ENDED, fiber.over
-                if outcome == BLOCKED:
+                if outcome != ENDED and (self._sandbox or self._link.sandbox_socket):
+                    outcome = self._run_subprocesses(fiber, outcome)
+                elif outcome == BLOCKED:
                     fiber.flush_output()
-                    if (held := fiber.private_memory_bytes()) != self._reported_memory_bytes:
-                        self._reported_memory_bytes = held
-                        self._link.send(messages.MEMORY_SIZE, U64.pack(held))
-                    if not self._woken:  # otherwise the event has already arrived, and waiting could hang
+                    self._report_memory(fiber.private_memory_bytes())
+                    # Otherwise the event has already arrived, and waiting could hang.
+                    if not self._woken and self._link.sandbox_socket is None:
                         self._wait_for_events()
                 elif outcome != ENDED:
                     self._poll_once()
                     continue
+            except EndOfProcess as end:  # for example, the files of a saved session cannot be restored
+                outcome, fiber.reason = ENDED, end.reason
             except LocalError as error:  # for example, a granted directory is gone
                 outcome, fiber.reason = ENDED, Trapped(str(error))
             except Exception as error:  # noqa: BLE001 - a fault of ours ends this process, not the node
                 outcome, fiber.reason = ENDED, Trapped(f"internal error: {error!r}")
             if outcome == ENDED:
                 assert fiber.reason is not None
+                if self.slices is not None:
+                    self.slices.share_thread(None)
                 # The worker's exit frees an interpreter's store faster than deleting it would.
                 return fiber.close(fiber.reason, later=fiber.image_memory is not None)
 
-    def _wait_for_events(self) -> None:
+    def _report_memory(self, held: int) -> None:
+        if held != self._reported_memory_bytes and self._link.send(messages.MEMORY_SIZE, U64.pack(held)):
+            self._reported_memory_bytes = held
+
+    def _run_subprocesses(self, root: Fiber, outcome: int) -> int:
+        """Run the other processes after a slice of the root. Return `ENDED` if the root must end."""
+
+        def wait(deadline: int | None, events: int) -> None:
+            before, others = self._link.events, root.posix.sandbox.usage.subprocess_bytes if root.posix else 0
+            self._report_memory(max(self._reported_memory_bytes, root.private_memory_bytes() + others))
+            self._wake_at = deadline if before == self._link.events else 0  # sending may have received too
+            self._wait_for_events(events)
+
+        sandbox = self.launcher_for(root)
+        assert self.slices is not None
+        self.slices.share_thread(None)
+        if outcome == BLOCKED:
+            root.flush_output()
+        else:
+            self.wake(root)
+        sandbox.run_until_root_is_ready(wait)
+        self.slices.share_thread(root)
+        root.reason = root.ending
+        return outcome if root.ending is None else ENDED
+
+    def _wait_for_events(self, sandbox_events: int = 0) -> None:
         """Block until there are messages, data or buffer space, or until the guest's timer is due."""
         link = self._link
         poller = select.poll()
@@ -166,6 +214,8 @@ class SingleFiberScheduler:
         for carrier in self._relays:
             if interest := carrier.wanted_poll_events:
                 poller.register(carrier, interest)
+        if sandbox_events and link.sandbox_socket is not None:
+            poller.register(link.sandbox_socket, sandbox_events)
         timeout = None
         if self._wake_at is not None:
             timeout = max(0.0, (self._wake_at - time.monotonic_ns()) / 1e6)
@@ -343,7 +393,7 @@ def _snapshot_when_idle(fiber: Fiber, link: Link, file: int) -> None:
 def run(engines: Engines, connection: socket.socket, task: Task, files: list[int]) -> None:
     """Run the guest that a task describes to completion, and report its exit to the node."""
     link = Link(connection)
-    scheduler = SingleFiberScheduler(link)
+    scheduler = SingleFiberScheduler(link, engines)
     used = {"memory": 0, "output": 0}
     try:
         fiber = _create_fiber(engines, scheduler, link, task, files)

@@ -81,7 +81,7 @@ def _write_snapshot(fiber: Guest, file: int) -> tuple[int, int, int]:
     described = layout.encode(
         layout.SessionDescription(name, size, placed, files, clock, fiber.cpu_now_ns(), fiber.limits)
     )
-    contents = layout.concatenate_file_contents(files)
+    contents = layout.concatenate_file_contents(files, fiber.limits)
     for part in (described, contents):
         rest = memoryview(part)
         while rest:
@@ -95,7 +95,8 @@ def create_snapshot_file(limits: Limits) -> OwnedFile:
     """Create the snapshot file for a guest with these limits. Raises `OSError`."""
     file = memfd_create("ww-rested", sealable=True)
     held = OwnedFile(file)
-    os.ftruncate(file, min(limits.memory, layout.MAX_MEMORY_BYTES) + _MAX_DESCRIPTION_AND_FILES_BYTES)
+    rest = layout.MAX_DESCRIPTION_BYTES + layout.max_content_bytes(limits)
+    os.ftruncate(file, min(limits.memory, layout.MAX_MEMORY_BYTES) + rest)
     seal_size(file)
     return held
 

@@ -88,6 +88,9 @@ class Workers:
     # --- methods for the executor ---
     def start(self, guest: IsolatedGuest) -> None:
         """Run a guest as soon as there is a worker for it."""
+        if guest.listed_usage is not None:  # a subprocess, which runs in its root's worker
+            guest.start(partial(self._on_end, guest))
+            return
         guest.start(partial(self._on_guest_ended, guest))
         self._components |= guest.program.is_component
         self._waiting.append(guest)

@@ -24,7 +24,7 @@ CALL_FUNCTION: Final = f"{__name__}:run_call"
 MAX_RESULT_BYTES: Final = 320 << 20
 """The maximum size of a result. It fits the largest program after rewriting."""
 
-_CODE_FOLDERS: Final = ("", "component", "linking", "loading", "python", "wasi", "wasi2")
+_CODE_FOLDERS: Final = ("", "component", "linking", "loading", "posix/calls", "python", "wasi", "wasi2")
 
 
 def encode_call(call: Callable[[], object]) -> bytes:

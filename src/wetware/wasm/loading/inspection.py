@@ -32,6 +32,7 @@ __all__ = [
     "inspect_component",
     "inspect_core_module",
     "is_cheap_to_inspect",
+    "summarize",
 ]
 
 MAX_INLINE_DECLARATION_BYTES: Final = 64 << 10
@@ -85,8 +86,11 @@ def is_cheap_to_inspect(source: bytes) -> bool:
 def inspect_core_module(source: bytes) -> CoreModuleSummary | list[LocalError]:
     """Return a module's summary, or all reasons why it cannot run. Raises the errors of `read_module`."""
     info = read_module(source)
-    if problems := check_runnable(info, PROVIDED_IMPORTS):
-        return problems
+    return check_runnable(info, PROVIDED_IMPORTS) or summarize(source, info)
+
+
+def summarize(source: bytes, info: ModuleInfo) -> CoreModuleSummary:
+    """Return the summary of a module that `check_runnable` has accepted."""
     needs = module_requirements(info)
     properties = CoreModuleProperties(
         frozenset(needs.wasi),

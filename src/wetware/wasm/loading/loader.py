@@ -57,6 +57,7 @@ if TYPE_CHECKING:
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.isolation.code import WorkerCode, WorkerCodeCache
     from wetware.wasm.loading.spawner import Spawner
+    from wetware.wasm.posix.command_loader import CommandLoader
     from wetware.wasm.python.interpreters import Interpreters
     from wetware.wasm.python.module_code import ModuleBytecodeCache, ModuleCompiler
     from wetware.wasm.python.preloading import IsolatedRunner, PreloadedPrograms
@@ -124,6 +125,7 @@ class Loader:
         self._component_linkage: ComponentLinkage | None = None
         self._worker_codes: WorkerCodeCache | None = None
         self._interpreters: Interpreters | None = None
+        self._commands: CommandLoader | None = None
         self._module_code: set[ModuleBytecodeCache] = set()
         self.start_module_compiler: (
             Callable[[Program, float, WorkerCode | None, Spawner | None], ModuleCompiler] | None
@@ -398,6 +400,19 @@ class Loader:
             )
         return self._interpreters
 
+    @property
+    def commands(self) -> CommandLoader:
+        """The loader of the core modules that run as subprocesses in sandboxes."""
+        if self._commands is None:
+            from wetware.wasm.posix.command_loader import CommandLoader
+
+            self._commands = CommandLoader(self._engine, self.compiler)
+        return self._commands
+
+    def loaded_command(self, path: Path) -> Program | None:
+        """Return a program of the shell package if it is loaded. Unlike `commands`, this is thread-safe."""
+        return None if self._commands is None else self._commands.loaded(path)
+
     def _evict_programs_of_interpreter(self, runner: Runner) -> None:
         """Evict the programs that use a replaced interpreter, so that they are reloaded from their bytes."""
         for cid, program in list(self._programs.items()):
@@ -418,7 +433,7 @@ class Loader:
         if self._worker_codes is None:
             from wetware.wasm.isolation.code import WorkerCodeCache
 
-            self._worker_codes = WorkerCodeCache(self.compiler, self._bytecode)
+            self._worker_codes = WorkerCodeCache(self.compiler, self._bytecode, lambda: self.commands)
         return self._worker_codes
 
     def _evict_idle_programs(self) -> None:
@@ -438,6 +453,8 @@ class Loader:
             await code.close()
         if self._worker_codes is not None:
             await self._worker_codes.close()
+        if self._commands is not None:
+            await self._commands.close()
         await self.compiler.close()
         if self._interpreters is not None:
             await self._interpreters.close()

@@ -9,6 +9,8 @@ Their distributions share the namespace package `wetware_data`; `native/data_pac
     bytecode/        compiled Python modules (`module_code.py`)
 
 The code is trusted, like wetware's own files.
+
+`wheels.py` is imported late: in the fork server, OpenSSL and the compression libraries slow down every fork.
 """
 
 from __future__ import annotations
@@ -18,8 +20,6 @@ import re
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
-
-from wetware.wasm.python.wheels import WASI_PLATFORM_TAGS, normalize_package_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -66,6 +66,8 @@ def package_directory() -> Path | None:
 
 def package_name_of(requirement: str) -> str:
     """Return the normalized name of the package that a requirement asks for."""
+    from wetware.wasm.python.wheels import normalize_package_name
+
     return normalize_package_name(re.split(r"[^A-Za-z0-9._-]", requirement.strip(), maxsplit=1)[0])
 
 
@@ -74,11 +76,13 @@ def wheels() -> dict[str, Path]:
     paths = [
         path for place in reversed(installed_folders(WHEELS_FOLDER)) for path in sorted(place.glob("*.whl"))
     ]
-    return {normalize_package_name(path.name.partition("-")[0]): path for path in paths}
+    return {package_name_of(path.name.partition("-")[0]): path for path in paths}
 
 
 def is_native_wheel(path: Path) -> bool:
     """Return whether a wheel's file name says that it has native modules for guests."""
+    from wetware.wasm.python.wheels import WASI_PLATFORM_TAGS
+
     return path.stem.endswith(WASI_PLATFORM_TAGS)
 
 
@@ -93,7 +97,7 @@ def resolve_to_installed_wheels(requirements: Iterable[str]) -> list[Path] | Non
     pending = list(requirements)
     while pending:
         simple = _SIMPLE_REQUIREMENT_PATTERN.fullmatch(pending.pop())
-        path = None if simple is None else installed.get(normalize_package_name(simple[1]))
+        path = None if simple is None else installed.get(package_name_of(simple[1]))
         if simple is None or path is None or path.name not in dependencies:
             return None
         if simple[2] and not _is_version_at_least(path.name.split("-")[1], simple[2]):

@@ -80,6 +80,10 @@ class InterpreterAddresses(NamedTuple):
         found = re.match(rb"\w*", memory.read(name, min(_MAX_TYPE_NAME_BYTES, memory.size - name)))
         return found[0].decode() if found else ""
 
+    def is_raised(self, memory: Region, signal: int) -> bool:
+        """Return whether a signal's handler has yet to run."""
+        return bool(memory.read_u32(self.handlers + _SIGNAL_TABLE_ENTRY.size * signal))
+
     def raise_signal(self, memory: Region, signal: int) -> None:
         """Trigger a signal's handler in a process."""
         if not 0 < signal < _SIGNAL_COUNT:

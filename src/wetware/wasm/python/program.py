@@ -27,12 +27,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm.component.program import ComponentProgramBase
 from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES, MemoryCopy, idle_memory_of
 from wetware.wasm.memory_maps import MAPS_PER_MEMORY
 from wetware.wasm.python.bundle import MAIN_FILE_NAME
+from wetware.wasm.python.command_files import COMMAND_FOLDER
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.traps import UNCAUGHT_EXCEPTION
 from wetware.wasm.unsafe.component import Export
@@ -221,7 +221,8 @@ class PythonProgram(ComponentProgramBase):
         own, name = self._own_files, self.traceback_name(caller)
         sends_files = _is_snippet_runner(own.content[MAIN_FILE_NAME].decoded_content())
         tree = FileTree(
-            StorageSpace(MAX_FILE_BYTES) if sends_files else PROGRAM_FILES_SPACE, caller.charge_memory
+            StorageSpace(caller.limits.file_bytes) if sends_files else PROGRAM_FILES_SPACE,
+            caller.charge_memory,
         )
         if len(own.content) > 1:
             tree.mount(name, own)
@@ -229,6 +230,7 @@ class PythonProgram(ComponentProgramBase):
             tree.mount(name, own.content[MAIN_FILE_NAME])
         tree.mount("dev", DEVICES)
         tree.mount("usr/share/zoneinfo", time_zones())
+        tree.mount("usr/bin", COMMAND_FOLDER)
         tree.mount("tmp", tree.new_folder(StorageSpace()))
         granted = () if caller.wasi is None else caller.wasi.directories
         # The tree shows through a granted directory, so the folder would appear among the user's files.
@@ -309,7 +311,7 @@ class PythonProgram(ComponentProgramBase):
             self.begin_load(fiber, store)
         elif phase == 0 or _LOAD.was_called_last(store):
             if phase:
-                self._snapshot_after_load(fiber)
+                self._snapshot_after_load(fiber, self.traceback_name(fiber))
             self._begin_run(fiber, store)
         elif _read_exit_status(store) is None:
             self.wait_for_request(fiber, store)
@@ -333,13 +335,12 @@ class PythonProgram(ComponentProgramBase):
         _RESUME.begin(store)
         return 0
 
-    def _snapshot_after_load(self, fiber: Guest) -> None:
+    def _snapshot_after_load(self, fiber: Guest, name: str) -> None:
         """Snapshot the memory after the program is loaded, so that later processes can skip loading.
 
         The snapshot is taken once `LOADS_BEFORE_SNAPSHOT` processes with the same name have loaded the
         program.
         """
-        name = self.traceback_name(fiber)
         if self._loaded is not None and self._loaded.name == name:
             return
         loads = self._loads[name] = self._loads.get(name, 0) + 1

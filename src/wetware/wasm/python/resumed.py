@@ -90,7 +90,12 @@ def capture_when_idle(fiber: Guest, callback: Callable[[IdleProcessCapture | Exc
 
 
 def check_no_threads(fiber: Guest) -> None:
-    """Raise `LocalError` if a process has threads, because a snapshot would lack their native stacks."""
+    """Raise `LocalError` if a process has threads or subprocesses, which a snapshot would lack."""
+    if fiber.posix is not None and (running := fiber.posix.sandbox.running()):
+        more = f" and {len(running) - 3} more" if running[3:] else ""
+        raise LocalError(
+            f"subprocesses are still running: {', '.join(running[:3])}{more}; wait for them or kill them"
+        )
     threads = fiber.threads
     if threads is not None and threads.count:
         names = threads.names or f"{threads.count} without a name"
@@ -122,7 +127,7 @@ class IdleProcessCapture:
             raise LocalError(f"the session cannot be saved: {error}") from None
         self._program, self._name = program, program.traceback_name(fiber)
         self._files, self._clock = capture_files_and_clock(fiber)
-        self._cpu_ns = fiber.cpu_now_ns()
+        self._cpu_ns = fiber.cpu_now_ns() + fiber.subprocess_ns
         self._memory = MemoryCopy(idle_memory_of(fiber))
 
     def state(self) -> ProcessSnapshot:

@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.errors import LocalError, WetwareError
-from wetware.wasm.limits import Limits
+from wetware.wasm.limits import DEFAULT_LIMITS, Limits
 from wetware.wasm.python.path_conflicts import check_paths_form_tree
 from wetware.wasm.wasi2.file_tree import SavedFile
 
@@ -48,11 +48,12 @@ __all__ = [
     "concatenate_file_contents",
     "decode",
     "encode",
+    "max_content_bytes",
     "pages_file_path",
 ]
 
 VERSION: Final = 1
-PROTOCOL_VERSION: Final = 3
+PROTOCOL_VERSION: Final = 4
 DESCRIPTION_PATH: Final = "session.json"
 PROGRAM_PATH: Final = "program"
 COMPONENT_PATH: Final = "interpreter.wasm"
@@ -64,8 +65,8 @@ PAGE_BYTES: Final = 4096
 MAX_MEMORY_BYTES: Final = 1 << 32
 _WASM_PAGE_BYTES: Final = 1 << 16
 MAX_DESCRIPTION_BYTES: Final = 32 << 20
-MAX_CONTENT_BYTES: Final = 2 * MAX_FILE_BYTES
-"""The maximum total size of a session's files, in bytes."""
+MAX_CONTENT_BYTES: Final = 256 << 20
+"""The maximum total size of a session's files, in bytes, whatever its limits."""
 MAX_PAGE_RANGES: Final = 1 << 18
 MAX_SAVED_FILES: Final = 100_000
 """The maximum number of files in a session."""
@@ -133,13 +134,19 @@ def encode(description: SessionDescription) -> bytes:
     ).encode()
 
 
-def concatenate_file_contents(files: Iterable[SavedFile]) -> bytes:
+def max_content_bytes(limits: Limits) -> int:
+    """Return the maximum total size of the saved files of a session, with room for those in `/tmp`."""
+    return min(MAX_CONTENT_BYTES, max(MAX_FILE_BYTES, limits.file_bytes) + MAX_FILE_BYTES)
+
+
+def concatenate_file_contents(files: Iterable[SavedFile], limits: Limits = DEFAULT_LIMITS) -> bytes:
     """Return the concatenated content of the regular files. Raises `LocalError` if it is too large."""
     contents = [each.content for each in files if isinstance(each.content, bytes)]
-    if (size := sum(map(len, contents))) > MAX_CONTENT_BYTES:
+    if (size := sum(map(len, contents))) > (allowed := max_content_bytes(limits)):
         raise LocalError(
             f"the session's files are too large: {size} bytes, counting each hard link "
-            f"(maximum {MAX_CONTENT_BYTES}); remove some files"
+            f"(maximum {allowed}); remove some files"
+            + (", or raise the limit `files`" if allowed < MAX_CONTENT_BYTES else "")
         )
     return b"".join(contents)
 

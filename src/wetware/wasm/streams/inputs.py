@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from wetware.errors import BrokenError, ClosedError, LocalError
 from wetware.wasm.buffers import copy_range
 from wetware.wasm.limits import INPUT_BUFFER_BYTES
+from wetware.wasm.streams.waker import waker_to_keep
 from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE, FILETYPE_UNKNOWN
 
 if TYPE_CHECKING:
@@ -203,7 +204,7 @@ class PipeInput:
             if not self._buffer:
                 if self._sealed:
                     return b""
-                self._waiting = waker
+                self._waiting = waker_to_keep(self._waiting, waker)
                 return None
             chunk = copy_range(self._buffer, 0, limit)
             del self._buffer[:limit]
@@ -214,7 +215,7 @@ class PipeInput:
         with self._lock:
             if self._buffer or self._sealed:
                 return len(self._buffer)
-            self._waiting = waker
+            self._waiting = waker_to_keep(self._waiting, waker)
             return None
 
     def close(self) -> None:
@@ -305,7 +306,7 @@ class InheritedInput:
 
     def _wake_when_readable(self, waker: Waker) -> None:
         with self._lock:
-            first, self._watching = self._watching is None, waker
+            first, self._watching = self._watching is None, waker_to_keep(self._watching, waker)
         if first:
             self._loop.call_soon_threadsafe(self._watch_for_input)
 

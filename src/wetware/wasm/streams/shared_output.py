@@ -174,7 +174,7 @@ class LineOutput:
         clean: The optional filter for the output.
     """
 
-    __slots__ = ("_filter", "_owner", "_partial_line", "_shared", "_waiting", "filetype")
+    __slots__ = ("_filter", "_lock", "_owner", "_partial_line", "_shared", "_waiting", "filetype")
 
     def __init__(
         self, shared: SharedOutput, owner: object, clean: Callable[[bytes], bytes] | None = None
@@ -182,6 +182,7 @@ class LineOutput:
         self._shared = shared
         self._owner = owner
         self._filter = clean
+        self._lock = threading.Lock()  # subprocesses write from other threads
         self._partial_line = bytearray()
         self._waiting: Waker | None = None
         self.filetype = shared.filetype
@@ -189,24 +190,26 @@ class LineOutput:
     def write(self, waker: Waker, content: bytes) -> int | None:
         if not self.writable(waker):
             return None
-        held = self._partial_line
-        end = content.rfind(b"\n") + 1
-        if end or len(held) + len(content) > LINE_BUFFER_BYTES:
-            end = end or len(content)
-            self._filter_and_forward(held + content[:end] if held else content[:end])
-            self._partial_line = bytearray(content[end:])
-        else:
-            held += content
+        with self._lock:
+            held = self._partial_line
+            end = content.rfind(b"\n") + 1
+            if end or len(held) + len(content) > LINE_BUFFER_BYTES:
+                end = end or len(content)
+                self._filter_and_forward(held + content[:end] if held else content[:end])
+                self._partial_line = bytearray(content[end:])
+            else:
+                held += content
         return len(content)
 
     def write_all(self, content: bytes) -> None:
         """Accept all bytes, even if the queue is full."""
         end = content.rfind(b"\n") + 1
-        with contextlib.suppress(OSError):  # see `suspend`
-            if end:
-                self._filter_and_forward(self._partial_line + content[:end])
-                self._partial_line = bytearray()
-        self._partial_line += content[end:]
+        with self._lock:
+            with contextlib.suppress(OSError):  # see `suspend`
+                if end:
+                    self._filter_and_forward(self._partial_line + content[:end])
+                    self._partial_line = bytearray()
+            self._partial_line += content[end:]
 
     def writable(self, waker: Waker) -> bool:
         accepts = self._shared.has_space(waker)
@@ -222,9 +225,10 @@ class LineOutput:
 
     def suspend(self) -> None:
         if self._partial_line:
-            held, self._partial_line = self._partial_line, bytearray()
-            with contextlib.suppress(OSError):  # recorded in `failed`, and raised by the next write
-                self._filter_and_forward(held)
+            with self._lock:
+                held, self._partial_line = self._partial_line, bytearray()
+                with contextlib.suppress(OSError):  # recorded in `failed`, and raised by the next write
+                    self._filter_and_forward(held)
 
     def close(self) -> None:
         self.suspend()

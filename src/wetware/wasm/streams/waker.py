@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Protocol
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["Waker"]
+__all__ = ["GroupWaker", "Waker", "waker_to_keep"]
 
 
 class Waker(Protocol):
@@ -18,3 +18,14 @@ class Waker(Protocol):
 
     def call_on_loop(self, callback: Callable[[], object]) -> None:
         """Schedule a callback on the event loop. Called by the thread that polls the process."""
+
+
+class GroupWaker:
+    """The base of a waker that resumes all processes that share a stream."""
+
+    __slots__ = ()
+
+
+def waker_to_keep(old: Waker | None, new: Waker) -> Waker:
+    """Choose the waker for a stream that remembers only one. Replacing a group's would leave it waiting."""
+    return old if old is not None and issubclass(type(old), GroupWaker) else new

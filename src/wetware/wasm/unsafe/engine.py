@@ -309,8 +309,12 @@ class _Code:
         try:
             return cls._create(cls._functions.map_file, engine, os.fsencode(path))
         except RejectedCodeError:  # for example, on a `noexec` file system
-            content = Path(path).read_bytes()
-            return cls._create(cls._functions.deserialize, engine, content, len(content))
+            return cls.deserialize(engine, Path(path).read_bytes())
+
+    @classmethod
+    def deserialize(cls, engine: NativeEngine, content: bytes) -> Self:
+        """Like `load`, from bytes, which must be trusted too."""
+        return cls._create(cls._functions.deserialize, engine, content, len(content))
 
     @property
     def handle(self) -> int:

@@ -132,10 +132,14 @@ _TABLE: Final = {
     "sock_shutdown": "fd number",
 }
 PARAMETERS: Final = {name: tuple(kinds.split()) for name, kinds in _TABLE.items()}
-SIGNATURES: Final = {
-    name: "".join("l" if kind == "wide" else "i" for kind in kinds) for name, kinds in PARAMETERS.items()
-}
-"""The WebAssembly type of each parameter: "i" for i32 and "l" for i64."""
+
+
+def signature(kinds: tuple[str, ...]) -> str:
+    """Return the WebAssembly type of each parameter: "i" for i32 and "l" for i64."""
+    return "".join("l" if kind == "wide" else "i" for kind in kinds)
+
+
+SIGNATURES: Final = {name: signature(kinds) for name, kinds in PARAMETERS.items()}
 
 MAX_TRANSFER_BYTES: Final = 256 * 1024
 """The maximum number of bytes per read or write of a stream. The guest's libc calls again for the rest."""

@@ -29,6 +29,7 @@ from wetware.wasm.wasi.poll import poll_oneoff
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
     from wetware.wasm.streams.outputs import Output
+    from wetware.wasm.streams.waker import Waker
     from wetware.wasm.unsafe.store import CoreCallback
 
 __all__ = ["copy_entries_to_guest", "errno_of", "host_functions", "write_within_output_limit"]
@@ -83,18 +84,20 @@ def _read_io_vectors(caller: Caller, pointer: int, count: int) -> list[tuple[int
     return list(_VECTOR.iter_unpack(caller.memory.read(pointer, 8 * count)))
 
 
-def write_within_output_limit(caller: Caller, output: Output, content: bytes) -> int | None:
+def write_within_output_limit(
+    caller: Caller, output: Output, content: bytes, waker: Waker | None = None
+) -> int | None:
     """Write to an output like `Output.write`, enforcing the process's output limit.
 
-    Raises `EndOfProcess` if the limit is exceeded.
+    `waker` is given if the writer is one of its subprocesses. Raises `EndOfProcess` if the limit is exceeded.
     """
     if type(output) is Writer:  # the channel to the host does not count towards the limit
         return output.write(caller, content)
     limit = caller.limits.output
     over = limit is not None and caller.output_used + len(content) > limit
     if over and limit is not None:
-        content = content[: limit - caller.output_used]
-    taken = output.write(caller, content) if content else 0
+        content = content[: max(0, limit - caller.output_used)]
+    taken = output.write(waker or caller, content) if content else 0
     if taken is not None:
         caller.output_used += taken
         if over and taken == len(content):

@@ -11,44 +11,47 @@ from functools import cache, partial
 from itertools import accumulate
 from typing import TYPE_CHECKING
 
-from wetware.wasm.hostcall import host_function
+from wetware.wasm.hostcall import Attempt, host_function
 from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from wetware.wasm.caller import Caller
+    from wetware.wasm.unsafe.memory import Region
     from wetware.wasm.unsafe.store import CoreCallback
 
-__all__ = ["argument_functions"]
+__all__ = ["argument_functions", "write_sizes", "write_strings"]
 
 
-def _strings(kind: str, caller: Caller) -> list[bytes]:
-    assert caller.wasi is not None
-    texts = caller.wasi.arguments if kind == "args" else map("=".join, caller.wasi.environment)
-    return [text.encode() + b"\0" for text in texts]
-
-
-def _sizes_get(kind: str, caller: Caller, count: int, size: int) -> int:
-    strings = _strings(kind, caller)
-    caller.memory.write_u32(count, len(strings))
-    caller.memory.write_u32(size, sum(map(len, strings)))
+def write_sizes(memory: Region, strings: Sequence[bytes], count: int, size: int) -> int:
+    """Perform `args_sizes_get` or `environ_sizes_get`."""
+    memory.write_u32(count, len(strings))
+    memory.write_u32(size, sum(map(len, strings)) + len(strings))
     return abi.SUCCESS
 
 
-def _get(kind: str, caller: Caller, pointers: int, buffer: int) -> int:
-    strings = _strings(kind, caller)
-    *starts, end = accumulate(map(len, strings), initial=buffer)
+def write_strings(memory: Region, strings: Sequence[bytes], pointers: int, buffer: int) -> int:
+    """Perform `args_get` or `environ_get`."""
+    *starts, end = accumulate([len(each) + 1 for each in strings], initial=buffer)
     if end > 1 << 32:  # a 64-bit memory has room there, but the pointers do not reach it
         return abi.EFAULT
-    caller.memory.write(buffer, b"".join(strings))
-    caller.memory.write(pointers, struct.pack(f"<{len(starts)}I", *starts))
+    memory.write(buffer, b"\0".join([*strings, b""]))
+    memory.write(pointers, struct.pack(f"<{len(starts)}I", *starts))
     return abi.SUCCESS
+
+
+def _attempt(kind: str, write: Attempt, caller: Caller, *results: int) -> int | None:
+    assert caller.wasi is not None
+    texts = caller.wasi.arguments if kind == "args" else map("=".join, caller.wasi.environment)
+    return write(caller.memory, [text.encode() for text in texts], *results)
 
 
 @cache
 def argument_functions() -> dict[str, CoreCallback]:
     """Return the four host functions, by name."""
     return {
-        kind + suffix: host_function(kind + suffix, partial(attempt, kind), inline=False)
+        kind + suffix: host_function(kind + suffix, partial(_attempt, kind, write), inline=False)
         for kind in ("args", "environ")
-        for suffix, attempt in (("_get", _get), ("_sizes_get", _sizes_get))
+        for suffix, write in (("_get", write_strings), ("_sizes_get", write_sizes))
     }

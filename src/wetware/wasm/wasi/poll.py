@@ -15,23 +15,24 @@ from wetware.wasm.wasi import abi
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["poll_oneoff"]
+__all__ = ["EVENT_LAYOUT", "NO_CLOCK", "REPORTED_WRITABLE_BYTES", "parse_subscriptions", "poll_oneoff"]
 
 REPORTED_WRITABLE_BYTES: Final = 4096
 """The size that is reported for a writable stream. A write may still accept fewer bytes."""
 
-_NO_CLOCK: Final = -(1 << 80)
+NO_CLOCK: Final = -(1 << 80)
 """The marker for a clock without a deadline: a CPU time clock, or an unknown one."""
 
 _SUBSCRIPTION_HEADER: Final = struct.Struct("<QB")
 _CLOCK_SUBSCRIPTION_LAYOUT: Final = struct.Struct("<I4xQQH")
-_EVENT_LAYOUT: Final = struct.Struct("<QHB5xQH6x")
+EVENT_LAYOUT: Final = struct.Struct("<QHB5xQH6x")
 
 # a subscription: userdata, type, and an absolute deadline (monotonic, ns) or a descriptor
 _Subscription = tuple[int, int, int]
 
 
-def _parse_subscriptions(caller: Caller, pointer: int, count: int) -> list[_Subscription]:
+def parse_subscriptions(caller: Caller, pointer: int, count: int) -> list[_Subscription]:
+    """Read a guest's subscriptions, and make their times absolute."""
     now = time.monotonic_ns()
     subscriptions = []
     raw = caller.memory.read(pointer, 48 * count)
@@ -40,7 +41,7 @@ def _parse_subscriptions(caller: Caller, pointer: int, count: int) -> list[_Subs
         if tag == abi.EVENTTYPE_CLOCK:
             clock, timeout, _precision, flags = _CLOCK_SUBSCRIPTION_LAYOUT.unpack_from(raw, offset + 16)
             if clock not in (abi.CLOCK_REALTIME, abi.CLOCK_MONOTONIC):
-                deadline = _NO_CLOCK
+                deadline = NO_CLOCK
             elif not flags & abi.SUBCLOCK_ABSTIME:
                 deadline = now + timeout
             elif clock == abi.CLOCK_MONOTONIC:
@@ -58,22 +59,22 @@ def _encode_ready_events(caller: Caller, subscriptions: list[_Subscription]) -> 
     events = []
     for userdata, tag, target in subscriptions:
         if tag == abi.EVENTTYPE_CLOCK:
-            if target == _NO_CLOCK:
-                events.append(_EVENT_LAYOUT.pack(userdata, abi.EINVAL, tag, 0, 0))
+            if target == NO_CLOCK:
+                events.append(EVENT_LAYOUT.pack(userdata, abi.EINVAL, tag, 0, 0))
             elif target <= now:
-                events.append(_EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, 0, 0))
+                events.append(EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, 0, 0))
         elif tag == abi.EVENTTYPE_FD_READ and target in caller.inputs:
             available = caller.inputs[target].available(caller)
             if available is not None:
                 hangup = abi.EVENT_HANGUP if available == 0 else 0
-                events.append(_EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, available, hangup))
+                events.append(EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, available, hangup))
         elif tag == abi.EVENTTYPE_FD_WRITE and target in caller.outputs:
             try:
                 if caller.outputs[target].writable(caller):
-                    events.append(_EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, REPORTED_WRITABLE_BYTES, 0))
+                    events.append(EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, REPORTED_WRITABLE_BYTES, 0))
             except OSError:
                 events.append(
-                    _EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, REPORTED_WRITABLE_BYTES, abi.EVENT_HANGUP)
+                    EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, REPORTED_WRITABLE_BYTES, abi.EVENT_HANGUP)
                 )
         elif (
             tag in (abi.EVENTTYPE_FD_READ, abi.EVENTTYPE_FD_WRITE)
@@ -81,10 +82,10 @@ def _encode_ready_events(caller: Caller, subscriptions: list[_Subscription]) -> 
             and not caller.is_stream(target)
         ):
             events.append(
-                _EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, REPORTED_WRITABLE_BYTES, 0)
+                EVENT_LAYOUT.pack(userdata, abi.SUCCESS, tag, REPORTED_WRITABLE_BYTES, 0)
             )  # files are always ready
         else:
-            events.append(_EVENT_LAYOUT.pack(userdata, abi.EBADF, tag, 0, 0))
+            events.append(EVENT_LAYOUT.pack(userdata, abi.EBADF, tag, 0, 0))
     return events
 
 
@@ -98,7 +99,7 @@ def poll_oneoff(caller: Caller, pointer: int, events_pointer: int, count: int, d
         caller.run_loop_callbacks()
         if caller.should_move_to_loop():
             return None
-        subscriptions = caller.waiting_for = _parse_subscriptions(caller, pointer, count)
+        subscriptions = caller.waiting_for = parse_subscriptions(caller, pointer, count)
     events = _encode_ready_events(caller, subscriptions)
     if not events:
         deadlines = [target for _, tag, target in subscriptions if tag == abi.EVENTTYPE_CLOCK]

@@ -4,23 +4,26 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.process_calls import is_shared_offset
 from wetware.wasm.component.bytes_as_text import decoded_byte_count
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import entries
+from wetware.wasm.wasi2.file_nodes import STANDARD_DEVICES
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 from wetware.wasm.wasi2.pipes import PipeInput, PipeOutput
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from wetware.wasm.caller import Caller
     from wetware.wasm.host_memory import HostMemory
     from wetware.wasm.streams.waker import Waker
+    from wetware.wasm.wasi.setup import OpenDirectory
     from wetware.wasm.wasi2.file_store import FileStore
 
-__all__ = ["TYPE_NAMES", "Cursor", "Descriptor", "Entries", "tree_of"]
+__all__ = ["TYPE_NAMES", "Cursor", "Descriptor", "Entries", "granted_directories", "tree_of"]
 
 TYPE_NAMES: Final = {
     1: "block-device",
@@ -37,10 +40,19 @@ TYPE_NAMES: Final = {
 def tree_of(caller: Caller) -> FileTree | None:
     """Return the process's in-memory file tree, creating it on first use, or None if it cannot have one."""
     handles = caller.handles
-    if handles.tree is None:
-        handles.tree = caller.program.file_tree(caller)
     tree: FileTree | None = handles.tree
+    if tree is None:
+        with handles.lock:  # the host may be starting a command in the sandbox
+            if handles.tree is None and (new := caller.program.file_tree(caller)) is not None:
+                new.lock, handles.tree = handles.lock, new
+            tree = handles.tree
     return tree
+
+
+def granted_directories(caller: Caller) -> Sequence[OpenDirectory]:
+    """Return the directories of a process's file store, which for a subprocess are its sandbox's."""
+    holder = caller.handles.shared or caller.wasi
+    return () if holder is None else holder.directories
 
 
 class Cursor:
@@ -83,6 +95,13 @@ class Descriptor:
         """Whether this is a preopened descriptor."""
         return self.number in self.files.roots
 
+    @property
+    def standard_number(self) -> int | None:
+        """0, 1 or 2 if the file is `/dev/stdin`, `/dev/stdout` or `/dev/stderr`."""
+        if not isinstance(self.files, FileTree):
+            return None
+        return STANDARD_DEVICES.get(self.files.get_open_file(self.number).node)
+
     def input_stream(self, offset: int) -> InputStream:
         """Return a stream that reads the file, starting at an offset."""
         files = self.files
@@ -112,7 +131,8 @@ class Descriptor:
 
     def _cursor_at(self, offset: int) -> Cursor:
         cursor = self.cursor or Cursor()
-        cursor.offset = offset
+        if not is_shared_offset(offset):
+            cursor.offset = offset
         return cursor
 
     def duplicate(self) -> Descriptor:
@@ -129,9 +149,15 @@ class Descriptor:
 
     def drop(self) -> None:
         """Drop a reference, and close the file if no reference remains."""
-        self._users -= 1
-        if not self._users:
-            self.files.close(self.number)
+        with self.files.lock:
+            self._users -= 1
+            if not self._users:
+                self._close()
+
+    def _close(self) -> None:
+        self.files.close(self.number)
+        if self.behind is not None:
+            self.behind.drop()
 
 
 class _DuplicatedDescriptor(Descriptor):
@@ -147,10 +173,8 @@ class _DuplicatedDescriptor(Descriptor):
     def duplicate(self) -> Descriptor:
         return self._original.duplicate()  # a chain of duplicates could grow without limit
 
-    def drop(self) -> None:
-        self._users -= 1
-        if not self._users:
-            self._original.drop()
+    def _close(self) -> None:
+        self._original.drop()
 
 
 class _FileInput:
@@ -162,14 +186,16 @@ class _FileInput:
         self._cursor = cursor
 
     def read(self, _waker: Waker, limit: int) -> bytes | None:
-        content = self._read_and_record_error(self._descriptor.files.read, limit)
-        self._cursor.offset += len(content)
+        with self._descriptor.files.lock:
+            content = self._read_and_record_error(self._descriptor.files.read, limit)
+            self._cursor.offset += len(content)
         return content
 
     def read_text(self, limit: int) -> bytes:
         """Like `read`, but return the bytes encoded as text."""
-        text = self._read_and_record_error(self._descriptor.files.read_text, limit)
-        self._cursor.offset += decoded_byte_count(text)
+        with self._descriptor.files.lock:
+            text = self._read_and_record_error(self._descriptor.files.read_text, limit)
+            self._cursor.offset += decoded_byte_count(text)
         return text
 
     def _read_and_record_error(self, read: Callable[[int, int, int], bytes], limit: int) -> bytes:
@@ -203,14 +229,15 @@ class _FileOutput:
 
     def _write_content(self, content: bytes, *, as_text: bool) -> int:
         files, number = self._descriptor.files, self._descriptor.number
-        try:
-            if self._cursor is None:
-                return files.append(number, content, as_text=as_text)
-            taken = (files.write_text if as_text else files.write)(number, content, self._cursor.offset)
-        except FileError as error:
-            self._descriptor.failed = error.copy()
-            raise
-        self._cursor.offset += taken
+        with files.lock:
+            try:
+                if self._cursor is None:
+                    return files.append(number, content, as_text=as_text)
+                taken = (files.write_text if as_text else files.write)(number, content, self._cursor.offset)
+            except FileError as error:
+                self._descriptor.failed = error.copy()
+                raise
+            self._cursor.offset += taken
         return taken
 
     def writable(self, _waker: Waker) -> bool:

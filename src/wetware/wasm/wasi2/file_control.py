@@ -19,9 +19,11 @@ from __future__ import annotations
 
 import json
 import re
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from contextlib import nullcontext
+from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
 from wetware.wasm.wasi import abi
+from wetware.wasm.wasi2 import processes
 from wetware.wasm.wasi2.descriptors import Descriptor
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
@@ -56,19 +58,27 @@ def _parse_hex_number(text: str, maximum: int) -> int:
     return int(text, 16)
 
 
+def _parse_numbers(texts: list[str]) -> list[int]:
+    return [_parse_hex_number(text, (1 << 64) - 1) for text in texts]
+
+
 def run_command(caller: Caller, at: Descriptor, request: str) -> str:
     """Run a command, and return its reply. Raises `FileError`."""
     before, _, command = request.partition(COMMAND_PREFIX)
     path = before.removesuffix("/") or None
     files, number = at.files, at.number
+    files.user = caller.handles.user
     match command.split(" ", 4):
         case ["chmod", mode]:
             files.set_mode(number, _parse_hex_number(mode, 0o7777), path)
         case ["created", mode]:
             files.set_creation_mode(number, _parse_hex_number(mode, 0o7777), path)
         case ["umask", mask]:
-            for store in filter(None, (caller.handles.tree, caller.handles.files)):
-                store.umask = _parse_hex_number(mask, 0o777)
+            files.user.umask = _parse_hex_number(mask, 0o777)
+        case ["mkfifo", mode]:
+            files.make_named_pipe(number, path or ".", _parse_hex_number(mode, 0o7777))
+        case ["pass" | "offer" | "seek" as name, *numbers]:
+            return str(processes.handler("send")(caller, at, name, _parse_numbers(numbers)))
         case ["flock", kind]:
             files.lock_file(number, _parse_hex_number(kind, UNLOCKED))
         case ["lock" | "test" as name, kind, start, length]:
@@ -115,12 +125,14 @@ def _encode_reopen_state(at: Descriptor) -> str:
 def open_descriptor_by_command(caller: Caller, at: Descriptor, request: str) -> Descriptor:
     """Run a file control command that creates a descriptor, such as a pipe's. Raises `FileError`."""
     tree: FileTree = caller.handles.tree
-    match request.removeprefix(COMMAND_PREFIX):
-        case "pipe":
+    match request.removeprefix(COMMAND_PREFIX).split(" ", 3):
+        case ["inherit" | "take" | "copy" | "exit" as name, *numbers]:
+            return cast("Descriptor", processes.handler("receive")(caller, name, _parse_numbers(numbers)))
+        case ["pipe"]:
             return Descriptor(tree, tree.open_pipe(), frozenset({"read"}))
-        case "write-end" if isinstance(at.files, FileTree):
+        case ["write-end"] if isinstance(at.files, FileTree):
             return Descriptor(tree, tree.open_pipe(at.number), frozenset({"write"}))
-        case "lost":
+        case ["lost"]:
             return Descriptor(_PLACEHOLDER_FILE_STORE, 0, frozenset({"read", "write"}))
     raise FileError(abi.EINVAL)
 
@@ -132,6 +144,7 @@ class _PlaceholderFileStore:
     """
 
     roots = folders = ()
+    lock = nullcontext()
 
     def close(self, _descriptor: int) -> None:
         pass

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, UNLOCKED, Stat
+from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, UNLOCKED, FileUser, Stat
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -22,8 +22,10 @@ if TYPE_CHECKING:
 __all__ = [
     "DEVICES",
     "PROGRAM_FILES_SPACE",
-    "STDIN_DEVICE",
+    "STANDARD_DEVICES",
+    "SYSTEM_FILES_SPACE",
     "TIME_ZONES",
+    "LazyEntries",
     "Node",
     "OpenFile",
     "SavedFile",
@@ -36,6 +38,7 @@ _DEVICE_NUMBER_OF_IN_MEMORY_FILES: Final = 1 << 40
 """The device number of all in-memory files. No real disk has this number."""
 PROGRAM_MTIME_NS: Final = 315_532_800 * 1_000_000_000
 """The modification time of all files that come with a program: 1980-01-01, as in zip archives."""
+_STANDARD_NAMES: Final = ("stdin", "stdout", "stderr")
 _DEFAULT_MODES: Final = {
     abi.FILETYPE_REGULAR: 0o644,
     abi.FILETYPE_DIRECTORY: 0o755,
@@ -176,9 +179,11 @@ class OpenFile:
     Attributes:
         created: Whether opening it created the file.
         lock: The kind of its `flock` lock.
+        user: The process that opened it.
+        awaits_peer: Whether it is an end of a named pipe whose other end has not been opened yet.
     """
 
-    __slots__ = ("above", "created", "lock", "node", "reads", "writes")
+    __slots__ = ("above", "awaits_peer", "created", "lock", "node", "reads", "user", "writes")
 
     def __init__(
         self,
@@ -195,6 +200,8 @@ class OpenFile:
         self.writes = writes
         self.created = created
         self.lock = UNLOCKED
+        self.user: FileUser | None = None
+        self.awaits_peer = False
 
 
 def folder_of(files: Iterable[tuple[str, bytes]]) -> Node:
@@ -220,7 +227,8 @@ def folder_of(files: Iterable[tuple[str, bytes]]) -> Node:
 def _build_dev_folder() -> Node:
     """Build the folder `/dev`."""
     read: dict[str, Callable[[int], bytes]] = {"null": lambda _: b"", "zero": bytes, "urandom": os.urandom}
-    read["stdin"] = read["null"]  # only its streams have content (`filesystem.py`)
+    read |= dict.fromkeys(_STANDARD_NAMES, read["null"])  # only their streams have content (`filesystem.py`)
+    read["random"] = os.urandom
     devices = {
         name: Node(
             SYSTEM_FILES_SPACE,
@@ -231,6 +239,9 @@ def _build_dev_folder() -> Node:
         )
         for number, (name, content) in enumerate(read.items(), 1)
     }
+    numbered = {str(number): devices[name] for number, name in enumerate(_STANDARD_NAMES)}
+    inode = _DEVICE_NUMBER_OF_IN_MEMORY_FILES + len(devices) + 1
+    devices["fd"] = Node(SYSTEM_FILES_SPACE, inode, abi.FILETYPE_DIRECTORY, numbered, PROGRAM_MTIME_NS)
     return Node(
         SYSTEM_FILES_SPACE,
         _DEVICE_NUMBER_OF_IN_MEMORY_FILES,
@@ -240,19 +251,20 @@ def _build_dev_folder() -> Node:
     )
 
 
-class _TimeZones(dict[str, Node]):
-    """The entries of the host's time zone folder, which is read on first access."""
+class LazyEntries(dict[str, Node]):
+    """The entries of a read-only folder, which `load` reads from the host on first access."""
 
-    __slots__ = ("_is_read",)
+    __slots__ = ("_is_read", "_load")
 
-    def __init__(self) -> None:
+    def __init__(self, load: Callable[[], dict[str, Node]]) -> None:
         super().__init__()
+        self._load = load
         self._is_read = False
 
     def read(self) -> None:
         """Read the folder if it has not been read yet. A worker must call this before dropping privileges."""
         if not self._is_read:  # a race is harmless: both threads get the same result
-            self.update(_load_time_zones().content)
+            self.update(self._load())
             self._is_read = True
 
     def get(self, name: str, default: Any = None) -> Any:
@@ -304,8 +316,11 @@ PROGRAM_FILES_SPACE: Final = StorageSpace(writable=False)
 SYSTEM_FILES_SPACE: Final = StorageSpace(writable=False)
 """The space of devices and time zones."""
 DEVICES: Final = _build_dev_folder()
-STDIN_DEVICE: Final[Node] = DEVICES.content["stdin"]
-TIME_ZONES: Final = _TimeZones()
+STANDARD_DEVICES: Final[dict[Node, int]] = {
+    DEVICES.content[name]: number for number, name in enumerate(_STANDARD_NAMES)
+}
+"""The devices that stand for a descriptor of the process that opens them."""
+TIME_ZONES: Final = LazyEntries(lambda: _load_time_zones().content)
 
 
 def time_zones() -> Node:

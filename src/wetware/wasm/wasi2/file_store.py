@@ -5,7 +5,7 @@ through a small module of wrappers in that store.
 
 Invariants:
 
-1. No guest code runs in this store. Its calls run on the thread that polls the process's fiber.
+1. No guest code runs in this store. Subprocesses share it, so every caller holds `lock`.
 2. Only regular files and directories are opened, because a FIFO or device could block the thread. The type is
    checked first.
 3. At most `limits.descriptors` are open at a time, including streams. Further opens are refused and counted,
@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import contextlib
 import struct
+import threading
 import time
 from typing import TYPE_CHECKING, Any, Final
 
@@ -43,6 +44,7 @@ from wetware.wasm.wasi2.file_types import (
     UNLOCKED,
     WRITE_LOCK,
     FileError,
+    FileUser,
     Stat,
 )
 from wetware.wasm.wasi2.host_files import HostFiles
@@ -52,6 +54,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from wetware.wasm.caller import Caller
+    from wetware.wasm.unsafe.memory import Region
     from wetware.wasm.unsafe.store import Instance
     from wetware.wasm.wasi.setup import OpenDirectory, WasiSetup
 
@@ -92,13 +95,13 @@ class FileStores:
 
 
 class FileStore:
-    """The open files of one process.
+    """The open files of a process and its subprocesses.
 
     Attributes:
         roots: The descriptors of the granted directories, in order.
         folders: The other descriptors that are directories.
         refused: The number of opens that failed because of the descriptor limit.
-        umask: The permission bits that are cleared on new files, in addition to the node's own umask.
+        user: The process for which files are opened and created. The node's own umask also applies.
     """
 
     __slots__ = (
@@ -111,18 +114,19 @@ class FileStore:
         "_kernel_stat",
         "_last_stat",
         "_locks",
-        "_memory",
         "_paths",
+        "_region",
         "_uses_lock_directories",
         "folders",
+        "lock",
         "refused",
         "roots",
-        "umask",
+        "user",
     )
 
     def __init__(self, instance: Instance, limit: int, directories: Sequence[OpenDirectory]) -> None:
         self._instance = instance
-        self._memory = instance.memory(b"memory")
+        self._region: Region | None = instance.memory(b"memory")
         self._functions: dict[str, HelperFunction] = {}
         self._free = limit - _FIRST_DIRECTORY_FD - len(directories)
         self._kernel_stat: KernelStatLookup | None = KernelStatLookup(directories)
@@ -131,14 +135,22 @@ class FileStore:
         self._locks: dict[tuple[int, str], int] = {}  # SQLite's lock directories, and their databases
         self._uses_lock_directories = True
         self._created: set[int] = set()  # the descriptors whose `open` created the file
-        self.umask = DEFAULT_UMASK
+        self.user, self.lock = FileUser(), threading.RLock()
         self.folders: set[int] = set()
         self.refused = 0
         self.roots = range(_FIRST_DIRECTORY_FD, _FIRST_DIRECTORY_FD + len(directories))
         self._host = HostFiles(dict(zip(self.roots, directories, strict=True)))
         self._last_stat: tuple[int, tuple[int, int | None, str | None], Stat] | None = None
 
+    @property
+    def _memory(self) -> Region:
+        if self._region is None:  # a subprocess can make a last call after the store has been released
+            raise FileError(abi.EIO)
+        return self._region
+
     def _call(self, name: str, *arguments: int) -> None:
+        if self._region is None:
+            raise FileError(abi.EIO)
         self._last_stat = None
         function = self._functions.get(name)
         if function is None:
@@ -178,12 +190,12 @@ class FileStore:
         self._free -= 1
         number = self._read_integer_result()
         self._paths[number] = directory, path
-        self._host.open(number, directory, path, write=write)
+        self._host.open(number, directory, path, self.user, write=write)
         if kind == abi.FILETYPE_DIRECTORY:
             self.folders.add(number)
         if kind is None and flags & _CREATE_FLAG:
             self._created.add(number)
-            if self.umask != DEFAULT_UMASK:
+            if self.user.umask != DEFAULT_UMASK:
                 self.set_creation_mode(number, 0o666)
         return number
 
@@ -201,7 +213,7 @@ class FileStore:
         return kind
 
     def close(self, descriptor: int, *, keep_locks: bool = False) -> None:
-        if descriptor not in self.roots:
+        if descriptor not in self.roots and self._region is not None:
             self._free += 1
             self._paths.pop(descriptor, None)
             self._created.discard(descriptor)
@@ -275,13 +287,10 @@ class FileStore:
 
     def read(self, descriptor: int, length: int, offset: int) -> bytes:
         """Read at most `length` bytes at an offset. Return b"" at EOF."""
-        self._call(
-            "fd_pread",
-            descriptor,
-            *self._write_io_vector(min(length, MAX_TRANSFER_BYTES)),
-            offset,
-            RESULT_ADDRESS,
-        )
+        length = min(length, MAX_TRANSFER_BYTES)
+        if (content := self._host.read(descriptor, length, offset)) is not None:
+            return content
+        self._call("fd_pread", descriptor, *self._write_io_vector(length), offset, RESULT_ADDRESS)
         return self._memory.read(DATA_ADDRESS, self._read_integer_result())
 
     def write(self, descriptor: int, content: bytes, offset: int) -> int:
@@ -357,7 +366,9 @@ class FileStore:
         with contextlib.suppress(FileError), self._open_temporarily(descriptor, path) as file:
             allowed = self.stat(file).mode or 0  # what the node's umask left of 666 or 777
             allowed |= (allowed & 0o444) >> 2
-            self.set_mode(file, mode & allowed & ~(0 if self.umask == DEFAULT_UMASK else self.umask))
+            self.set_mode(
+                file, mode & allowed & ~(0 if self.user.umask == DEFAULT_UMASK else self.user.umask)
+            )
 
     def lock_file(self, descriptor: int, kind: int) -> None:
         """Take or release a lock like `flock`, without waiting."""
@@ -405,7 +416,7 @@ class FileStore:
                 self._call("path_remove_directory", directory, *self._copy_path_in(path))
                 raise FileError(abi.EEXIST)
             self._locks[directory, path] = database
-        elif self.umask != DEFAULT_UMASK:
+        elif self.user.umask != DEFAULT_UMASK:
             self.set_creation_mode(directory, 0o777, path)
 
     def _database_of_lock(self, directory: int, path: str) -> int | None:
@@ -471,10 +482,15 @@ class FileStore:
             *self._copy_path_in(path, SECOND_PATH_ADDRESS),
         )
 
+    def make_named_pipe(self, _directory: int, _path: str, _mode: int) -> None:
+        """Refuse, because a pipe on disk would block the host's programs that read the directory."""
+        raise FileError(abi.EPERM)
+
     def release(self) -> None:
         """Delete the store, because the process has ended."""
         while self._locks:  # or a process that ends in a transaction would leave its database locked
             with contextlib.suppress(FileError):
                 self.create_or_remove("path_remove_directory", *self._locks.popitem()[0])
         self._host.release()
+        self._region = self._kernel_stat = None
         self._instance.store.close()

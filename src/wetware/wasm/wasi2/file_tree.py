@@ -1,15 +1,16 @@
-"""A process's in-memory file system, with the same interface as the files on disk (`file_store.py`).
+"""A sandbox's in-memory file system, with the same interface as the files on disk (`file_store.py`).
 
 Invariants:
 
 1. Each part of the tree belongs to a `StorageSpace`, which has a write permission and a size limit. Read-only
    parts are shared between processes.
-2. Everything that a process writes counts as its memory (`tree_storage.py`). A write beyond the limit
-   fails as on a full disk.
+2. Everything that is written counts as the root process's memory (`tree_storage.py`). A write beyond the
+   limit fails as on a full disk.
 3. Other spaces are mounted, so files cannot be renamed or linked across them. A mount point can be opened but
    is not listed, so a program that lists its folders finds only its own files.
 4. As on Unix, an unlinked file keeps its content while it is open.
 5. A snippet's `/mnt/data` is an ordinary folder, but `/mnt` is neither listed nor saved while it is unused.
+6. Subprocesses share the tree and its open files, so every caller holds `lock`.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from __future__ import annotations
 import contextlib
 import posixpath
 import stat
+import threading
 import time
 from typing import TYPE_CHECKING, Final
 
@@ -27,15 +29,14 @@ from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import DIRENT_HEADER
 from wetware.wasm.wasi2.file_nodes import Node, OpenFile, SavedFile, StorageSpace
 from wetware.wasm.wasi2.file_types import (
-    DEFAULT_UMASK,
     FILETYPE_FIFO,
     MAX_PATH_BYTES,
     MAX_TRANSFER_BYTES,
-    UNLOCKED,
-    WRITE_LOCK,
     FileError,
+    FileUser,
 )
 from wetware.wasm.wasi2.pipes import Pipes
+from wetware.wasm.wasi2.tree_locks import TreeLocks
 from wetware.wasm.wasi2.tree_paths import PathFinder, check_move, resolve, walk
 from wetware.wasm.wasi2.tree_storage import ENTRY_BYTES, TreeStorage, check_writable
 
@@ -47,7 +48,7 @@ if TYPE_CHECKING:
 __all__ = ["FileTree", "SavedFile"]
 
 MAX_OPEN_FILES: Final = 1024
-"""The maximum number of descriptors that a process can have open in its tree."""
+"""The maximum number of open files in a tree."""
 MAX_SAVED_PATH_CHARACTERS: Final = 32 << 20
 """The maximum total length of the paths in a snapshot, each of which repeats its folders' names."""
 _FREE_ANCESTORS: Final = 8
@@ -60,8 +61,8 @@ _UNLINKED_PREFIX: Final = "tmp/.open-"
 """The path prefix in snapshots for files that are open but unlinked."""
 
 
-class FileTree:
-    """The in-memory file tree of one process.
+class FileTree(TreeLocks):
+    """The in-memory file tree of a process and its subprocesses.
 
     Args:
         space: The `StorageSpace` (size limit and write permission) of the root folder.
@@ -71,23 +72,28 @@ class FileTree:
     Attributes:
         roots: The preopened descriptors.
         places: The path of each root, and whether it is writable.
-        umask: The permission bits that are cleared on new files.
+        user: The process for which files are opened and created.
         pipes: The state of the process's pipes.
         changed: The root mount's files that the process has written.
     """
 
-    __slots__ = ("_mnt", "_next", "_open", "_storage", "_top", "changed", "pipes", "places", "roots", "umask")
+    __slots__ = (
+        *("_mnt", "_next", "_storage", "_top", "changed", "has_data_files", "lock", "pipes", "places"),
+        *("roots", "user"),
+    )
 
     def __init__(self, space: StorageSpace, reserve: Callable[[int], bool]) -> None:
+        super().__init__(reserve)
         self.roots = range(_ROOT_FD, _ROOT_FD + 1)
         self.places = [("/", space.writable)]
-        self.umask = DEFAULT_UMASK
+        self.user, self.lock = FileUser(), threading.RLock()
         self.pipes = Pipes(reserve)
         self._storage = TreeStorage(space, reserve)
         self._top, self.changed = self._storage.top, self._storage.changed
         self._next = _ROOT_FD + 1
+        self.has_data_files = False
         self._mnt: Node | None = None
-        self._open = {_ROOT_FD: OpenFile(self._top, [])}
+        self._open[_ROOT_FD] = OpenFile(self._top, [])
 
     # --- the whole tree
     def new_folder(self, space: StorageSpace) -> Node:
@@ -148,7 +154,7 @@ class FileTree:
         for node in (*above, above[-1].content[name]):
             # Also new folders: even an empty one can be imported, as a namespace package.
             if node.space.writable and node.inode > existing:
-                node.data_only = True
+                node.data_only = self.has_data_files = True
 
     def is_data_only(self, descriptor: int) -> bool:
         """Return whether `add_data_file` created an open file, or an open folder and everything in it."""
@@ -236,7 +242,7 @@ class FileTree:
         for each in folders:
             above.append(
                 above[-1].content.get(each)
-                or self._storage.create(above, each, abi.FILETYPE_DIRECTORY, self.umask)
+                or self._storage.create(above, each, abi.FILETYPE_DIRECTORY, self.user.umask)
             )
             if not above[-1].is_folder:
                 raise FileError(abi.ENOTDIR)
@@ -249,7 +255,7 @@ class FileTree:
             self._storage.link(above, name, node, saved=True)
             return node
         kind = abi.FILETYPE_DIRECTORY if content is None else abi.FILETYPE_REGULAR
-        node = above[-1].content.get(name) or self._storage.create(above, name, kind, self.umask)
+        node = above[-1].content.get(name) or self._storage.create(above, name, kind, self.user.umask)
         if content is not None:
             if node.kind != kind:
                 raise FileError(abi.EISDIR)
@@ -286,7 +292,7 @@ class FileTree:
                 raise FileError(abi.ENOENT)
             if flags & _DIRECTORY:
                 raise FileError(abi.EINVAL)
-            node = self._storage.create(above, name, abi.FILETYPE_REGULAR, self.umask)
+            node = self._storage.create(above, name, abi.FILETYPE_REGULAR, self.user.umask)
         elif exclusive:
             raise FileError(abi.EEXIST)
         if node.kind == abi.FILETYPE_SYMBOLIC_LINK:
@@ -300,27 +306,34 @@ class FileTree:
                 check_writable(node)
                 if flags & _TRUNCATE:
                     self._storage.resize(node, 0)
-        return self._allocate_descriptor(OpenFile(node, above, reads=read, writes=write, created=created))
+        opened = OpenFile(node, above, reads=read, writes=write, created=created)
+        # A resumed session reopens its unnamed pipes by path, and their other end may be closed for good.
+        opened.awaits_peer = node.kind == FILETYPE_FIFO and not f"tmp/{name}".startswith(_UNLINKED_PREFIX)
+        return self.add_open_file(opened)
 
-    def open_pipe(self, read_end: int | None = None) -> int:
+    def open_pipe(self, read_end: int | None = None, *, watched: bool = True) -> int:
         """Create a pipe and return its read end. Given `read_end`, open that pipe's write end instead."""
-        self._check_free_descriptor()
         if read_end is not None:
             if (node := self._open[read_end].node).kind != FILETYPE_FIFO:
                 raise FileError(abi.EINVAL)
-            return self._allocate_descriptor(OpenFile(node, [], reads=False, writes=True))
+            return self.add_open_file(OpenFile(node, [], reads=False, writes=True))
+        self._check_free_descriptor()
         node = self._storage.new_node(StorageSpace(), FILETYPE_FIFO)
-        return self._allocate_descriptor(OpenFile(node, []))
+        if not watched:
+            self.pipes.unwatched.add(node)
+        return self.add_open_file(OpenFile(node, []))
 
     def _check_free_descriptor(self) -> None:
         if len(self._open) > MAX_OPEN_FILES:
             raise FileError(abi.EMFILE)
 
-    def _allocate_descriptor(self, opened: OpenFile) -> int:
+    def add_open_file(self, opened: OpenFile) -> int:
+        """Return a new descriptor for an open file."""
+        self._check_free_descriptor()
         self._storage.charge(_ancestor_bytes(opened))
         number = self._next
         self._next += 1
-        self._open[number] = opened
+        self._open[number], opened.user = opened, self.user
         if opened.node.space.writable:  # a read-only node is shared by processes, and never freed
             opened.node.users += 1
         self.pipes.count(opened, 1)
@@ -331,8 +344,8 @@ class FileTree:
         return self._open[descriptor]
 
     def close(self, descriptor: int) -> None:
-        if descriptor not in self.roots:
-            opened = self._open.pop(descriptor)
+        if descriptor not in self.roots and (opened := self._open.pop(descriptor, None)):
+            self._unlock_ranges(opened)
             self._storage.charge(-_ancestor_bytes(opened))
             self.pipes.count(opened, -1)
             if (node := opened.node).space.writable:
@@ -419,7 +432,7 @@ class FileTree:
         if flags & (_MTIM | _MTIM_NOW):
             node.modified = now if flags & _MTIM_NOW else modified
 
-    # --- modes and locks
+    # --- modes
     def set_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
         """Change the permission bits of an open file, or of the file at `path` below an open folder."""
         node = self._open[descriptor].node if path is None else self._existing_node(descriptor, path, 1)
@@ -429,32 +442,16 @@ class FileTree:
     def set_creation_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
         """Set the mode of a file that `open` has just created. With `path`, set that of a new directory."""
         if path is not None or self._open[descriptor].created:
-            self.set_mode(descriptor, mode & ~self.umask, path)
-
-    def lock_file(self, descriptor: int, kind: int) -> None:
-        """Take or release a lock like `flock`, without waiting."""
-        opened = self._open[descriptor]
-        opened.lock = UNLOCKED  # as on Linux, a failed conversion loses the old lock
-        held = {each.lock for each in self._open.values() if each.node is opened.node} - {UNLOCKED}
-        if kind != UNLOCKED and held and WRITE_LOCK in (kind, *held):
-            raise FileError(abi.EAGAIN)
-        opened.lock = kind
-
-    def lock_range(self, descriptor: int, kind: int, start: int, length: int) -> None:
-        """Do nothing: range locks exclude only other processes, and those cannot see this tree."""
-
-    def conflicting_lock(self, _descriptor: int, _kind: int, _start: int, _length: int) -> int:
-        """Return `UNLOCKED`; see `lock_range`."""
-        return UNLOCKED
+            self.set_mode(descriptor, mode & ~self.user.umask, path)
 
     # --- folders
-    def entries(self, descriptor: int, _cookie: int) -> tuple[bytes, bool]:
-        """Return a folder's entries (`listing.py`), omitting mount points, and an always-true end flag."""
+    def entries(self, descriptor: int, cookie: int) -> tuple[bytes, bool]:
+        """Return all entries (`listing.py`) but mount points, numbered after `cookie`, and the end flag."""
         folder = self._open[descriptor].node
         if not folder.is_folder:
             raise FileError(abi.ENOTDIR)
         out, hidden = [], self._unused_data_folders()[:1]
-        for number, (name, node) in enumerate(folder.content.items(), 1):
+        for number, (name, node) in enumerate(folder.content.items(), cookie + 1):
             if node.space is folder.space and node not in hidden:
                 encoded = name.encode(errors="replace")
                 out.append(DIRENT_HEADER.pack(number, node.inode, len(encoded), node.kind) + encoded)
@@ -467,7 +464,7 @@ class FileTree:
             # Programs that create `/mnt/data` themselves do not expect it to exist.
             data = None if self._mnt is None else self._mnt.content.get("data")
             if node is None:
-                self._storage.create(above, last, abi.FILETYPE_DIRECTORY, self.umask)
+                self._storage.create(above, last, abi.FILETYPE_DIRECTORY, self.user.umask)
             elif node.is_folder and not node.content and node is data:
                 self._mnt = None
             elif node not in self._unused_data_folders():
@@ -526,6 +523,10 @@ class FileTree:
             above, name, self._storage.new_node(above[-1].space, abi.FILETYPE_SYMBOLIC_LINK, target)
         )
 
+    def make_named_pipe(self, directory: int, path: str, mode: int) -> None:
+        above, name = self._resolve_new_link(directory, path)
+        self._storage.create(above, name, FILETYPE_FIFO).mode = mode & ~self.user.umask
+
     def _resolve_new_link(self, directory: int, path: str) -> tuple[list[Node], str]:
         """Resolve the path of a link that is to be created, and return its parent folders and its name."""
         above, name, node = self._find_entry(directory, path)
@@ -536,6 +537,8 @@ class FileTree:
     def release(self) -> None:
         """Free the files, because the process has ended."""
         self._open.clear()
+        self._ranges.clear()
+        self.pipes.release()
         self._top.content, self._mnt = {}, None
 
 

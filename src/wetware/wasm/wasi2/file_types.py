@@ -6,6 +6,7 @@ from typing import Any, Final
 
 __all__ = [
     "DEFAULT_UMASK",
+    "EILSEQ",
     "EINTR",
     "ENOLCK",
     "ENXIO",
@@ -16,6 +17,7 @@ __all__ = [
     "UNLOCKED",
     "WRITE_LOCK",
     "FileError",
+    "FileUser",
     "Stat",
 ]
 
@@ -25,7 +27,7 @@ MAX_PATH_BYTES: Final = 4096
 DEFAULT_UMASK: Final = 0o022
 FILETYPE_FIFO: Final = 8
 """The file type of pipes. WASI preview 1 has none, so this continues its numbers."""
-EINTR, ENOLCK, ENXIO = 27, 46, 60
+EILSEQ, EINTR, ENOLCK, ENXIO = 25, 27, 46, 60
 READ_LOCK, WRITE_LOCK, UNLOCKED = range(3)
 """The kinds of file locks, numbered like `F_RDLCK`, `F_WRLCK` and `F_UNLCK` on Linux and in guests."""
 
@@ -73,11 +75,11 @@ _ERROR_CODE_BY_ERRNO: Final = {
 
 
 class FileError(OSError):
-    """A failed file operation. `code` is its `wasi:filesystem` error code."""
+    """A failed file operation. `number` is its preview 1 errno, and `code` its `wasi:filesystem` code."""
 
     def __init__(self, errno: int) -> None:
         self.code = _ERROR_CODE_BY_ERRNO.get(errno, "unsupported")
-        self._number = errno
+        self.number = errno
         super().__init__(0, self.code)
 
     def copy(self) -> FileError:
@@ -86,7 +88,22 @@ class FileError(OSError):
         An error that its own frames can reach would keep their files in memory after the process has ended,
         until the next full garbage collection.
         """
-        return FileError(self._number)
+        return FileError(self.number)
+
+
+class FileUser:
+    """One of the processes that share a file store. It owns the range locks of the files that it opens.
+
+    Attributes:
+        umask: The permission bits that are cleared on its new files.
+        pipe_changes: The number of changes to pipes that it has been told of.
+    """
+
+    __slots__ = ("pipe_changes", "umask")
+
+    def __init__(self, umask: int = DEFAULT_UMASK) -> None:
+        self.umask = umask
+        self.pipe_changes = 0
 
 
 class Stat:

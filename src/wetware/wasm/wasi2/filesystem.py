@@ -24,25 +24,38 @@ from blake3 import blake3
 from wetware.wasm.component.hostcall import ComponentFunction
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2 import file_control
-from wetware.wasm.wasi2.descriptors import TYPE_NAMES, Cursor, Descriptor, Entries, tree_of
-from wetware.wasm.wasi2.file_nodes import STDIN_DEVICE
-from wetware.wasm.wasi2.file_tree import FileTree
+from wetware.wasm.wasi2.descriptors import (
+    TYPE_NAMES,
+    Cursor,
+    Descriptor,
+    Entries,
+    granted_directories,
+    tree_of,
+)
 from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError, Stat
+from wetware.wasm.wasi2.io import OutputStream
 from wetware.wasm.wasi2.signatures import FILE_ERROR
 from wetware.wasm.wasi2.snippet_input import standard_input
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
     from wetware.wasm.wasi2.file_store import FileStore
-    from wetware.wasm.wasi2.io import InputStream, OutputStream
+    from wetware.wasm.wasi2.io import InputStream
 
-__all__ = ["FILESYSTEM_TYPES_FUNCTIONS", "PREOPENS", "Descriptor", "file_identity_hash", "tree_of"]
+__all__ = [
+    "FILESYSTEM_TYPES_FUNCTIONS",
+    "PATH_OF_OPEN_FILE",
+    "PREOPENS",
+    "Descriptor",
+    "file_identity_hash",
+    "tree_of",
+]
 
 _TYPE_NUMBERS: Final = {1: 1, 2: 2, 3: 3, 4: 6, 5: 7, 6: 7, 7: 5}
 """The `descriptor-type` enum value for each WASI preview 1 file type."""
 _OPEN_FLAGS: Final = {"create": 1, "directory": 2, "exclusive": 4, "truncate": 8}
-_PATH_THAT_REOPENS_FILE: Final = "./."
-"""The special path, relative to an open file, that reopens it. `os.dup` in older saved sessions uses it."""
+PATH_OF_OPEN_FILE: Final = "./."
+"""The special path, relative to an open file, that reopens it: for `/dev/fd`, and older sessions' `dup`."""
 _NANOSECONDS_PER_SECOND: Final = 1_000_000_000
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 
@@ -53,8 +66,12 @@ def _retry_in_memory_tree(
 ) -> Any:
     """Retry a call in the in-memory file tree, after the call found no such file in a granted directory.
 
+    In a sandbox with subprocesses, first retry it where their path resolution leads.
     Raises `FileError` if the tree has no such file either, or if the first call failed for another reason.
     """
+    shared = caller.handles.shared
+    if shared and error.code in ("no-entry", "not-permitted") and (other := shared.redirect(arguments)):
+        return attempt(caller, *other)
     behind = [getattr(each, "behind", None) or each for each in arguments]
     if error.code != "no-entry" or behind == [*arguments]:
         raise error.copy()
@@ -65,10 +82,11 @@ def _function_with_error_code(attempt: Callable[..., Any]) -> ComponentFunction:
     @functools.wraps(attempt)
     def checked(caller: Caller, *arguments: Any) -> tuple[bool, Any]:
         try:
-            try:
-                return True, attempt(caller, *arguments)
-            except FileError as error:
-                return True, _retry_in_memory_tree(attempt, caller, arguments, error)
+            with caller.handles.lock:
+                try:
+                    return True, attempt(caller, *arguments)
+                except FileError as error:
+                    return True, _retry_in_memory_tree(attempt, caller, arguments, error)
         except FileError as error:
             return False, error.code
 
@@ -82,10 +100,11 @@ def _function_returning_u64s(attempt: Callable[..., tuple[int, ...]], count: int
     @functools.wraps(attempt)
     def checked(caller: Caller, *arguments: Any) -> tuple[int, ...]:
         try:
-            try:
-                return 0, *attempt(caller, *arguments)
-            except FileError as error:
-                return 0, *_retry_in_memory_tree(attempt, caller, arguments, error)
+            with caller.handles.lock:
+                try:
+                    return 0, *attempt(caller, *arguments)
+                except FileError as error:
+                    return 0, *_retry_in_memory_tree(attempt, caller, arguments, error)
         except FileError as error:
             return 1, FILE_ERROR.names.index(error.code), *rest
 
@@ -99,7 +118,8 @@ def _lookup_flag_bits(path_flags: Any) -> int:
 def _open_at(
     caller: Caller, at: Descriptor, path_flags: Any, path: str, open_flags: Any, wanted: Any
 ) -> Descriptor:
-    if path == _PATH_THAT_REOPENS_FILE and _get_type(caller, at) != "directory":
+    at.files.user = caller.handles.user
+    if path == PATH_OF_OPEN_FILE and _get_type(caller, at) != "directory":
         return at.duplicate()
     if file_control.is_command(caller, path):
         return file_control.open_descriptor_by_command(caller, at, path)
@@ -133,18 +153,13 @@ def _write_text(_caller: Caller, descriptor: Descriptor, text: bytes, offset: in
 
 
 def _read_via_stream(caller: Caller, descriptor: Descriptor, offset: int) -> InputStream:
-    tree = descriptor.files
-    if isinstance(tree, FileTree) and tree.get_open_file(descriptor.number).node is STDIN_DEVICE:
-        return standard_input(caller)
-    return descriptor.input_stream(offset)
+    return standard_input(caller) if descriptor.standard_number == 0 else descriptor.input_stream(offset)
 
 
-def _write_via_stream(_caller: Caller, descriptor: Descriptor, offset: int) -> OutputStream:
+def _write_via_stream(caller: Caller, descriptor: Descriptor, offset: int | None = None) -> OutputStream:
+    if number := descriptor.standard_number:
+        return OutputStream(caller.outputs.get(number))
     return descriptor.output_stream(offset)
-
-
-def _append_via_stream(_caller: Caller, descriptor: Descriptor) -> OutputStream:
-    return descriptor.output_stream(None)
 
 
 def _advise(_caller: Caller, *_arguments: Any) -> None:
@@ -278,15 +293,17 @@ def _metadata_hash_at(caller: Caller, at: Descriptor, path_flags: Any, path: str
 
 def _is_same_file(_caller: Caller, descriptor: Descriptor, other: Descriptor) -> bool:
     try:
-        return file_identity_hash(descriptor.files.stat(descriptor.number)) == file_identity_hash(
-            other.files.stat(other.number)
-        )
+        with descriptor.files.lock:
+            return file_identity_hash(descriptor.files.stat(descriptor.number)) == file_identity_hash(
+                other.files.stat(other.number)
+            )
     except FileError:
         return False
 
 
 def _path_operation_handler(name: str) -> Callable[..., None]:
-    def attempt(_caller: Caller, at: Descriptor, path: str) -> None:
+    def attempt(caller: Caller, at: Descriptor, path: str) -> None:
+        at.files.user = caller.handles.user
         at.files.create_or_remove(name, at.number, path)
 
     return attempt
@@ -348,11 +365,11 @@ def _preopened_directories(caller: Caller) -> list[tuple[Descriptor, str]]:
     files: FileStore | None = caller.handles.files
     tree = tree_of(caller)
     found = []
-    if files is not None and caller.wasi is not None:
-        for number, directory in zip(files.roots, caller.wasi.directories, strict=True):
+    if files is not None:
+        for number, directory in zip(files.roots, granted_directories(caller), strict=True):
             descriptor = Descriptor(files, number, _directory_rights(directory.writable))
             if tree is not None:
-                with contextlib.suppress(FileError):
+                with tree.lock, contextlib.suppress(FileError):
                     behind = tree.open(tree.roots[0], 1, directory.guest, 0, read=True, write=False)
                     descriptor.behind = Descriptor(tree, behind, descriptor.flags)
             found.append((descriptor, directory.guest))
@@ -382,7 +399,7 @@ FILESYSTEM_TYPES_FUNCTIONS: Final = {
     "filesystem-error-code": ComponentFunction(_error_code),
     "[method]descriptor.read-via-stream": _function_with_error_code(_read_via_stream),
     "[method]descriptor.write-via-stream": _function_with_error_code(_write_via_stream),
-    "[method]descriptor.append-via-stream": _function_with_error_code(_append_via_stream),
+    "[method]descriptor.append-via-stream": _function_with_error_code(_write_via_stream),
     "[method]descriptor.advise": _function_with_error_code(_advise),
     "[method]descriptor.sync-data": _function_with_error_code(_sync_data),
     "[method]descriptor.get-flags": _function_with_error_code(_get_flags),

@@ -22,6 +22,7 @@ from wetware.wasm.streams.outputs import Capture
 from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.wasi.abi import CHANNEL_DESCRIPTOR, EBADF
 from wetware.wasm.wasi.functions import errno_of, write_within_output_limit
+from wetware.wasm.wasi2.descriptors import granted_directories
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES, FileError
 from wetware.wasm.wasi2.filesystem import Descriptor, file_identity_hash, tree_of
@@ -29,7 +30,7 @@ from wetware.wasm.wasi2.signatures import MAX_READ_BYTES, WRITE_REFUSED
 from wetware.wasm.wasi2.snippet_input import set_snippet_input
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
     from wetware.wasm.caller import Caller
 
@@ -104,12 +105,10 @@ def ready_events(caller: Caller, interest: int) -> int:
         ready |= CALL_REPLIES_READY
     if interest & SOCKETS_READY and caller.network is not None and caller.network.poll_activity(caller):
         ready |= SOCKETS_READY
-    if (
-        interest & SOCKETS_READY
-        and (tree := caller.handles.tree) is not None
-        and tree.pipes.poll_activity(caller)
-    ):
-        ready |= SOCKETS_READY
+    if interest & SOCKETS_READY and (tree := caller.handles.tree) is not None:
+        with tree.lock:
+            if tree.pipes.poll_activity(caller, caller.handles.user):
+                ready |= SOCKETS_READY
     if ready & SOCKETS_READY and caller.threads is not None:
         caller.threads.notify()  # the activity is reported once, but may be for another event loop
     return ready
@@ -241,11 +240,11 @@ def _module_bytecode(caller: Caller, path: str) -> str | Blocked:
 
 def _file_usage_flags(caller: Caller) -> int:
     handles = caller.handles
-    if not handles.has_ever_held_a_resource:
+    if handles.shared is None and not handles.has_ever_held_a_resource:
         return 0
     kinds = {each.is_root if isinstance(each, Descriptor) else None for each in handles}
     return (
-        (FILES_ACCESSED_FLAG if True in kinds else 0)
+        (FILES_ACCESSED_FLAG if True in kinds or handles.shared is not None else 0)
         | (FILES_OPEN_FLAG if False in kinds else 0)
         | (OTHER_RESOURCES_OPEN_FLAG if None in kinds else 0)
     )
@@ -257,6 +256,7 @@ def _put_file(caller: Caller, path: str, content: bytes) -> None:
         return
     tree, name = tree_of(caller), path.removeprefix(DATA_FILE_PREFIX)
     if tree is not None:
+        tree.user = caller.handles.user
         try:
             (tree.add_initial_file if name == path else tree.add_data_file)(name, content)
         except FileError as error:
@@ -334,7 +334,7 @@ def _disk_space(caller: Caller, path: str) -> str:
     inside = f"{path.rstrip('/')}/"
     granted = {
         place: each.descriptor
-        for each in (caller.wasi.directories if caller.wasi is not None else ())
+        for each in granted_directories(caller)
         if inside.startswith(place := f"{posixpath.normpath('/' + each.guest.lstrip('/')).rstrip('/')}/")
     }
     if granted:
@@ -368,6 +368,19 @@ def _forget_directories(_caller: Caller) -> None:
     """Do nothing. The guest's libc handles this call; it gets here only if it was not redirected to libc."""
 
 
+def _file_function(attempt: Callable[..., object], *, root_only: bool = True) -> ComponentFunction:
+    """Create a host function that uses the files, which subprocesses may be changing."""
+
+    def locked(caller: Caller, *arguments: object) -> object:
+        handles = caller.handles
+        if root_only and handles.shared is not None and not handles.shared.is_root:
+            raise trap("a subprocess cannot receive, return or save the files of its sandbox")
+        with handles.lock:
+            return attempt(caller, *arguments)
+
+    return ComponentFunction(locked)
+
+
 HOST_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunction]] = {
     "leave": ComponentFunction(_exit_process),
     "reads": ComponentFunction(_read_channel),
@@ -384,13 +397,13 @@ HOST_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunction]] = {
     "interrupts": ComponentFunction(_enable_interrupts),
     "code": ComponentFunction(_module_bytecode, impersonal=True),
     "files": NoArgumentFunction(_file_usage_flags),
-    "put-file": ComponentFunction(_put_file),
-    "changed-files": ComponentFunction(_changed_files),
-    "print-files": ComponentFunction(_print_changed_files),
+    "put-file": _file_function(_put_file),
+    "changed-files": _file_function(_changed_files),
+    "print-files": _file_function(_print_changed_files),
     "forget-directories": ComponentFunction(_forget_directories),
-    "prepare-rest": ComponentFunction(_prepare_snapshot),
+    "prepare-rest": _file_function(_prepare_snapshot),
     "disown": ComponentFunction(_forget_inherited_handles),
-    "disk-space": ComponentFunction(_disk_space),
+    "disk-space": _file_function(_disk_space, root_only=False),
     "process-cpu": NoArgumentFunction(lambda caller: caller.cpu_now_ns()),
     "thread-cpu": NoArgumentFunction(_thread_cpu_ns),
 }

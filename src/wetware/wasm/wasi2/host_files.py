@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.range_locks import F_OFD_GETLK, F_OFD_SETLK, range_lock_request
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import ENOLCK, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
+from wetware.wasm.wasi2.file_types import ENOLCK, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError, FileUser
 from wetware.wasm.wasi2.kernel_stat import VISIBLE_MODE_BITS, open_beneath, wasmtime_inode_number
 
 if TYPE_CHECKING:
@@ -59,6 +59,7 @@ class _HostFileDescriptor:
         number: The file's `wasmtime_inode_number`.
         grant: The granted directory in which the file was opened.
         writes: Whether it is open for writing.
+        user: The process that opened it.
         flocked: Whether it may hold a lock on the whole file.
         ranges: The most recent kind of lock on each byte range (start, length), in the order of the locking
             calls.
@@ -68,6 +69,7 @@ class _HostFileDescriptor:
     number: int
     grant: OpenDirectory
     writes: bool = False
+    user: FileUser | None = None
     flocked: bool = False
     ranges: dict[tuple[int, int], int] = field(default_factory=dict)
 
@@ -91,7 +93,7 @@ def _set_range_lock(file: _HostFileDescriptor, kind: int, start: int, length: in
 
 
 class HostFiles:
-    """The host's own descriptors for one process's open files, keyed by the engine's descriptors.
+    """The host's own descriptors for one sandbox's open files, keyed by the engine's descriptors.
 
     They provide permission bits and locks, which WASI lacks.
 
@@ -107,7 +109,7 @@ class HostFiles:
         self._verified: set[int] = set()
         # As POSIX requires, all of a process's descriptors for a file share their range locks. SQLite
         # locks through one connection's descriptor, and unlocks through another's.
-        self._range_holders: dict[int, _HostFileDescriptor] = {}
+        self._range_holders: dict[tuple[FileUser | None, int], _HostFileDescriptor] = {}
 
     def _find_host_descriptor(self, descriptor: int) -> _HostFileDescriptor | None:
         if descriptor in self._roots and descriptor not in self._files:
@@ -119,7 +121,7 @@ class HostFiles:
                 )
         return self._files.get(descriptor)
 
-    def open(self, descriptor: int, directory: int, path: str, *, write: bool) -> None:
+    def open(self, descriptor: int, directory: int, path: str, user: FileUser, *, write: bool) -> None:
         """Open a second descriptor for the file that the engine has just opened.
 
         If opening fails, permission bits and locks are unavailable for that file.
@@ -132,7 +134,7 @@ class HostFiles:
                 # Without O_NONBLOCK, a FIFO that has just replaced the file would block this thread.
                 opened = open_beneath(base.descriptor, path, access | os.O_NONBLOCK | os.O_NOCTTY)
                 self._files[descriptor] = _HostFileDescriptor(
-                    opened, _file_number_of(os.fstat(opened)), base.grant, write
+                    opened, _file_number_of(os.fstat(opened)), base.grant, write, user
                 )
                 return
 
@@ -144,7 +146,7 @@ class HostFiles:
             return
         # Closing alone would keep the locks while a child that the node is starting shares the descriptor.
         with contextlib.suppress(OSError):
-            if not keep_locks and (holder := self._range_holders.pop(file.number, None)):
+            if not keep_locks and (holder := self._range_holders.pop((file.user, file.number), None)):
                 holder.ranges.clear()
                 _set_range_lock(holder, UNLOCKED, 0, 0)
             if file.flocked:
@@ -156,6 +158,16 @@ class HostFiles:
         """Close all files, because the process has ended."""
         for descriptor in list(self._files):
             self.close(descriptor)
+
+    def read(self, descriptor: int, length: int, offset: int) -> bytes | None:
+        """Read a file that is open only for reading, or return None to leave the call to the engine.
+
+        The engine hands each read to another thread, which takes several times as long.
+        """
+        if descriptor in self._verified and not (file := self._files[descriptor]).writes:
+            with contextlib.suppress(OSError, OverflowError):
+                return os.pread(file.descriptor, length, offset)
+        return None
 
     def verify_same_file(self, descriptor: int, number: int) -> int | None:
         """Check that the host and the engine have opened the same file, and return its permission bits.
@@ -227,7 +239,7 @@ class HostFiles:
         # Such a lock would make the directory private (`base/private_paths.py`), and block others' grants.
         if kind == READ_LOCK and not file.writes and stat.S_ISDIR(os.fstat(file.descriptor).st_mode):
             raise FileError(ENOLCK)
-        holder = self._range_holders.setdefault(file.number, file)
+        holder = self._range_holders.setdefault((file.user, file.number), file)
         unlocks_all = (kind, start, length) == (UNLOCKED, 0, 0)
         if (
             len(holder.ranges) >= MAX_LOCKED_RANGES
@@ -238,7 +250,7 @@ class HostFiles:
         with _as_file_error():
             if kind == WRITE_LOCK and file.writes and not holder.writes:
                 _move_read_locks(holder, file)
-                holder = self._range_holders[file.number] = file
+                holder = self._range_holders[file.user, file.number] = file
             _set_range_lock(holder, kind, start, length)
         if kind == UNLOCKED:  # forget the ranges that it covers
             holder.ranges = {
@@ -257,7 +269,7 @@ class HostFiles:
     def conflicting_lock(self, descriptor: int, kind: int, start: int, length: int) -> int:
         """Return the kind of another process's conflicting lock, or `UNLOCKED`. Raises `FileError`."""
         file = self._files[descriptor]
-        holder = self._range_holders.get(file.number, file)
+        holder = self._range_holders.get((file.user, file.number), file)
         with _as_file_error():
             return range_lock_request(holder.descriptor, F_OFD_GETLK, kind, start, length)
 

@@ -18,7 +18,18 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.wasi2 import cli, clocks, filesystem, guest, io, object_calls, requests, sockets, threads
+from wetware.wasm.wasi2 import (
+    cli,
+    clocks,
+    filesystem,
+    guest,
+    io,
+    object_calls,
+    processes,
+    requests,
+    sockets,
+    threads,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -66,7 +77,12 @@ INTERFACES: Final[Mapping[str, Mapping[str, ComponentFunction | NoArgumentFuncti
     "wasi:sockets/udp": _NO_FUNCTIONS,
     "wasi:sockets/udp-create-socket": sockets.UDP_CREATE_SOCKET_FUNCTIONS,
     "wasi:sockets/ip-name-lookup": sockets.NAME_LOOKUP_FUNCTIONS,
-    "ww:guest/host": {**guest.HOST_FUNCTIONS, **object_calls.OBJECT_CALLS, "serve": requests.SERVE_FUNCTION},
+    "ww:guest/host": {
+        **guest.HOST_FUNCTIONS,
+        **object_calls.OBJECT_CALLS,
+        **processes.PROCESS_FUNCTIONS,
+        "serve": requests.SERVE_FUNCTION,
+    },
     THREADS_INTERFACE: threads.THREAD_FUNCTIONS,
 }
 

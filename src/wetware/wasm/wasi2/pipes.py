@@ -1,21 +1,21 @@
-"""Implements `os.pipe`. Each pipe is an unnamed node in the process's file tree (`file_tree.py`).
+"""Pipes, and a component's streams for them. Each pipe is a node in the file tree (`file_tree.py`).
 
 Invariants:
 
-1. Both ends belong to one process, so only its own threads and tasks can end a wait.
-2. Unread bytes count as the process's memory.
+1. Any number of processes may wait for a pipe. Each change wakes them all.
+2. Unread bytes count as the root process's memory.
 3. libc turns every stream error into EIO. The real error is left in `Descriptor.failed`, from which the
    wrappers of `read` and `write` fetch it (`component/libc_corrections.py`). The stream stays usable.
 """
 
 from __future__ import annotations
 
-from collections import Counter
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.buffers import copy_range
 from wetware.wasm.traps import trap
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import EINTR, FILETYPE_FIFO, FileError
+from wetware.wasm.wasi2.file_types import EINTR, FILETYPE_FIFO, FileError, FileUser
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 
 if TYPE_CHECKING:
@@ -34,52 +34,119 @@ ATOMIC_WRITE_BYTES: Final = 4096
 
 
 class Pipes:
-    """The open ends of one process's pipes.
+    """The open ends of one tree's pipes. Callers hold the tree's lock.
 
     Args:
         reserve: See `FileTree`.
+
+    Attributes:
+        unwatched: The pipes that no component has. Their changes need not wake any guest's event loop.
     """
 
-    __slots__ = ("_ends", "_has_activity", "_waker", "reserve")
+    __slots__ = ("_changes", "_ends", "_reserve", "_waiting", "_watchers", "unwatched")
 
     def __init__(self, reserve: Callable[[int], bool]) -> None:
-        self.reserve = reserve
-        self._ends = Counter[tuple["Node", bool]]()
-        self._has_activity = False
-        self._waker: Waker | None = None
+        self._reserve = reserve
+        self._ends: dict[Node, tuple[set[OpenFile], set[OpenFile]]] = {}  # readers and writers
+        self._changes = 0
+        self._waiting: dict[Node, set[Waker]] = {}
+        self._watchers: dict[FileUser, Waker] = {}
+        self.unwatched: set[Node] = set()
 
     def count(self, opened: OpenFile, change: int) -> None:
-        """Add `change` (1 or -1) to the count of a pipe's open ends. Other kinds of file are ignored."""
-        if opened.node.kind == FILETYPE_FIFO:
-            self._ends[end := (opened.node, opened.writes)] += change
-            if not self._ends[end]:
-                del self._ends[end]
-            self.notify()
+        """Record that a pipe's end was opened (1) or closed (-1). Other kinds of file are ignored."""
+        if (node := opened.node).kind != FILETYPE_FIFO:
+            return
+        readers, writers = self._ends.setdefault(node, (set(), set()))
+        for ends, belongs in ((readers, opened.reads), (writers, opened.writes)):
+            if belongs:
+                (ends.add if change > 0 else ends.discard)(opened)
+        if readers and writers:
+            for each in readers | writers:
+                each.awaits_peer = False
+        self.notify(node)
+        if not readers and not writers:
+            del self._ends[node]
+            self.take(node, len(node.content))  # the next user of a named pipe must not get these bytes
+            self.unwatched.discard(node)
 
     def is_connected(self, opened: OpenFile) -> bool:
-        """Return whether the other end of a pipe is open."""
-        return (opened.node, not opened.writes) in self._ends
+        """Return whether the other end of a pipe is open, or has yet to be opened."""
+        ends = self._ends.get(opened.node)
+        return ends is not None and (opened.awaits_peer or bool(ends[not opened.writes]))
 
-    def wait(self, waker: Waker) -> None:
-        """Wake the process when any of its pipes changes."""
-        self._waker = waker
+    def is_ready(self, waker: Waker, opened: OpenFile, *, writes: bool) -> bool:
+        """Return whether a read or write would not wait. Otherwise, wake `waker` when the pipe changes."""
+        size = len(opened.node.content)
+        if writes:
+            transfers = (
+                opened.writes and not opened.awaits_peer and size <= CAPACITY_BYTES - ATOMIC_WRITE_BYTES
+            )
+        else:
+            transfers = opened.reads and size > 0
+        if transfers or not self.is_connected(opened):
+            return True
+        self.wait(waker, opened.node)
+        return False
 
-    def notify(self) -> None:
+    def take(self, node: Node, limit: int) -> bytes:
+        """Remove and return a pipe's oldest bytes."""
+        if content := copy_range(node.content, 0, limit):
+            del node.content[:limit]
+            node.trim()
+            node.space.used -= len(content)
+            self._reserve(-len(content))
+            if len(node.content) <= CAPACITY_BYTES - ATOMIC_WRITE_BYTES:  # or a writer would wake in vain
+                self.notify(node)
+        return content
+
+    def put(self, node: Node, content: bytes) -> bool:
+        """Add bytes to a pipe. Return False if the memory limit refuses them."""
+        if not self._reserve(len(content)):
+            return False
+        node.space.used += len(content)
+        node.content += content
+        self.notify(node)
+        return True
+
+    def wait(self, waker: Waker, node: Node) -> None:
+        """Wake a process when a pipe changes."""
+        self._waiting.setdefault(node, set()).add(waker)
+
+    def notify(self, node: Node) -> None:
         """Record that a pipe has changed."""
-        self._has_activity = True
-        waker, self._waker = self._waker, None
-        if waker is not None:
+        for waker in self._waiting.pop(node, ()):
             waker.wake()
+        if node not in self.unwatched:
+            self._changes += 1
+            while self._watchers:
+                self._watchers.popitem()[1].wake()
 
-    def poll_activity(self, waker: Waker) -> bool:
-        """Return whether any pipe has changed since the last call.
+    def prune(self, node: Node) -> None:
+        """Make a pipe's waiters register again, or processes that were killed in a wait would accumulate."""
+        if len(self._waiting.get(node, ())) > 1:
+            self.notify(node)
+
+    def poll_activity(self, waker: Waker, user: FileUser) -> bool:
+        """Return whether any pipe has changed since the process's last call.
 
         If none has, the process is woken when one changes.
         """
-        had_activity, self._has_activity = self._has_activity, False
+        had_activity, user.pipe_changes = user.pipe_changes != self._changes, self._changes
         if self._ends and not had_activity:
-            self.wait(waker)
+            self._watchers[user] = waker
         return had_activity
+
+    def forget(self, user: FileUser) -> None:
+        """Stop waking a subprocess that has ended."""
+        self._watchers.pop(user, None)
+
+    def release(self) -> None:
+        """Empty and disconnect all pipes, because the root process has ended."""
+        while self._ends:
+            node = self._ends.popitem()[0]
+            node.content = bytearray()
+            self.notify(node)
 
 
 class _PipeEndStream:
@@ -97,15 +164,9 @@ class _PipeEndStream:
         self.descriptor.failed = error = FileError(errno)
         return error.copy()
 
-    def is_ready(self, waker: Waker, *, transfers: bool) -> bool:
-        """Return whether a read or write can proceed now.
-
-        If not, the process is woken when a pipe changes.
-        """
-        if transfers or not self.pipes.is_connected(self.opened):
-            return True
-        self.pipes.wait(waker)
-        return False
+    def is_ready(self, waker: Waker, *, writes: bool) -> bool:
+        with self.descriptor.files.lock:
+            return self.pipes.is_ready(waker, self.opened, writes=writes)
 
     def check_may_block(self) -> None:
         """Raise `FileError` if the call may not wait: it was interrupted, or the pipe is non-blocking."""
@@ -135,33 +196,28 @@ class PipeInput(InputStream):
         self._end.interrupted = True
 
     def ready(self, caller: Caller) -> bool:
-        opened = self._end.opened
-        return self._end.is_ready(caller, transfers=opened.reads and bool(opened.node.content))
+        return self._end.is_ready(caller, writes=False)
 
     def read(self, caller: Caller, limit: int) -> bytes | None:
         end, node = self._end, self._end.opened.node
         if not end.opened.reads:
             raise end.error(abi.EBADF)
-        if not self.ready(caller):
-            end.check_may_block()
-            return None
-        content = bytes(node.content[:limit])
-        del node.content[:limit]
-        node.trim()
-        node.space.used -= len(content)
-        end.pipes.reserve(-len(content))
-        end.pipes.notify()
-        return content
+        with end.descriptor.files.lock:
+            if not self.ready(caller):
+                end.check_may_block()
+                return None
+            return end.pipes.take(node, limit)
 
 
 class PipeOutput(OutputStream):
     """The output stream of a pipe."""
 
-    __slots__ = ("_end",)
+    __slots__ = ("_end", "_permit")
 
     def __init__(self, descriptor: Descriptor, pipes: Pipes, opened: OpenFile) -> None:
         super().__init__(None)
         self._end = _PipeEndStream(descriptor, pipes, opened)
+        self._permit = 0
 
     @property
     def _free_bytes(self) -> int:
@@ -174,8 +230,7 @@ class PipeOutput(OutputStream):
         self._end.interrupted = True
 
     def ready(self, caller: Caller) -> bool:
-        fits = self._end.opened.writes and self._free_bytes >= ATOMIC_WRITE_BYTES
-        return self._end.is_ready(caller, transfers=fits)
+        return self._end.is_ready(caller, writes=True)
 
     def _check_open(self) -> None:
         end = self._end
@@ -185,23 +240,24 @@ class PipeOutput(OutputStream):
             raise end.error(abi.EPIPE)
 
     def writable_byte_count(self, caller: Caller) -> int:
-        self._check_open()
-        if self.ready(caller):
-            return self._free_bytes
+        with self._end.descriptor.files.lock:
+            self._check_open()
+            if self.ready(caller):
+                self._permit = self._free_bytes
+                return self._permit
         self._end.check_may_block()
         return 0
 
     def write_all(self, _caller: Caller, content: bytes) -> None:
-        self._check_open()
-        end, node = self._end, self._end.opened.node
-        # Another thread may have written since this one's check-write, so allow for a second permit.
-        if len(content) > self._free_bytes + CAPACITY_BYTES:
-            raise trap("the program wrote more bytes than check-write permitted")
-        if not end.pipes.reserve(len(content)):
-            raise end.error(abi.ENOSPC)
-        node.space.used += len(content)
-        node.content += content
-        end.pipes.notify()
+        with self._end.descriptor.files.lock:
+            self._check_open()
+            end, node = self._end, self._end.opened.node
+            # Another thread may have written since this one's check-write, so allow for a second permit.
+            permit, self._permit = self._permit, 0  # other processes may have used any number of permits
+            if len(content) > max(permit, self._free_bytes + CAPACITY_BYTES):
+                raise trap("the program wrote more bytes than check-write permitted")
+            if not end.pipes.put(node, content):
+                raise end.error(abi.ENOSPC)
 
     def flush(self, _caller: Caller) -> bool:
         return True

@@ -276,6 +276,8 @@ _LATIN_1: Final = _TEXT  # the handlers return one character per byte
 _WHOLE_CONTENT: Final = string(MAX_CALL_BYTES, "latin-1")
 _CALL_NAME: Final = string(MAX_DIRECT_CALL_BYTES)
 _SNIPPET_REPLY: Final = string(MAX_READ_BYTES, "utf-8")
+_WORDS: Final = string(2 << 20, "latin-1")
+_E2BIG: Final = 1
 _HOST: Final = {
     "leave": _function(U32),
     "reads": _function(length(U32, MAX_READ_BYTES), returns=option(_LATIN_1)),
@@ -299,6 +301,9 @@ _HOST: Final = {
     "files": _function(returns=U32),
     "put-file": _function(_PATH, _WHOLE_CONTENT),
     "print-files": _function(U32, returns=S32),
+    "spawn-process": _function(*[_WORDS] * 4, S32, S32, U64, returns=S32, if_too_long=-_E2BIG),
+    "control-process": _function(U32, S64, S64, returns=S64),
+    **dict.fromkeys(("spawn-hint", "process-start"), _function(returns=_TEXT)),
     "disk-space": _function(_PATH, returns=_TEXT, if_too_long="null"),
     **dict.fromkeys(("next-reply", "request", "changed-files", "prepare-rest"), _function(returns=_TEXT)),
     **dict.fromkeys(("ends", "forget-directories", "disown"), _function()),

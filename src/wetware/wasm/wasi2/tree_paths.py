@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.wasi2.file_nodes import Node, OpenFile
 
-__all__ = ["MAX_DEPTH", "PathFinder", "check_move", "resolve", "walk"]
+__all__ = ["MAX_DEPTH", "PathFinder", "check_move", "is_command", "resolve", "walk"]
 
 MAX_LINKS: Final = 40
 """The maximum number of symbolic links followed in one lookup."""
@@ -43,6 +43,9 @@ def resolve(start: OpenFile, path: str, *, follow: bool) -> tuple[list[Node], st
                 above.pop()
             continue
         node = folder.content.get(part)
+        if node is None and part == "bin" and len(above) == 1 and parts and is_command(folder, parts[-1]):
+            parts += ("bin", "usr")
+            continue
         is_last = not any(reversed(parts))  # from the other end, trailing slashes would be rescanned
         if node is not None and node.kind == abi.FILETYPE_SYMBOLIC_LINK and (follow or parts):
             links += 1
@@ -61,6 +64,17 @@ def resolve(start: OpenFile, path: str, *, follow: bool) -> tuple[list[Node], st
             above.append(node)
     node = above.pop()
     return above, "", node
+
+
+def is_command(top: Node, name: str) -> bool:
+    """Return whether `/usr/bin` has a file, which is then also found in `/bin`.
+
+    Snippets work in `/`, so a real `/bin` would take that name from them.
+    """
+    node: Node | None = top
+    for part in ("usr", "bin", name):
+        node = node.content.get(part) if node is not None and node.is_folder else None
+    return node is not None
 
 
 def check_move(node: Node, above: list[Node], replaced: Node | None, there: list[Node]) -> None:

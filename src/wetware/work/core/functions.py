@@ -70,6 +70,7 @@ __all__ += [
     "DIGEST_PREFIX",
     "EARLY_ANSWER_PREFIX",
     "REGISTERED_FUNCTION_PREFIX",
+    "RUNTIME_OF_FORMAT_5",
     "RUNTIME_VERSION",
     "UNSAVED_TIMERS_PREFIX",
 ]
@@ -93,11 +94,12 @@ ATTEMPTS_PREFIX: Final = "attempts/"
 REGISTERED_FUNCTION_PREFIX: Final = "registered/"
 BUILT_IN_NAMES: Final = ("approve", "ask", "expect", "sleep")
 """The helper functions that a durable function can call without importing them."""
-RUNTIME_VERSION: Final = 3
+RUNTIME_VERSION: Final = 4
 """The version of the guest runtime that this node starts functions with."""
 MAX_FUNCTIONS: Final = 10_000
 RESULT_RETENTION_SECONDS: Final = 30 * 86400.0
 
+RUNTIME_OF_FORMAT_5: Final = 3
 _NO_LEASE: Final = -1
 """The placeholder `holder` that keeps older nodes from running a function; see `Function.content`."""
 _HIDDEN_FIELDS_MARKER: Final = "a newer version of wetware "
@@ -189,9 +191,17 @@ class Function(Task):
         Older clients fail a whole listing on an unknown field, and older nodes start any unclaimed function
         that is due or answered. The encoded record therefore appears to be claimed by a nonexistent lease and
         is never due. The real values and the new fields are stored in the last entry of `stays`.
+
+        Format 5 reads that entry, and fails a listing on a later `runtime`. So that is hidden once more.
         """
         if not self.runtime:
             return Record.content(self)
+        if self.runtime > RUNTIME_OF_FORMAT_5:
+            inner = Record.content(Function(holder=self.holder, due=self.due, runtime=self.runtime))
+            stays = [*self.stays, _HIDDEN_FIELDS_MARKER + inner.decode()]
+            return replace(
+                self, holder=_NO_LEASE, due=math.inf, stays=stays, runtime=RUNTIME_OF_FORMAT_5
+            ).content()
         hidden = Function(
             holder=self.holder,
             due=self.due,
@@ -225,8 +235,10 @@ class Function(Task):
 
     def with_current_runtime(self) -> Function:
         """Return the record with the current `RUNTIME_VERSION`, or as it is if it has a saved state."""
-        if self.turn or self.runtime:
+        if self.turn or self.runtime == RUNTIME_VERSION:
             return self
+        if self.runtime:
+            return replace(self, runtime=RUNTIME_VERSION)
         # If an older node has attempted the first step, repeated calls must keep the keys that it gave them.
         return replace(self, runtime=RUNTIME_VERSION, unique=not self.begun)
 
@@ -300,14 +312,17 @@ class Function(Task):
         )
 
     @classmethod
+    def _read_hidden(cls, mark: object) -> Self:
+        return super(Function, cls).read(
+            str(mark).removeprefix(_HIDDEN_FIELDS_MARKER).encode(errors="replace")
+        )
+
+    @classmethod
     def read(cls, content: bytes) -> Self:
         """Decode a record. Raises `LocalError`."""
         function = super(Function, cls).read(content)
         if function.holder == _NO_LEASE and function.stays:
-            *stays, mark = function.stays
-            hidden = super(Function, cls).read(
-                str(mark).removeprefix(_HIDDEN_FIELDS_MARKER).encode(errors="replace")
-            )
+            stays, hidden = function.stays[:-1], cls._read_hidden(function.stays[-1])
             function = replace(
                 function,
                 stays=stays,
@@ -319,6 +334,11 @@ class Function(Task):
                 approvals=hidden.approvals,
                 warnings=hidden.warnings,
                 closed=hidden.closed,
+            )
+        if function.holder == _NO_LEASE and function.stays:
+            stays, hidden = function.stays[:-1], cls._read_hidden(function.stays[-1])
+            function = replace(
+                function, stays=stays, holder=hidden.holder, due=hidden.due, runtime=hidden.runtime
             )
         if function.runtime > RUNTIME_VERSION:
             raise LocalError("the function was saved by a later version of wetware")

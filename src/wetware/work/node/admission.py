@@ -31,7 +31,15 @@ __all__ = ["AdmissionControl", "clamp_limits"]
 SESSION_REUSE_SECONDS: Final = 1.0
 """How long an account's jobs share one session. Creating a session takes as long as a small job."""
 
-_POLICY_LIMIT_NAMES: Final = ("memory", "children", "descriptors", "deadline", "cpu", "output")
+_POLICY_LIMIT_NAMES: Final = (
+    "memory",
+    "children",
+    "descriptors",
+    "deadline",
+    "cpu",
+    "output",
+    "subprocesses",
+)
 
 
 def clamp_limits(asked: Limits, allowed: Limits) -> Limits:
@@ -41,6 +49,8 @@ def clamp_limits(asked: Limits, allowed: Limits) -> Limits:
         RefusedError: a limit that was set explicitly is above the allowed one.
     """
     limits = with_default_limits(asked)
+    if limits.subprocesses is None:
+        limits = replace(limits, subprocesses=allowed.subprocesses)
     for name in _POLICY_LIMIT_NAMES:
         wanted, maximum = getattr(limits, name), getattr(allowed, name)
         if wanted is None or maximum is None or wanted <= maximum:

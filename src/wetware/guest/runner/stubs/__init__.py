@@ -8,7 +8,7 @@ Invariants:
 3. A failure says what is missing and what to do. It uses the exception type that the real module raises,
    because callers already handle that. `guest/runner/hints.py` adds nothing to it.
 4. Features that need no operating system work: `ctypes.c_int32(x).value`, or the history in `readline`.
-   So do the locks of `fcntl`, which the host provides.
+   So do the locks of `fcntl` and `_multiprocessing`, which the host provides.
 
 The interpreter imports each file in this folder as a top-level module (`guest/runner/app.py`).
 """

@@ -82,9 +82,10 @@ def fcntl(fd: Any, cmd: int, arg: Any = 0, /) -> int:
         if is_file and arg & os.O_APPEND and not _append_flag(descriptor):
             raise OSError(errno.EINVAL, "a guest cannot set O_APPEND on an open file: pass it to os.open")
         os.set_blocking(descriptor, not arg & os.O_NONBLOCK)
-    elif cmd in (F_GETFD, F_SETFD):  # a guest cannot execute another program, so the flag has no effect
-        os.fstat(descriptor)
-        return FD_CLOEXEC if cmd == F_GETFD else 0
+    elif cmd == F_GETFD:
+        return 0 if os.get_inheritable(descriptor) else FD_CLOEXEC
+    elif cmd == F_SETFD:
+        os.set_inheritable(descriptor, not arg & FD_CLOEXEC)
     else:
         raise OSError(errno.EINVAL, f"a guest has no fcntl command {cmd}: for locks, use flock or lockf")
     return 0

@@ -1,0 +1,144 @@
+"""Benchmark subprocesses and the shell in a sandbox, beside native bash and Python in the same run.
+
+The variants alternate, so that background load affects all equally; compare the ratios. CPU times include
+every thread and descendant of this process. The targets apply to shared mode. Needs the shell package.
+"""
+
+import asyncio
+import ctypes
+import random
+import resource
+import subprocess
+import sys
+import tempfile
+import time
+from contextlib import suppress
+from pathlib import Path
+
+import wetware
+from report import Report, median
+from report import options as parse
+from sizes import sized
+from wetware.wasm.python.command_files import shell_commands
+
+PIPELINE = "seq 1000 | grep 7 | sort -r | head -n 3"
+PYTHON_CHILD = "import subprocess, sys; subprocess.run([sys.executable, '-c', 'pass'], check=True)"
+SEARCH = "grep -r needle . | wc -l"
+FILES, FILE_BYTES = sized(1000, 2), 50_000
+LIMITS = {"files": "100MiB"}
+
+
+def descendant_seconds(pid="self"):
+    """Return the CPU time of the live descendants of a process, and of those that they have waited for."""
+    total, clock = 0.0, ctypes.c_int()
+    for listed in Path(f"/proc/{pid}/task").glob("*/children"):
+        with suppress(OSError):  # it has just ended
+            for child in listed.read_text().split():
+                if b"compile_child" in Path(f"/proc/{child}/cmdline").read_bytes():
+                    continue  # it compiles the interpreter for workers once, in the background
+                ticks = Path(f"/proc/{child}/stat").read_text().rpartition(")")[2].split()[13:15]
+                if not ctypes.CDLL(None).clock_getcpuclockid(int(child), ctypes.byref(clock)):
+                    total += time.clock_gettime(clock.value) + sum(map(int, ticks)) / 100
+                total += descendant_seconds(child)
+    return total
+
+
+def own_seconds():
+    return time.process_time() + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+
+
+async def compare(sandboxed, native, rounds, batch):
+    """Return the median milliseconds of CPU time and of elapsed time for each of two variants."""
+
+    async def in_sandbox():
+        result = await sandboxed()
+        assert result.ok, result.stderr
+        return result.stdout
+
+    async def on_host():
+        return native().stdout
+
+    assert await in_sandbox() == await on_host()
+    samples = {in_sandbox: ([], []), on_host: ([], [])}
+    for _ in range(rounds):
+        for run, (cpu, elapsed) in samples.items():
+            before = descendant_seconds() + own_seconds()
+            for _ in range(batch):
+                began = time.perf_counter()
+                await run()
+                elapsed.append(1e3 * (time.perf_counter() - began))
+            cpu.append(1e3 * (own_seconds() + descendant_seconds() - before) / batch)
+    return [(median(cpu), median(elapsed)) for cpu, elapsed in samples.values()]
+
+
+def natively(*argv, cwd=None):
+    return lambda: subprocess.run(argv, cwd=cwd, capture_output=True, text=True, check=True)
+
+
+def write_text_files(folder):
+    rng = random.Random(0)
+    words = ["".join(rng.choices("etaoinshrdlu", k=rng.randrange(2, 10))) for _ in range(2000)]
+    lines = [" ".join(rng.choices(words, k=10)) + "\n" for _ in range(5000)]
+    for number in range(FILES):
+        path = folder / str(number % 20) / f"{number}.txt"
+        path.parent.mkdir(exist_ok=True)
+        path.write_text("a needle\n" * (number % 10 == 0) + "".join(rng.choices(lines, k=1000))[:FILE_BYTES])
+
+
+async def measure(report, mode, folder, quick):
+    isolation, rounds = "shared" if mode == "shared" else "process", sized(3 if quick else 9)
+
+    def target(text):
+        return text if mode == "shared" else ""
+
+    async def add(what, sandboxed, native, ratio):
+        times = await compare(sandboxed, native, rounds, sized(20))
+        for clock, ours, theirs in zip(("CPU time", "elapsed"), *times, strict=True):
+            note = f"{ours:.2f} ms against {theirs:.2f} ms"
+            report.add(f"{mode}: {what}, {clock}", ours / theirs, "times native", target(f"<= {ratio}"), note)
+
+    async with wetware.Node() as node:
+        for what, line, ratio in (("echo hi", "echo hi", 3), ("four tools", PIPELINE, 4)):
+            await add(
+                f"{what} in a fresh sandbox",
+                lambda line=line: node.run(line, shell=True, isolation=isolation),
+                natively("bash", "-c", line),
+                ratio,
+            )
+        async with node.interpreter(isolation=isolation) as session:
+            await add(
+                "four tools in a session",
+                lambda: session.commands.run(PIPELINE),
+                natively("bash", "-c", PIPELINE),
+                4,
+            )
+            await add(
+                "python -c pass", lambda: session.run(PYTHON_CHILD), natively(sys.executable, "-c", "pass"), 1
+            )
+        async with node.interpreter(isolation=isolation, limits=LIMITS, dirs={"/data": folder}) as session:
+            assert (await session.commands.run("cp -r /data /tmp/copy", timeout=600)).ok
+            for place, path in (("in memory", "/tmp/copy"), ("in a granted directory", "/data")):
+                (ours, _), (theirs, _) = await compare(
+                    lambda path=path: session.commands.run(SEARCH, cwd=path, timeout=600),
+                    natively("bash", "-c", SEARCH, cwd=folder),
+                    sized(3),
+                    1,
+                )
+                what = f"{mode}: grep -r over 50 MB {place}, CPU time"
+                report.add(what, ours, "ms", target("<= 1000"), f"native: {theirs:.0f} ms")
+
+
+def main():
+    options = parse(__doc__, ["shared", "isolated"])
+    if not shell_commands():
+        sys.exit("the shell package is missing: build it with `python3 make.py data shell`")
+    report = Report("shell")
+    with tempfile.TemporaryDirectory() as folder:
+        write_text_files(Path(folder))
+        for mode in options.parts:
+            asyncio.run(measure(report, mode, Path(folder), options.quick))
+    report.finish(options.json)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,65 @@
+# Two HTTP gateways for the nodes of kubernetes.yaml. The image needs the extra `gateway`.
+# docs/gateway.md explains the domain and the ingress that provides TLS.
+apiVersion: v1
+kind: Service
+metadata:
+  name: wetware-gateway
+spec:
+  selector: {app: wetware-gateway}
+  ports:
+    - {name: http, port: 80, targetPort: http}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: wetware-gateway
+spec:
+  replicas: 2
+  selector:
+    matchLabels: {app: wetware-gateway}
+  template:
+    metadata:
+      labels: {app: wetware-gateway}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9100"}
+    spec:
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        seccompProfile: {type: RuntimeDefault}
+      initContainers:
+        - name: key # as for the nodes
+          image: localhost/wetware:0.1.0
+          imagePullPolicy: IfNotPresent
+          command: ["sh", "-c", "ww cluster key import --replace < /key/cluster.key"]
+          env:
+            - {name: WW_PRIVATE_VOLUME, value: /data}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: key, mountPath: /key, readOnly: true}
+      containers:
+        - name: gateway
+          image: localhost/wetware:0.1.0
+          imagePullPolicy: IfNotPresent
+          args: ["gateway", "--peer=dns:wetware:7000", "--listen=*:49980", "--behind-proxy", "--domain=sandboxes.example.com", "--metrics=*:9100"]
+          env:
+            - {name: WW_PRIVATE_VOLUME, value: /data}
+          ports:
+            - {name: http, containerPort: 49980}
+            - {name: metrics, containerPort: 9100}
+          readinessProbe:
+            httpGet: {path: /health, port: http}
+          livenessProbe:
+            tcpSocket: {port: http} # /health fails while no node answers, which a restart does not mend
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+      volumes:
+        - name: data
+          emptyDir: {}
+        - name: key
+          secret: {secretName: wetware-key}

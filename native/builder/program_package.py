@@ -1,0 +1,76 @@
+"""Packs recipes of programs into a distribution of their own, `wetware-shell`.
+
+Most of the programs are under the GPL, so the wheel also contains everything that they are built from.
+
+    shell/commands.json   the module of each command
+    shell/NAME.wasm       the modules
+    shell/sources/        the upstream archives, and the parts of `native/` that build them
+    code/                 native code, named by the CID of its module
+"""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING
+
+from builder.download import download
+from builder.precompile import portable_code
+from builder.recipe import NATIVE
+from builder.steps import licenses_of
+from builder.system import BuildError, files_in, say
+from builder.workspace import Tree
+from wetware.wasm.loading.cid import Cid
+from wetware.wasm.python.data_package import NATIVE_CODE_FOLDER, PACKAGE_NAME
+
+if TYPE_CHECKING:
+    from builder.recipe import Recipe
+    from builder.workspace import Workspace
+
+SHELL_GROUP = "shell"
+DESCRIPTION = (
+    "Summary: bash and Unix tools for the wetware sandbox, compiled to WebAssembly",
+    "License: GPL 3 (bash, grep, sed, diff), GPL 2 (busybox, tree), MIT and BSD (the others)",
+)
+BUILD_SCRIPTS = ("build.py", "wasi_compiler.py", "pyconfig.h", "python-headers.tar.xz")
+HOW_TO_BUILD = b"To build the programs, copy this folder and run: python native/build.py RECIPE\n"
+
+
+def program_files(recipes: list[Recipe], workspace: Workspace) -> dict[str, bytes]:
+    """Return the contents of the wheel, for built recipes and all that they need."""
+    commands: dict[str, str] = {}
+    files = {f"{SHELL_GROUP}/sources/{name}": data for name, data in _sources(recipes, workspace).items()}
+    for recipe in recipes:
+        for program in recipe.program:
+            path = Tree(workspace, recipe).install / f"{program.name}.wasm"
+            if not path.exists():
+                raise BuildError(f"{path.name} has not been built: python native/build.py {recipe.name}")
+            say(f"compiling {path.name} to machine code")
+            module = files[f"{SHELL_GROUP}/{path.name}"] = path.read_bytes()
+            cid = Cid.of(module)
+            files[f"{NATIVE_CODE_FOLDER}/{cid}.cwasm"] = portable_code(cid, module, workspace)
+            commands |= dict.fromkeys(program.commands, path.name)
+    files[f"{SHELL_GROUP}/commands.json"] = json.dumps(commands, indent=1, sort_keys=True).encode()
+    return {f"{PACKAGE_NAME}/{name}": data for name, data in files.items()}
+
+
+def program_licenses(recipes: list[Recipe], workspace: Workspace) -> dict[str, bytes]:
+    """Return the licences of the recipes and of zig's C library, by their paths in `.dist-info`."""
+    zig = next(workspace.tools().parent.glob("lib/python3*/site-packages/ziglang"))
+    names = ("LICENSE", "lib/libc/musl/COPYRIGHT", "lib/libc/wasi/LICENSE", "lib/libc/wasi/LICENSE-MIT")
+    libc = {f"licenses/zig/{name}": (zig / name).read_bytes() for name in names}
+    return licenses_of(recipes, workspace) | libc
+
+
+def _sources(recipes: list[Recipe], workspace: Workspace) -> dict[str, bytes]:
+    """Return the sources in the layout of a checkout, so that they build without downloading them again."""
+    sources = [source for recipe in recipes for source in recipe.source]
+    folders = [NATIVE / "builder", NATIVE / "cross", *(recipe.folder for recipe in recipes)]
+    folders += [NATIVE / source.local for source in sources if source.local]
+    own = [path for folder in folders for path in files_in(folder).values()]
+    own += [NATIVE / name for name in BUILD_SCRIPTS]
+    archives = [download(source, workspace.root / "downloads") for source in sources if not source.local]
+    return {
+        "README": HOW_TO_BUILD,
+        **{f"native/{path.relative_to(NATIVE)}": path.read_bytes() for path in own},
+        **{f"build/native/downloads/{path.name}": path.read_bytes() for path in archives},
+    }

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: MIT
+// Says what to use instead of well-known commands that a sandbox does not have.
+#include <string.h>
+
+static const struct {
+    const char *commands, *advice;
+} hints[] = {
+    {" git hg svn gh ", "compare files with `diff -ru`, and apply changes with `patch`"},
+    {" curl wget ", "use Python's urllib.request, which reaches the sites that the sandbox was granted"},
+    {" pip pip3 uv conda poetry ", "Python packages are chosen when the sandbox is created"},
+    {" apt apt-get apk yum dnf brew ", "programs cannot be installed; `ls /usr/bin` lists the commands"},
+    {" sudo su ", "there is only one user, so run the command directly"},
+    {" cc gcc g++ clang make cmake cargo rustc go java node npm npx perl ruby php ", "use python, bash or awk"},
+    {" vi vim nano emacs ", "edit files with `sed -i`, `patch` or a here-document"},
+    {" less more ", "use cat, head or tail"},
+    {" rg ag ack ", "use `grep -rn`"},
+    {" fd locate ", "use find"},
+    {" ps top pgrep pkill killall ", "use `jobs -l` and kill"},
+    {" file ", "use stat, or `xxd FILE | head`"},
+    {" column join numfmt iconv ", "use awk or python"},
+    {" df free ", "the sandbox's limits decide how much space there is; `du` shows what files use"},
+    {" zip ", "use `python -m zipfile -c ARCHIVE FILES`"},
+    {" pytest ", "use `python -m pytest`, if the sandbox has that package"},
+};
+
+void hint_at_missing_command(const char *name) {
+    char word[16];
+    if (strchr(name, ' ') || snprintf(word, sizeof word, " %s ", name) >= (int)sizeof word)
+        return;
+    for (size_t i = 0; i < sizeof hints / sizeof *hints; i++)
+        if (strstr(hints[i].commands, word))
+            fprintf(stderr, "hint: this sandbox has no %s: %s\n", name, hints[i].advice);
+}

@@ -1,0 +1,1 @@
+"""`ww gateway`, and the commands for its tokens and templates."""

@@ -1,0 +1,73 @@
+"""What `ww token` and `ww template` share."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final, Literal, TypedDict, TypeVar
+
+import click
+
+from wetware.cli.connection_options import cluster_connection
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Sequence
+    from pathlib import Path
+
+    from wetware.cli.results import Block
+    from wetware.tokens.client import TokenAdmin
+
+__all__ = ["EMBEDDED_NAMESPACE", "ClientOptions", "Report", "administer", "is_namespace_given"]
+
+T = TypeVar("T")
+
+EMBEDDED_NAMESPACE: Final = "gateway"
+"""In the default namespace, an embedded node would join the user's other nodes and their store."""
+
+
+class ClientOptions(TypedDict):
+    """The values of `client_options`."""
+
+    peers: tuple[str, ...]
+    ns: str
+    cluster_key: Path | None
+    timeout: float
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """A result in both of its forms."""
+
+    block: Block
+    fields: dict[str, object]
+    exit_code: int = 0
+    output_stream: Literal["stdout", "stderr"] = "stdout"
+
+    def output_blocks(self) -> Sequence[Block]:
+        """Return the form for people."""
+        return [self.block]
+
+    def to_json(self) -> dict[str, object]:
+        """Return the form for programs."""
+        return self.fields
+
+
+def is_namespace_given() -> bool:
+    """Return whether the user has chosen a namespace."""
+    return click.get_current_context().get_parameter_source("ns") is not click.core.ParameterSource.DEFAULT
+
+
+def administer(options: ClientOptions, request: Callable[[TokenAdmin], Awaitable[T]]) -> T:
+    """Send a request to the chosen cluster. By default, a local gateway's embedded node comes first."""
+    from wetware.cluster.net.runtime_directory import RuntimeDirectory
+    from wetware.tokens.client import TokenAdmin
+
+    if not options["peers"] and not is_namespace_given() and RuntimeDirectory().entries(EMBEDDED_NAMESPACE):
+        options = {**options, "ns": EMBEDDED_NAMESPACE}
+
+    async def send() -> T:
+        async with cluster_connection(**options) as client:
+            node = await client.reached()
+            return await node.ask(request(TokenAdmin(node)))
+
+    return asyncio.run(send())

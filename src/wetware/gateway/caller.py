@@ -1,0 +1,47 @@
+"""What the guard tells a route about its request."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from wetware.gateway.settings import Settings
+    from wetware.tokens.client import TokenClient
+    from wetware.tokens.credentials import Credential
+
+__all__ = ["SCOPE_KEY", "Caller", "caller_of"]
+
+SCOPE_KEY: Final = "wetware.caller"
+
+
+@dataclass(frozen=True, slots=True)
+class Caller:
+    """The authenticated sender of a request.
+
+    Attributes:
+        credential: what the request has presented.
+        session: its session on a node, which is valid only during the request.
+        sandbox: the id of the sandbox to which the request is addressed; empty for the API.
+        port: the port of that sandbox; 0 if the request names none.
+        settings: the gateway's settings.
+    """
+
+    credential: Credential
+    session: TokenClient
+    sandbox: str
+    port: int
+    settings: Settings
+
+    def access_token(self, sandbox: str) -> str:
+        """Return a credential that reaches only this sandbox, and ends with the caller's token."""
+        return self.credential.access_token(sandbox)
+
+
+def caller_of(request: Mapping[str, object]) -> Caller:
+    """Return the sender of a request, given as a `Request` or as an ASGI scope."""
+    caller = request[SCOPE_KEY]
+    assert isinstance(caller, Caller), "every route is behind the guard"
+    return caller

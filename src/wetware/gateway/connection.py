@@ -1,0 +1,108 @@
+"""The limits on a connection that uvicorn lacks. They apply before any token is checked."""
+
+from __future__ import annotations
+
+import json
+from http import HTTPStatus
+from typing import TYPE_CHECKING, ClassVar, Final
+
+from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
+
+from wetware.errors import RemoteError
+
+if TYPE_CHECKING:
+    import asyncio
+
+    from wetware.gateway.settings import Settings
+
+__all__ = ["KEEP_ALIVE_SECONDS", "limited_connection"]
+
+MAX_HEAD_BYTES: Final = 64 << 10
+KEEP_ALIVE_SECONDS: Final = 75
+"""Longer than the 60 s after which proxies close an idle connection, or they would reuse a closing one."""
+
+
+class _LimitedConnection(HttpToolsProtocol):
+    settings: ClassVar[Settings]
+    idle: ClassVar[dict[_LimitedConnection, asyncio.TimerHandle]]  # without a request; the oldest is first
+    _head_bytes = 0
+
+    def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as in uvicorn
+        super().connection_made(transport)
+        if len(self.connections) > self.settings.max_connections:
+            # Otherwise anyone could lock all clients out, with connections that send nothing.
+            oldest = next((each for each in self.idle if not each.transport.get_write_buffer_size()), None)
+            if oldest is None:
+                self._refuse(
+                    HTTPStatus.SERVICE_UNAVAILABLE, "the gateway has too many connections: retry later"
+                )
+                return
+            oldest.abort()
+        self._start_timer(self.settings.head_seconds)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._stop_timer()
+        super().connection_lost(exc)
+
+    def data_received(self, data: bytes) -> None:
+        self._head_bytes += len(data)
+        super().data_received(data)
+        if self._head_bytes > MAX_HEAD_BYTES:  # the parser buffers headers and trailers without a limit
+            self._refuse_head()
+
+    def on_headers_complete(self) -> None:
+        self._head_bytes = 0
+        if len(self.url) + sum(len(name) + len(value) for name, value in self.headers) > MAX_HEAD_BYTES:
+            self._refuse_head()
+            raise RemoteError("the headers are too large")  # stops the parser
+        if self not in self.idle:  # uvicorn would no longer tell the running request of a disconnection
+            self.abort()
+            raise RemoteError("pipelined requests are not supported")
+        self._stop_timer()
+        super().on_headers_complete()
+
+    def on_body(self, body: bytes) -> None:
+        self._head_bytes = 0
+        super().on_body(body)
+
+    def on_response_complete(self) -> None:
+        super().on_response_complete()
+        self._start_timer(KEEP_ALIVE_SECONDS)  # uvicorn's own timer stops at the first byte that arrives
+
+    def send_400_response(self, msg: str) -> None:  # noqa: ARG002 - uvicorn's signature
+        self._refuse(HTTPStatus.BAD_REQUEST, "the request is malformed: use HTTP/1.1")
+
+    def abort(self) -> None:
+        self._stop_timer()
+        self.connections.discard(self)
+        self.transport.abort()
+
+    def _start_timer(self, seconds: float) -> None:
+        self._stop_timer()
+        self.idle[self] = self.loop.call_later(seconds, self._expire, self.transport.get_write_buffer_size())
+
+    def _stop_timer(self) -> None:
+        if (timer := self.idle.pop(self, None)) is not None:
+            timer.cancel()
+
+    def _expire(self, unsent: int) -> None:
+        if 0 < self.transport.get_write_buffer_size() < unsent:  # a slow download
+            self._start_timer(KEEP_ALIVE_SECONDS)
+        else:
+            self.abort()
+
+    def _refuse_head(self) -> None:
+        message = f"the headers are larger than {MAX_HEAD_BYTES} bytes: send less"
+        self._refuse(HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE, message)
+
+    def _refuse(self, status: HTTPStatus, message: str) -> None:
+        if not self.transport.is_closing():
+            body = json.dumps({"code": status, "message": message})
+            head = f"content-type: application/json\r\ncontent-length: {len(body)}\r\nconnection: close"
+            self.transport.write(f"HTTP/1.1 {status} {status.phrase}\r\n{head}\r\n\r\n{body}".encode())
+            self.transport.close()
+
+
+def limited_connection(settings: Settings) -> type[asyncio.Protocol]:
+    """Return the protocol class for the connections of one server."""
+    return type("Connection", (_LimitedConnection,), {"settings": settings, "idle": {}})

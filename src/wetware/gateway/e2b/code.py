@@ -1,0 +1,119 @@
+"""E2B's routes that run code in a sandbox, and that ask whether it is running."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+from typing import TYPE_CHECKING, Final
+
+from fastapi import APIRouter, Request
+from pydantic import TypeAdapter
+from pydantic.dataclasses import dataclass
+from starlette.responses import Response
+
+from wetware.base.uninterrupted import uninterrupted
+from wetware.errors import WetwareError
+from wetware.gateway.e2b.common import Stream, addressed, parse, unsupported
+from wetware.gateway.e2b.events import Event, Events, error_event, text_event
+from wetware.gateway.errors import HttpError
+from wetware.kept.records import SandboxOptions
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from wetware.kept.client import KeptSandbox, OnOutput
+    from wetware.sandbox.result import Result
+
+__all__ = ["router"]
+
+router = APIRouter(include_in_schema=False)
+
+_HEADERS_SECONDS: Final = 1.0
+"""When a silent snippet's response begins. Clients have a shorter timeout for that than for the code."""
+_PREFIXES: Final = {"python": "", "bash": "%%bash\n"}
+_SET_VARIABLES: Final = """\
+(lambda env, new: [env.pop(name, None) for name in new]
+    + [env.update({name: value for name, value in new.items() if value is not None})]
+)(__import__("os").environ, globals().pop("__variables__"))"""
+"""Sets or removes environment variables. Its value begins with their former values."""
+
+
+@dataclass
+class _Execution:
+    code: str
+    language: str | None = None
+    context_id: str | None = None
+    env_vars: dict[str, str] | None = None
+
+
+_EXECUTION: Final = TypeAdapter(_Execution)
+
+
+@router.get("/health")
+async def _health(request: Request) -> Response:
+    with addressed(request) as sandbox:
+        if (await sandbox.info()).paused:
+            raise HttpError(502, "The sandbox was not found among the running ones: connect to resume it")
+    return Response(status_code=204)
+
+
+@router.post("/execute")
+async def _execute(request: Request) -> Response:
+    given = parse(_EXECUTION, await request.body())
+    if given.context_id:
+        raise unsupported("a further context")
+    if (prefix := _PREFIXES.get((given.language or "python").lower())) is None:
+        raise unsupported(f"the language {given.language!r:.40}")
+    if given.env_vars:
+        SandboxOptions(env=given.env_vars).checked()
+
+    async def produce(stream: Stream) -> None:
+        async def begin() -> None:
+            await asyncio.sleep(_HEADERS_SECONDS)
+            await stream.write(b"")
+
+        beginning = asyncio.create_task(begin())
+        try:
+            with addressed(request) as sandbox:
+                await _run_with_variables(sandbox, stream, prefix + given.code, given.env_vars or {})
+        except WetwareError as error:
+            if not stream.has_begun:
+                raise
+            await _send(stream, [error_event("SandboxError", str(error))])
+        finally:
+            beginning.cancel()
+
+    return Stream(produce, "application/x-ndjson")
+
+
+async def _run_with_variables(
+    sandbox: KeptSandbox, stream: Stream, code: str, variables: dict[str, str]
+) -> None:
+    async def run(source: str, on_output: OnOutput | None = None, **values: object) -> Result:
+        result = await sandbox.run(source, values=values, on_output=on_output)
+        if sandbox.notice:
+            await _send(stream, [text_event("stderr", f"ww: {sandbox.notice}\n")])
+        return result
+
+    async def set_variables() -> None:
+        result = await run(_SET_VARIABLES, __variables__=variables)
+        if not isinstance(result.value, list):
+            raise HttpError(400, f"the variables could not be set: {result.stderr[-500:] or result.reason}")
+        former.update(zip(variables, result.value, strict=False))
+
+    events = Events()
+    former: dict[str, object] = {}
+    try:
+        if variables:
+            await uninterrupted(set_variables())  # or they could stay set
+        result = await run(code, lambda name, content: _send(stream, events.of_output(name, content)))
+        await _send(stream, events.of_result(result))
+    finally:
+        if former:
+            with contextlib.suppress(LookupError):  # the sandbox was killed
+                await uninterrupted(run(_SET_VARIABLES, __variables__=former))
+
+
+async def _send(stream: Stream, events: Iterable[Event]) -> None:
+    await stream.write("".join(f"{json.dumps(each)}\n" for each in events).encode())

@@ -1,0 +1,175 @@
+"""E2B's routes for the commands of a sandbox. As in E2B, a command outlives the request that started it."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import contextlib
+import signal
+from typing import TYPE_CHECKING, Final, Literal
+
+from fastapi import APIRouter
+from pydantic import Base64Bytes, Field
+from pydantic.dataclasses import dataclass
+
+from wetware.base.uninterrupted import uninterrupted
+from wetware.errors import BrokenError, WetwareError
+from wetware.gateway.e2b.common import absolute, unsupported
+from wetware.gateway.e2b.connect import Service, frame
+from wetware.gateway.errors import HttpError
+
+if TYPE_CHECKING:
+    from wetware.gateway.e2b.common import Stream
+    from wetware.kept.client import KeptSandbox
+    from wetware.sandbox.commands import Command
+
+__all__ = ["router"]
+
+router = APIRouter(include_in_schema=False)
+
+_KEEP_ALIVE_SECONDS: Final = 25.0
+_MAX_CLIENT_LEAD_SECONDS: Final = 2.0
+"""A client's timer starts before ours, so it hangs up shortly before its timeout ends here."""
+
+
+@dataclass
+class _Program:
+    cmd: str
+    args: list[str] = Field(default_factory=list, fail_fast=True)
+    envs: dict[str, str] = Field(default_factory=dict)
+    cwd: str = ""
+
+
+@dataclass
+class _Start:
+    process: _Program
+    stdin: bool = True
+    pty: object = None
+
+
+@dataclass
+class _Pid:
+    pid: int
+
+
+@dataclass
+class _Selection:
+    process: _Pid
+
+
+@dataclass
+class _Signal(_Selection):
+    signal: Literal["SIGNAL_SIGTERM", "SIGNAL_SIGKILL"]
+
+
+@dataclass
+class _Bytes:
+    stdin: Base64Bytes
+
+
+@dataclass
+class _Input(_Selection):
+    input: _Bytes
+
+
+async def _start(sandbox: KeptSandbox, given: _Start, stream: Stream, seconds: float | None) -> None:
+    if given.pty is not None:
+        raise unsupported("a terminal")
+    now, program = asyncio.get_running_loop().time, given.process
+    began = now()
+    if (await sandbox.info()).notice:
+        await sandbox.run("None")  # takes the notice, so that it is reported once
+    directory = absolute(program.cwd)
+    command = await sandbox.commands.start(
+        [program.cmd, *program.args], cwd=directory, env={"PWD": directory, **program.envs}
+    )
+    try:
+        if not given.stdin:
+            await command.close_stdin()
+        await _follow(command, stream, seconds, sandbox.notice)
+    except BaseException:
+        is_late = seconds and now() - began >= seconds - min(seconds / 2, _MAX_CLIENT_LEAD_SECONDS)
+        if is_late or not stream.has_begun:
+            with contextlib.suppress(WetwareError):  # it would hide the first error
+                await uninterrupted(command.signal(signal.SIGKILL))
+        raise
+
+
+async def _connect(sandbox: KeptSandbox, given: _Selection, stream: Stream, seconds: float | None) -> None:
+    await _follow(await _attach(sandbox, given), stream, seconds)
+
+
+async def _follow(command: Command, stream: Stream, seconds: float | None, notice: str = "") -> None:
+    async def send(kind: str, **fields: object) -> None:
+        await stream.write(frame({"event": {kind: fields}}))
+
+    async def send_output(stdout: bytes, stderr: bytes) -> None:
+        for name, content in ("stdout", stdout), ("stderr", stderr):
+            if content:
+                await send("data", **{name: base64.b64encode(content).decode()})
+
+    async def keep_alive() -> None:  # proxies close a silent connection
+        while True:
+            await asyncio.sleep(_KEEP_ALIVE_SECONDS)
+            await send("keepalive")
+
+    await send("start", pid=command.pid)
+    await send_output(b"", f"ww: {notice}\n".encode(errors="replace") if notice else b"")
+    keeping = asyncio.create_task(keep_alive())
+    try:
+        async with asyncio.timeout(seconds):
+            async for output in command:
+                await send_output(*output)
+            code = await command.wait()
+    except TimeoutError:
+        raise HttpError(504, f"the command did not end within {seconds} s") from None
+    finally:
+        keeping.cancel()
+    status = f"exit status {code}"
+    await send("end", exitCode=code, exited=True, status=status, **({"error": status} if code else {}))
+
+
+async def _attach(sandbox: KeptSandbox, given: _Selection) -> Command:
+    try:
+        return await sandbox.attach(given.process.pid)
+    except ProcessLookupError as error:
+        raise HttpError(404, str(error)) from None
+
+
+async def _list(sandbox: KeptSandbox, _given: object) -> object:
+    return {
+        "processes": [
+            {"pid": pid, "config": {"cmd": argv[0], "args": argv[1:], "cwd": cwd, "envs": env}}
+            for pid, argv, cwd, env in await sandbox.list_commands()
+        ]
+    }
+
+
+async def _signal(sandbox: KeptSandbox, given: _Signal) -> object:
+    command = await _attach(sandbox, given)
+    await (command.kill() if given.signal == "SIGNAL_SIGKILL" else command.signal(signal.SIGTERM))
+    return {}
+
+
+async def _write(sandbox: KeptSandbox, given: _Input) -> object:
+    command = await _attach(sandbox, given)
+    try:
+        await command.write(given.input.stdin)
+    except BrokenError as error:  # clients would report a 503 as the end of the sandbox
+        raise HttpError(400, str(error)) from None
+    return {}
+
+
+async def _close_stdin(sandbox: KeptSandbox, given: _Selection) -> object:
+    await (await _attach(sandbox, given)).close_stdin()
+    return {}
+
+
+_service = Service(router, "process.Process")
+_service.streaming("Start", _Start, _start)
+_service.streaming("Connect", _Selection, _connect)
+_service.unary("List", object, _list)
+_service.unary("SendSignal", _Signal, _signal)
+_service.unary("SendInput", _Input, _write)
+_service.unary("CloseStdin", _Selection, _close_stdin)
+_service.refuse_other_methods()

@@ -1,0 +1,121 @@
+"""Turns a snippet's output and result into the events of E2B's code interpreter."""
+
+from __future__ import annotations
+
+import base64
+import codecs
+import contextlib
+import json
+import re
+import time
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+from wetware.agents.answers import format_value
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from wetware.sandbox.result import Result
+
+__all__ = ["Event", "Events", "error_event", "text_event"]
+
+Event: TypeAlias = dict[str, object]
+
+_FORMATS: Final = {
+    "text/plain": "text",
+    "text/html": "html",
+    "text/markdown": "markdown",
+    "text/latex": "latex",
+    "image/svg+xml": "svg",
+    "image/png": "png",
+    "image/jpeg": "jpeg",
+    "application/pdf": "pdf",
+    "application/javascript": "javascript",
+}
+# A syntax error has no heading, and its frame names no function.
+_TRACEBACK: Final = re.compile(
+    r'(?:  \+ Exception Group )?Traceback \(most recent call last\):\n|  File "<[^>\n]{1,40}>", line \d+\n'
+)
+_EXCEPTION: Final = re.compile(r"^(?:  \| )?([\w.<>]{1,200})(?:: |$)", re.MULTILINE)
+_CHAINED: Final = ("exception occurred:\n\n", "following exception:\n\n", "| ")
+
+
+def text_event(stream: str, text: str) -> Event:
+    """Return the event for text on "stdout" or "stderr"."""
+    return {"type": stream, "text": text, "timestamp": time.time_ns()}
+
+
+def error_event(name: str, value: str, traceback: str = "") -> Event:
+    """Return the event for a failure."""
+    return {"type": "error", "name": name, "value": value, "traceback": traceback}
+
+
+class Events:
+    """The events of one snippet. E2B reports its traceback apart, so stderr is held back from there on."""
+
+    def __init__(self) -> None:
+        self._decoders = {
+            name: codecs.getincrementaldecoder("utf-8")("replace") for name in ("stdout", "stderr")
+        }
+        self._held: list[str] = []
+
+    def of_output(self, stream: str, content: bytes) -> Iterator[Event]:
+        """Yield the events for the next bytes of a stream, which are empty at its end."""
+        text = self._decoders[stream].decode(content, final=not content)
+        if stream == "stderr" and ((found := _TRACEBACK.search(text)) or self._held):
+            start = found.start() if found and not self._held else 0
+            self._held.append(text[start:])
+            text = text[:start]
+        if text:
+            yield text_event(stream, text)
+
+    def of_result(self, result: Result) -> Iterator[Event]:
+        """Yield the remaining events."""
+        for stream in self._decoders:
+            yield from self.of_output(stream, b"")
+        held = "".join(self._held)
+        error, traceback = (None, "") if result.ok else _failure(result)
+        if logged := held[: max(0, len(held) - len(traceback))]:
+            yield text_event("stderr", logged)
+        yield from _results(result)
+        if error is not None:
+            yield error
+
+
+def _failure(result: Result) -> tuple[Event, str]:
+    text, start, last = result.stderr, len(result.stderr), None
+    for found in _TRACEBACK.finditer(text):
+        if not text.endswith(_CHAINED, 0, found.start()):
+            start = found.start()
+        if not text.endswith("| ", 0, found.start()):  # a member of an exception group
+            last = found
+    if result.exit_code is None:
+        return error_event("ExecutionStopped", str(result.reason), text[start:]), text[start:]
+    if result.exit_code != 1 or last is None or not (line := _EXCEPTION.search(text, last.end())):
+        return error_event("SystemExit", str(result.exit_code)), ""
+    value = text[line.end() :].partition("\nhint: ")[0].removesuffix("\n")
+    return error_event(line[1].rpartition(".")[2], value, text[start:]), text[start:]
+
+
+def _results(result: Result) -> list[Event]:
+    events = [_display_event(each) for each in result.display]
+    # E2B gives a string without its quotes.
+    text = result.value if isinstance(result.value, str) else format_value(result)
+    if text:
+        # A value with a rich form, such as a table, has also been displayed.
+        if not (events and result.value_repr):
+            events.append({"type": "result"})
+        events[-1].update(text=text, is_main_result=True)
+        if isinstance(result.value, dict | list):
+            with contextlib.suppress(ValueError, TypeError, RecursionError):  # the text remains
+                events[-1]["json"] = json.loads(json.dumps(result.value, allow_nan=False))
+    return events
+
+
+def _display_event(shown: Mapping[str, str | bytes]) -> Event:
+    texts = {
+        kind: each if isinstance(each, str) else base64.b64encode(each).decode()
+        for kind, each in shown.items()
+    }
+    known = {name: texts.pop(kind) for kind, name in _FORMATS.items() if kind in texts}
+    return {"type": "result", "is_main_result": False, **known, "extra": texts}

@@ -1,0 +1,50 @@
+"""Turns errors into HTTP responses."""
+
+from __future__ import annotations
+
+import json
+from typing import Final
+
+from starlette.responses import Response
+
+from wetware.errors import BrokenError, ClosedError, InternalError, LimitError, LocalError, WetwareError
+from wetware.tokens.errors import REVOKED, InvalidTokenError
+
+__all__ = ["HttpError", "error_response", "status_of"]
+
+_STATUSES: Final = (
+    (InvalidTokenError, 401),
+    (PermissionError, 403),
+    (LookupError, 404),
+    (FileNotFoundError, 404),
+    (LimitError, 429),
+    (BrokenError, 503),
+    (ClosedError, 503),
+    (InternalError, 500),
+)
+_HEADERS: Final = {401: {"www-authenticate": "Bearer"}, 429: {"retry-after": "1"}, 503: {"retry-after": "1"}}
+
+
+class HttpError(LocalError):
+    """A request is refused with this status."""
+
+    def __init__(self, status: int, message: str) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+def status_of(error: WetwareError) -> int:
+    """Return the HTTP status for an error."""
+    if isinstance(error, HttpError):
+        return error.status
+    if isinstance(error, BrokenError) and REVOKED in str(error):
+        return 401
+    return next((status for kind, status in _STATUSES if isinstance(error, kind)), 400)
+
+
+def error_response(error: WetwareError) -> Response:
+    """Return the response for an error, in the form that E2B's clients show to their users."""
+    status = status_of(error)
+    # `JSONResponse` would fail if the message quotes a lone surrogate of the request.
+    body = json.dumps({"code": status, "message": str(error)})
+    return Response(body, status, _HEADERS.get(status), "application/json")

@@ -1,0 +1,129 @@
+"""The checks that every request passes before it reaches a route.
+
+Invariants:
+
+1. Only the health check is answered without a credential that a node has accepted.
+2. No body is buffered for a request that has no valid credential, or exceeds a limit.
+3. An access token reaches only the routes of its own sandbox.
+4. A route is cancelled when its client disconnects, or its session ends.
+
+Tests: `tests/gateway/test_gateway_guard.py`.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from typing import TYPE_CHECKING, Final
+
+from starlette.responses import JSONResponse
+
+from wetware.base.metrics import Histogram, Metric
+from wetware.errors import InternalError, WetwareError
+from wetware.gateway.admission import Admission
+from wetware.gateway.caller import SCOPE_KEY, Caller
+from wetware.gateway.errors import HttpError, error_response
+from wetware.gateway.exchange import Exchange, check_body_size
+from wetware.gateway.headers import HostNames, credential_of, read_headers
+from wetware.tokens.errors import InvalidTokenError
+
+if TYPE_CHECKING:
+    from starlette.types import ASGIApp, Receive, Scope, Send
+
+    from wetware.gateway.sessions import Sessions
+    from wetware.gateway.settings import Settings
+
+__all__ = ["Guard"]
+
+log: Final = logging.getLogger("wetware.gateway")
+
+_OUTCOMES: Final = {
+    **dict.fromkeys((401, 403), "denied"),
+    **dict.fromkeys((408, 413, 429), "limited"),
+    499: "cancelled",
+    500: "failed",
+    503: "unavailable",
+}
+
+
+class Guard:
+    """The ASGI application in front of the routes.
+
+    Args:
+        api: the routes for tokens.
+        ports: the routes for requests that are addressed to one sandbox.
+        sessions: exchanges credentials for sessions.
+        settings: the limits.
+
+    Attributes:
+        is_healthy: whether a node has answered the gateway's last report.
+        outcomes: the number of finished requests, by outcome.
+    """
+
+    def __init__(self, api: ASGIApp, ports: ASGIApp, sessions: Sessions, settings: Settings) -> None:
+        self.is_healthy = True
+        self.outcomes = dict.fromkeys(("ok", "invalid", *_OUTCOMES.values()), 0)
+        self.admission = Admission(settings)
+        self._api = api
+        self._ports = ports
+        self._sessions = sessions
+        self._settings = settings
+        self._names = HostNames(settings)
+        self._durations = Histogram()
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Answer an HTTP request."""
+        exchange, began = Exchange(receive, send), time.monotonic()
+        try:
+            await self._handle(scope, exchange)
+            status = exchange.status
+        except Exception as error:
+            while isinstance(error, ExceptionGroup) and len(error.exceptions) == 1:  # from a stream's tasks
+                error = error.exceptions[0]
+            if not isinstance(error, WetwareError):
+                log.exception("%s %.200r failed", scope["method"], scope["path"])
+                error = InternalError("the gateway has failed: see its log")
+            response = error_response(error)
+            status = response.status_code
+            # If a response has begun, the server closes the connection, so that it does not look complete.
+            if not exchange.status:
+                await response(scope, receive, send)
+        self.outcomes[_OUTCOMES.get(status, "ok" if status < 400 else "invalid")] += 1
+        self._durations.observe(time.monotonic() - began)
+
+    async def _handle(self, scope: Scope, exchange: Exchange) -> None:
+        headers, settings = read_headers(scope["headers"]), self._settings
+        sandbox, port = self._names.sandbox_of(headers)
+        is_health_check = scope["path"] == "/health" and scope["method"] in ("GET", "HEAD")
+        # Before the check of `Host`, because load balancers send names of their own.
+        if is_health_check and not sandbox and b"x-access-token" not in headers:
+            if not self.is_healthy:
+                raise HttpError(503, "the gateway reaches no node: see its log")
+            await JSONResponse({"status": "ok"})(scope, exchange.receive, exchange.send)
+            return
+        self._names.check(headers, scope["server"][0])
+        credential = credential_of(headers)
+        sandbox = sandbox or credential.sandbox
+        if credential.sandbox not in ("", sandbox):
+            raise InvalidTokenError("the access token belongs to another sandbox: connect to this one first")
+        session = await self._sessions.get(credential)
+        max_bytes = settings.max_upload if sandbox and scope["path"] == "/files" else settings.max_body
+        check_body_size(int(headers.get(b"content-length", "").lstrip("0") or 0), max_bytes)
+        scope[SCOPE_KEY] = Caller(credential, session.client, sandbox, port, settings)
+        charge = self.admission.admit(credential.token)
+        session.requests.add(exchange.end)
+        try:
+            app = self._ports if sandbox else self._api
+            await exchange.run(app, scope, charge, max_bytes, settings.body_seconds)
+        finally:
+            session.requests.discard(exchange.end)
+            charge.release()
+
+    def metrics(self) -> list[Metric]:
+        """Return the metrics of requests."""
+        return [
+            Metric("gateway_requests_total", "Finished requests.", self.outcomes, "outcome"),
+            Metric("gateway_request_seconds", "Duration of requests, including streams.", self._durations),
+            Metric("gateway_active_requests", "Requests in progress.", self.admission.active),
+            Metric("gateway_healthy", "1 if the gateway reaches a node.", int(self.is_healthy)),
+        ]

@@ -1,0 +1,52 @@
+"""The settings and limits of a gateway."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+__all__ = ["Settings"]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Settings:
+    """The settings of a gateway. One token can use half of `max_requests` and of `max_buffered`.
+
+    Attributes:
+        listen: the address to listen on.
+        tls_cert, tls_key: the PEM files of the certificate chain and its key.
+        behind_proxy: whether a proxy provides TLS.
+        domain: the value of the clients' `E2B_DOMAIN`, which may have a port.
+        allow_host: further names that the `Host` header may have.
+        allow_origin: the origins of other web pages that may send requests.
+        max_body: the bytes of a request's body.
+        max_upload: the same, for files that are written to a sandbox.
+        max_requests: the requests in progress, including streams.
+        max_connections: the open connections.
+        rate: the requests per second of one token, together with its access tokens.
+        head_seconds: the time for a new connection's first headers.
+        body_seconds: the time for a request's body.
+    """
+
+    listen: str = "127.0.0.1:49980"
+    tls_cert: Path | None = None
+    tls_key: Path | None = None
+    behind_proxy: bool = False
+    domain: str = ""
+    allow_host: tuple[str, ...] = ()
+    allow_origin: tuple[str, ...] = ()
+    max_body: int = 4 << 20
+    max_upload: int = 64 << 20
+    max_requests: int = 1024
+    max_connections: int = 4096
+    rate: float = 2000.0
+    head_seconds: float = 10.0
+    body_seconds: float = 120.0
+
+    @property
+    def max_buffered(self) -> int:
+        """The bytes of the bodies of all requests in progress."""
+        return 8 * max(self.max_body, self.max_upload)

@@ -1,0 +1,113 @@
+"""Builds the two-way connections of `multiprocessing` from pipes, because a guest has no local sockets.
+
+A listener's address is a file with its offer of a pipe (`OfferedDescriptor`). A client creates a connection,
+and sends one end through that pipe.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import pickle
+import tempfile
+from multiprocessing import connection, reduction, util
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from wetware.guest.multiprocess.contexts import OfferedDescriptor
+
+if TYPE_CHECKING:
+    from types import ModuleType
+
+    _Connection = connection.Connection[object, object]
+else:
+    _Connection = connection.Connection
+
+__all__ = ["patch_connections"]
+
+_standard: Final = dict(vars(connection))
+
+
+class TwoWayConnection(_Connection):
+    """A connection that reads from one pipe and writes to another."""
+
+    def __init__(self, reader: int, writer: int) -> None:
+        super().__init__(reader)
+        self._writer = writer
+
+    def _close(self) -> None:
+        os.close(self._writer)
+        os.close(self.fileno())
+
+    def _send(self, content: bytes) -> None:
+        while content:
+            content = content[os.write(self._writer, content) :]
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return _rebuild, (reduction.DupFd(self.fileno()), reduction.DupFd(self._writer))
+
+
+def _rebuild(reader: OfferedDescriptor, writer: OfferedDescriptor) -> TwoWayConnection:
+    return TwoWayConnection(reader.detach(), writer.detach())
+
+
+def _pipe(duplex: bool = True) -> tuple[_Connection, _Connection]:
+    reader, writer = os.pipe()
+    if not duplex:
+        return _Connection(reader, writable=False), _Connection(writer, readable=False)
+    back_reader, back_writer = os.pipe()
+    return TwoWayConnection(reader, back_writer), TwoWayConnection(back_reader, writer)
+
+
+class _Listener:
+    def __init__(self, address: str) -> None:
+        self._address, self._last_accepted = address, ""
+        self._requests, writer = _pipe(duplex=False)
+        with writer, Path(address).open("xb") as file:
+            self._offer = OfferedDescriptor(writer.fileno())
+            pickle.dump(self._offer, file)
+        self._unlink = util.Finalize(self, os.unlink, (address,), exitpriority=0)
+
+    def accept(self) -> object:
+        return self._requests.recv()
+
+    def close(self) -> None:
+        self._unlink()
+        self._requests.close()
+        os.close(self._offer.detach())
+
+
+def _listen(address: object, family: str, backlog: int = 1) -> object:
+    return (
+        _Listener(address)
+        if isinstance(address, str)
+        else _standard["SocketListener"](address, family, backlog)
+    )
+
+
+def _connect(address: object) -> object:
+    if not isinstance(address, str):
+        return _standard["SocketClient"](address)
+    offer = pickle.loads(Path(address).read_bytes())  # noqa: S301 - written by a process of this sandbox
+    try:
+        requests = _Connection(offer.copy(), readable=False)
+    except OSError:
+        raise OSError(errno.ECONNREFUSED, os.strerror(errno.ECONNREFUSED), address) from None
+    own, other = _pipe()
+    with requests, other:
+        requests.send(other)  # a short write is atomic, so clients need no lock
+    return own
+
+
+def _arbitrary_address(family: str) -> object:
+    if family != "AF_UNIX":
+        return _standard["arbitrary_address"](family)
+    return f"{tempfile.gettempdir()}/listener-{os.urandom(8).hex()}"
+
+
+def patch_connections(module: ModuleType) -> None:
+    """Adapt `multiprocessing.connection`."""
+    # Unpickling must import that module first, or this one would be incomplete when it is needed here.
+    _rebuild.__module__ = module.__name__
+    vars(module).update(_rebuild=_rebuild, Pipe=_pipe, SocketListener=_listen, SocketClient=_connect)
+    vars(module).update(arbitrary_address=_arbitrary_address, default_family="AF_UNIX", families=["AF_UNIX"])

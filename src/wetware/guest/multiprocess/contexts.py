@@ -1,0 +1,57 @@
+"""Makes every start method of `multiprocessing` start a new interpreter."""
+
+from __future__ import annotations
+
+import os
+from functools import partial
+from typing import TYPE_CHECKING
+
+from wetware.guest.runner.file_control import open_descriptor_by_command, run_command
+
+if TYPE_CHECKING:
+    from multiprocessing.process import BaseProcess
+    from types import ModuleType
+
+__all__ = ["OfferedDescriptor", "patch_contexts", "patch_locks"]
+
+
+class OfferedDescriptor:
+    """A pipe's descriptor that the host keeps until a process takes it, or this process ends."""
+
+    def __init__(self, descriptor: int) -> None:
+        self._key = f"{os.getpid():x} {int(run_command(descriptor, 'offer')):x}"
+
+    def detach(self) -> int:
+        """Take the descriptor. Raises `OSError` the second time."""
+        return open_descriptor_by_command(f"take {self._key}", os.O_RDWR | os.O_APPEND)
+
+    def copy(self) -> int:
+        """Open the descriptor, and leave it on offer."""
+        return open_descriptor_by_command(f"copy {self._key}", os.O_RDWR | os.O_APPEND)
+
+
+def _launch(method: str, process: BaseProcess) -> object:
+    from wetware.guest.multiprocess.launching import Launch
+
+    return Launch(process, method)
+
+
+def patch_locks(module: ModuleType) -> None:
+    """Let `multiprocessing.synchronize` pickle the locks of the start method "fork" too."""
+    module.SemLock._is_fork_ctx = property(lambda _self: False, lambda _self, _value: None)  # noqa: SLF001 - there is no public way
+
+
+def patch_contexts(package: ModuleType) -> None:
+    """Adapt the package `multiprocessing`."""
+    context = package.context
+
+    def transferable(descriptor: int) -> object:
+        launch = context.get_spawning_popen()
+        return (
+            launch.DupFd(launch.duplicate_for_child(descriptor)) if launch else OfferedDescriptor(descriptor)
+        )
+
+    context.reduction.DupFd = transferable
+    for method, each in context._concrete_contexts.items():  # noqa: SLF001 - there is no public way
+        each.Process._Popen = staticmethod(partial(_launch, method))  # noqa: SLF001 - as above
+        each._check_available = bool  # noqa: SLF001 - as above

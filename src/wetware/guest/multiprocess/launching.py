@@ -1,0 +1,55 @@
+"""Starts the process of a `multiprocessing.Process`, like the method "spawn" without its resource tracker."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import sys
+from multiprocessing import context, popen_spawn_posix, reduction, spawn, util
+from typing import TYPE_CHECKING
+
+from wetware.guest.multiprocess import main_module
+
+if TYPE_CHECKING:
+    from multiprocessing.process import BaseProcess
+
+__all__ = ["Launch"]
+
+
+class Launch(popen_spawn_posix.Popen):
+    """A running process. `method` is its start method."""
+
+    _fds: list[int]
+
+    def __init__(self, process: BaseProcess, method: str) -> None:
+        self._forks = method == "fork"
+        super().__init__(process)
+
+    def _pickle(self, process: BaseProcess) -> bytes:
+        settings = spawn.get_preparation_data(process.name)
+        path, dumps = settings.get("init_main_from_path", ""), reduction.ForkingPickler.dumps
+        # A snippet cannot be imported again, and a program that expects `fork` may have no `__main__` guard.
+        copies_main = self._forks or not ("init_main_from_name" in settings or os.path.isfile(path))  # noqa: PTH113 - it is text
+        if copies_main:
+            settings = {key: value for key, value in settings.items() if not key.startswith("init_main")}
+        context.set_spawning_popen(self)
+        try:
+            return b"".join((dumps(settings), (main_module.dumps if copies_main else dumps)(process)))
+        finally:
+            context.set_spawning_popen(None)
+
+    def _launch(self, process: BaseProcess) -> None:
+        content = self._pickle(process)
+        (self.sentinel, alive), (source, sink) = os.pipe(), os.pipe()
+        self.finalizer = util.Finalize(self, vars(util)["close_fds"], (self.sentinel, sink))
+        code = f"import os, sys, multiprocessing.spawn as s; sys.exit(s._main({source}, os.dup({source})))"
+        flags = vars(util)["_args_from_interpreter_flags"]()
+        try:
+            words = [sys.executable, *flags, "-c", code, "--multiprocessing-fork"]
+            self.pid = util.spawnv_passfds(os.fsencode(sys.executable), words, [*{*self._fds, source, alive}])
+        finally:
+            os.close(source)
+            os.close(alive)
+        # A child that has failed early reports that itself.
+        with contextlib.suppress(BrokenPipeError), open(sink, "wb", closefd=False) as pipe:
+            pipe.write(content)

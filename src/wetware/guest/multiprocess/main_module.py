@@ -1,0 +1,186 @@
+"""Copies the definitions of `__main__` to a child that cannot import them, as `fork` would.
+
+The child gets the module's functions and classes, and the variables that their code names. Later messages
+refer to them by name. A variable that cannot be pickled is left out, and using it raises a `NameError`.
+"""
+
+from __future__ import annotations
+
+import abc
+import contextlib
+import dataclasses
+import enum
+import functools
+import importlib
+import io
+import marshal
+import operator
+import sys
+import types
+from multiprocessing.reduction import ForkingPickler
+from typing import Final
+
+__all__ = ["dumps"]
+
+_Names = dict[str, object]
+_Reduced = tuple[object, ...]
+
+_GENERATED_ATTRIBUTES: Final = frozenset({"_abc_impl", "__annotate_func__", "__annotations_cache__"})
+_FUNCTION_ATTRIBUTES: Final = (
+    "__name__",
+    "__qualname__",
+    "__module__",
+    "__defaults__",
+    "__kwdefaults__",
+    "__dict__",
+)
+_METHOD_TYPES: Final = (types.FunctionType, property, classmethod, staticmethod)
+_CACHED_FUNCTION: Final = type(functools.cache(bool))
+_MARKERS: Final = {
+    id(value): name for name, value in vars(dataclasses).items() if type(value).__module__ == "dataclasses"
+}
+"""The objects that `dataclasses` compares by identity."""
+
+
+def _names_in(code: types.CodeType) -> set[str]:
+    return {*code.co_names}.union(
+        *(_names_in(each) for each in code.co_consts if type(each) is types.CodeType)
+    )
+
+
+def _is_importable(value: type | types.FunctionType) -> bool:
+    with contextlib.suppress(AttributeError, KeyError):
+        found = operator.attrgetter(value.__qualname__)(sys.modules[value.__module__])
+        return found is value and value.__module__ != "__main__"
+    return False
+
+
+def _new_function(
+    code: bytes, scope: types.ModuleType | _Names, cells: tuple[types.CellType, ...] | None
+) -> object:
+    names = scope if isinstance(scope, dict) else vars(scope)
+    return types.FunctionType(marshal.loads(code), names, closure=cells)  # noqa: S302 - from the parent
+
+
+def _new_class(kind: type, name: str, bases: tuple[type, ...], body: _Names) -> type:
+    return types.new_class(name, bases, {"metaclass": kind}, lambda names: names.update(body))
+
+
+def _new_cell() -> types.CellType:
+    return types.CellType()
+
+
+def _new_proxy(content: _Names) -> object:
+    return types.MappingProxyType(content)
+
+
+def _new_cache(function: types.FunctionType, maxsize: int | None, typed: bool) -> object:
+    return functools.lru_cache(maxsize, typed)(function)
+
+
+def _set_attributes(target: object, attributes: _Names) -> None:
+    for name, value in attributes.items():
+        setattr(target, name, value)
+
+
+def _reduce_class(value: type) -> _Reduced:
+    body: _Names = {"__qualname__": value.__qualname__}
+    body |= {name: vars(value)[name] for name in ("__module__", "__slots__") if name in vars(value)}
+    rest = {
+        name: each
+        for name, each in vars(value).items()
+        if name not in _GENERATED_ATTRIBUTES
+        and not isinstance(each, types.MemberDescriptorType | types.GetSetDescriptorType)
+    }
+    if isinstance(value, enum.EnumType):
+        body |= {name: member.value for name, member in vars(value)["_member_map_"].items()}
+        rest = {name: each for name, each in rest.items() if isinstance(each, _METHOD_TYPES)}
+    elif type(value) not in (type, abc.ABCMeta) and type(value).__module__ != "__main__":
+        # A package's metaclass would build another class from an empty body.
+        raise TypeError(f"cannot copy the class {value.__name__} to another process: define it in a module")
+    if "__orig_bases__" in rest:  # `Generic` looks for it when the class is created
+        body["__orig_bases__"] = rest["__orig_bases__"]
+    return _new_class, (type(value), value.__name__, value.__bases__, body), rest, None, None, _set_attributes
+
+
+class _Pickler(ForkingPickler):
+    """Pickles definitions by value. `named` collects the names that the functions of `__main__` use."""
+
+    def __init__(self, file: io.BytesIO) -> None:
+        super().__init__(file)
+        self.named: set[str] = set()
+
+    def reducer_override(self, value: object) -> _Reduced:  # type: ignore[override]  # it may have six items
+        # Attributes are set in a second step, because they may refer back to the object.
+        match value:
+            case types.FunctionType() if not _is_importable(value):
+                return self._reduce_function(value)
+            case type() if value.__module__ == "__main__" or "<locals>" in value.__qualname__:
+                return _reduce_class(value)
+            case types.CellType():
+                with contextlib.suppress(ValueError):  # it is empty
+                    return _new_cell, (), {"cell_contents": value.cell_contents}, None, None, _set_attributes
+                return _new_cell, ()
+            case types.ModuleType():
+                return importlib.import_module, (value.__name__,)
+            case types.MappingProxyType():
+                return _new_proxy, (dict(value),)
+            case property():
+                return property, (value.fget, value.fset, value.fdel)
+            case classmethod() | staticmethod():
+                return type(value), (value.__func__,)
+        if isinstance(value, _CACHED_FUNCTION) and value.__module__ == "__main__":
+            return _new_cache, (value.__wrapped__, *value.cache_parameters().values())
+        return (getattr, (dataclasses, _MARKERS[id(value)])) if id(value) in _MARKERS else NotImplemented
+
+    def _reduce_function(self, value: types.FunctionType) -> _Reduced:
+        names, variables = _names_in(value.__code__), value.__globals__
+        scope: object = sys.modules.get(variables.get("__name__", ""))
+        if getattr(scope, "__dict__", None) is not variables:
+            scope = {name: variables[name] for name in names if name in variables}
+        elif scope is sys.modules["__main__"]:
+            self.named |= names
+        attributes = {name: getattr(value, name) for name in _FUNCTION_ATTRIBUTES}
+        parts = marshal.dumps(value.__code__), scope, value.__closure__
+        return _new_function, parts, attributes, None, None, _set_attributes
+
+
+class _Call:
+    """Unpickles as the result of a call."""
+
+    def __init__(self, function: object, *given: object) -> None:
+        self._reduced = function, given
+
+    def __reduce__(self) -> _Reduced:
+        return self._reduced
+
+
+def _names_used_by(value: object) -> set[str]:
+    (trial := _Pickler(io.BytesIO())).dump(value)
+    return trial.named
+
+
+def dumps(process: object) -> bytes:
+    """Pickle a process object, so that unpickling it also fills the reader's `__main__`."""
+    variables, copied = dict(vars(main := sys.modules["__main__"])), {}
+    named = _names_used_by(process) | {
+        name
+        for name, value in variables.items()
+        if isinstance(value, type | types.FunctionType | _CACHED_FUNCTION) and value.__module__ == "__main__"
+    }
+    while waiting := named & variables.keys():
+        for name in waiting:
+            value = variables.pop(name)
+            with contextlib.suppress(Exception):  # `__reduce__` may raise anything
+                named |= _names_used_by(value)
+                copied[name] = value
+    # `import a.b` binds only `a`.
+    packages = tuple(f"{each.__name__}." for each in copied.values() if isinstance(each, types.ModuleType))
+    parts = [
+        module
+        for name, module in list(sys.modules.items())
+        if name.startswith(packages) and name.rpartition(".")[2] in named
+    ]
+    steps = parts, _Call(_set_attributes, main, copied), process
+    _Pickler(file := io.BytesIO()).dump(_Call(operator.getitem, steps, -1))
+    return file.getvalue()

@@ -1,0 +1,1 @@
+"""Subprocesses for Python guests: the functions of `os` behind `subprocess`, and the `python` command."""

@@ -1,0 +1,62 @@
+"""Connects the host to the sandbox of a Python process."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from wetware.host.subprocesses import sandbox_of, start_command
+from wetware.wasm.posix.file_requests import perform
+
+if TYPE_CHECKING:
+    from wetware.host.process import Process
+    from wetware.wasm.posix.sandbox import Sandbox
+    from wetware.wasm.sandbox_access import (
+        CommandRequest,
+        FileReply,
+        FileRequest,
+        SandboxAccess,
+        StartedCommand,
+    )
+    from wetware.wasm.streams.inputs import Input
+    from wetware.wasm.streams.outputs import Output
+
+__all__ = ["access_to"]
+
+
+class _SharedAccess:
+    def __init__(self, process: Process) -> None:
+        self._process = process
+
+    async def file(self, request: FileRequest) -> FileReply:
+        return perform((await sandbox_of(self._process)).files, request)
+
+    async def start(
+        self, request: CommandRequest, stdin: Input, stdout: Output, stderr: Output
+    ) -> StartedCommand:
+        argv, env, cwd = request
+        sandbox = await sandbox_of(self._process)
+        started = await start_command(
+            self._process, argv, env=env, cwd=cwd or None, stdin=stdin, stdout=stdout, stderr=stderr
+        )
+        return _SharedCommand(started, sandbox, self._process)
+
+
+class _SharedCommand:
+    def __init__(self, started: StartedCommand, sandbox: Sandbox, root: Process) -> None:
+        self.pid, self.signal = started.pid, started.signal
+        self._started, self._sandbox, self._root = started, sandbox, root
+
+    async def wait(self) -> int:
+        code = await self._started.wait()
+        if self._sandbox.is_closed:  # or the sandbox's end would look like a plain SIGKILL of the command
+            await self._root.wait()
+        return code
+
+
+def access_to(process: Process) -> SandboxAccess:
+    """Return the files and commands of a process."""
+    if process.isolated:
+        from wetware.host.isolated_subprocesses import sandbox_server_of  # most nodes never need it
+
+        return sandbox_server_of(process)
+    return _SharedAccess(process)

@@ -1,0 +1,1 @@
+"""Kept sandboxes: interpreters that the cluster saves when they are idle, and wakes on any node."""

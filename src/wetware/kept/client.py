@@ -1,0 +1,293 @@
+"""The client of an account's kept sandboxes.
+
+info = await node.sandboxes.create(timeout=300)
+result = await node.sandboxes[info.id].run("x = 1")
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+from functools import cached_property
+from typing import TYPE_CHECKING, Literal, Protocol, TypeAlias, TypeVar
+
+from wetware.base import plain_data
+from wetware.capnp.client import hook_of
+from wetware.capnp.rpc.exceptions import FailedError
+from wetware.errors import LocalError
+from wetware.kept.records import (
+    ID_LENGTH,
+    NO_TIMEOUT,
+    CommandInfo,
+    NoSandboxError,
+    SandboxInfo,
+    SandboxOptions,
+    check_key,
+    checked_seconds,
+)
+from wetware.sandbox.replies import result_fields
+from wetware.sandbox.result import Result
+from wetware.sandbox.run import as_bytes, files_as_bytes
+from wetware.schema import kept_capnp as wire
+from wetware.spawn.process_info import reason_of
+from wetware.work.stored_spec import duration_to_seconds
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
+
+    from wetware.capnp.client import Client
+    from wetware.capnp.runtime import Server
+    from wetware.kept.connection import KeptConnection
+    from wetware.sandbox.commands import Command, Commands
+    from wetware.sandbox.files import Files
+
+__all__ = ["KeptSandbox", "KeptSandboxes", "OnOutput", "Wait", "wire_timeout"]
+
+_T = TypeVar("_T")
+OnOutput: TypeAlias = "Callable[[Literal['stdout', 'stderr'], bytes], object]"
+
+
+class Wait(Protocol):
+    """Awaits a call to a node."""
+
+    async def __call__(self, call: Awaitable[_T], /) -> _T: ...
+
+
+class KeptSandboxes:
+    """The kept sandboxes of an account. `sandboxes[id]` returns one, without asking the node.
+
+    Args:
+        capability: The session's capability `sandboxes`.
+        wait: Awaits each call, and raises if the node has frozen.
+    """
+
+    def __init__(self, capability: Client | Server, wait: Wait | None = None) -> None:
+        self.capability = wire.Sandboxes(hook_of(capability))
+        self._wait = wait
+
+    async def _call(self, call: Awaitable[_T], /) -> _T:
+        try:
+            return await (call if self._wait is None else self._wait(call))
+        except FailedError as error:
+            if error.reason.startswith(NoSandboxError.PREFIX):
+                raise NoSandboxError(error.reason) from None
+            raise
+
+    async def create(
+        self,
+        template: str = "",
+        *,
+        key: str = "",
+        env: Mapping[str, str] | None = None,
+        metadata: Mapping[str, str] | None = None,
+        timeout: float | str | None = None,
+        on_timeout: Literal["kill", "pause"] = "kill",
+        idle: float | str | None = None,
+    ) -> SandboxInfo:
+        """Start a sandbox.
+
+        Args:
+            template: The name of its packages, limits and grants; empty for the default template.
+            key: Makes the call safe to repeat: while the sandbox exists, the same key returns it again.
+            env: Environment variables. Those of the template take precedence. With `PWD`, code starts in that
+                directory, which is created.
+            metadata: Labels for the caller's own use.
+            timeout: The time after which it is killed or paused, whether or not it is in use.
+            on_timeout: Which of the two happens.
+            idle: The time without a request after which it sleeps, if that is shorter than the template's.
+
+        Raises:
+            LocalError: An argument is invalid.
+            LimitError: The account has too many sandboxes, or the node has no capacity.
+            RemoteError: The account may not use the template.
+        """
+        check_key("key", key)
+        options = SandboxOptions(
+            template=template,
+            env=dict(env or {}),
+            metadata=dict(metadata or {}),
+            timeout=_seconds("timeout", timeout),
+            on_timeout=on_timeout,
+            idle=_seconds("idle", idle),
+        )
+        call = self.capability.create(options=options.checked().encode(), key=key)
+        return SandboxInfo.decode((await self._call(call)).info)
+
+    async def list(self, *, after: str = "", limit: int = 100) -> Sequence[SandboxInfo]:
+        """Return the first `limit` sandboxes whose ids come after `after`; fewer only at the end."""
+        check_key("id", after)
+        found: list[SandboxInfo] = []
+        while len(found) < limit:
+            page = await self._call(self.capability.list(after=after, limit=min(limit - len(found), 1000)))
+            found += map(SandboxInfo.decode, page.infos)
+            if not (after := page.next):
+                break
+        return found
+
+    def __getitem__(self, sandbox: str) -> KeptSandbox:
+        return KeptSandbox(self.capability, sandbox, self._call)
+
+
+class KeptSandbox:
+    """A handle for a kept sandbox. Each method raises `NoSandboxError` if the sandbox does not exist.
+
+    Attributes:
+        id: The sandbox's id.
+        notice: After `run`, says that unsaved state was lost, and why; usually empty.
+    """
+
+    def __init__(self, sandboxes: wire.Sandboxes, sandbox: str, call: Wait) -> None:
+        self.id, self.notice = sandbox, ""
+        self._sandboxes, self._call = sandboxes, call
+
+    @cached_property
+    def _client(self) -> wire.KeptSandbox:
+        if len(self.id) != ID_LENGTH or not self.id.isalnum():  # a message could not carry every text
+            raise NoSandboxError.of(self.id)
+        return self._sandboxes.open(id=self.id).sandbox
+
+    async def info(self) -> SandboxInfo:
+        """Describe it, without waking it."""
+        return SandboxInfo.decode((await self._call(self._client.info())).info)
+
+    async def set_timeout(self, seconds: float | str | None) -> None:
+        """Make its timeout end this long from now, or never."""
+        await self._call(self._client.set_timeout(timeout=wire_timeout(seconds)))
+
+    async def pause(self) -> bool:
+        """Save it, end its process, and stop its timeout until its next use. Return False if it was paused.
+
+        Raises `RemoteError` if it runs code, a command or a thread.
+        """
+        return (await self._call(self._client.pause())).changed
+
+    async def resume(self, timeout: float | str | None = None) -> SandboxInfo:
+        """End a pause, as any use does, and set a new timeout if one is given."""
+        if timeout is not None:
+            await self.set_timeout(timeout)
+        await self._call(self._client.resume())
+        return await self.info()
+
+    async def save(self) -> None:
+        """Save it now, so that its state survives the loss of its node. Raises the errors of `pause`."""
+        await self._call(self._client.save())
+
+    async def kill(self) -> None:
+        """End it, and delete its saved state."""
+        await self._call(self._client.kill())
+
+    async def fork(self, *, key: str = "") -> SandboxInfo:
+        """Create an independent copy, with new random seeds. For `key`, see `KeptSandboxes.create`."""
+        check_key("key", key)
+        return SandboxInfo.decode((await self._call(self._client.fork(key=key))).info)
+
+    async def run(
+        self,
+        source: str,
+        *,
+        stdin: str | bytes = b"",
+        values: Mapping[str, object] | None = None,
+        files: Mapping[str, bytes | str] | None = None,
+        timeout: float | str | None = None,
+        on_output: OnOutput | None = None,
+    ) -> Result:
+        """Run a snippet, like `Interpreter.run`. `timeout` cannot exceed a deadline that the template sets.
+
+        `on_output` is a sync or async function. It gets the name of a stream and its next bytes.
+        """
+        if not isinstance(source, str):
+            raise LocalError(f"the source must be text, not {type(source).__name__}")
+        sink = None if on_output is None else _OutputSink(on_output)
+        call = self._client.run(
+            source=source.encode(errors="surrogatepass"),
+            stdin=as_bytes(stdin),
+            values=plain_data.encode_converted(dict(values)) if values else b"",
+            files=[
+                {"name": name.encode(errors="surrogatepass"), "content": content}
+                for name, content in files_as_bytes(files).items()
+            ],
+            timeout=wire_timeout(timeout),
+            output=sink,
+        )
+        try:
+            outcome = (await self._call(call)).outcome
+        finally:
+            if sink is not None:  # or the traceback of an interrupted snippet would arrive after this call
+                sink.is_open = False
+        self.notice = outcome.notice
+        changed = {str(each.name, errors="surrogatepass"): bytes(each.content) for each in outcome.files}
+        result = Result(
+            stdout_bytes=bytes(outcome.stdout),
+            stderr_bytes=bytes(outcome.stderr),
+            reason=reason_of(outcome.reason, ""),
+            **result_fields({**plain_data.decode(bytes(outcome.shown)), "files": changed}),
+            cpu=outcome.cpu,
+            memory=outcome.memory,
+            seconds=outcome.seconds,
+        )
+        if sink is not None:
+            await sink.finish(result)
+        return result
+
+    @cached_property
+    def _connection(self) -> KeptConnection:
+        from wetware.kept.connection import KeptConnection  # imports the engine
+
+        return KeptConnection(self._client, self._call)
+
+    @cached_property
+    def files(self) -> Files:
+        """Its files, like `Interpreter.files`."""
+        return self._connection.files()
+
+    @cached_property
+    def commands(self) -> Commands:
+        """Runs commands, like `Interpreter.commands`. A started command outlives this client."""
+        return self._connection.commands()
+
+    async def list_commands(self) -> list[CommandInfo]:
+        """Return its running commands, whichever client has started them."""
+        found = json.loads(bytes((await self._call(self._client.commands())).commands))
+        return [CommandInfo(*each) for each in found]
+
+    async def attach(self, pid: int) -> Command:
+        """Return a running command, with the output that no client has read. Raises `ProcessLookupError`."""
+        return await self._connection.attach(pid)
+
+
+class _OutputSink(wire.OutputSink_Server):
+    def __init__(self, on_output: OnOutput) -> None:
+        self.is_open = True
+        self._on_output = on_output
+        self._passed = {"stdout": 0, "stderr": 0}
+        self._failure: Exception | None = None
+
+    async def write(self, *, stdout: memoryview, stderr: memoryview, context: object) -> None:
+        if not self.is_open:
+            return
+        try:
+            await self._pass_on("stdout", bytes(stdout))
+            await self._pass_on("stderr", bytes(stderr))
+        except Exception as error:  # noqa: BLE001 - it is for the caller of `run`, not for the node
+            self._failure = self._failure or error
+
+    async def finish(self, result: Result) -> None:
+        if self._failure is not None:
+            raise self._failure
+        await self._pass_on("stdout", result.stdout_bytes[self._passed["stdout"] :])
+        await self._pass_on("stderr", result.stderr_bytes[self._passed["stderr"] :])
+
+    async def _pass_on(self, stream: Literal["stdout", "stderr"], content: bytes) -> None:
+        self._passed[stream] += len(content)
+        if content and inspect.isawaitable(passing := self._on_output(stream, content)):
+            await passing
+
+
+def _seconds(what: str, given: float | str | None) -> float | None:
+    return checked_seconds(what, duration_to_seconds(given) if isinstance(given, str) else given)
+
+
+def wire_timeout(given: float | str | None) -> float:
+    """Convert a duration or None to a timeout of `kept.capnp`. Raises `LocalError`."""
+    seconds = _seconds("timeout", given)
+    return NO_TIMEOUT if seconds is None else seconds

@@ -1,0 +1,1 @@
+"""The part of kept sandboxes that runs in a node."""

@@ -1,0 +1,134 @@
+"""Follows the records of all kept sandboxes with one watch: for quotas, timeouts and ended leases."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import time
+from collections import Counter
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
+from wetware.kept.node.ledger import KEPT_PREFIX, RECORD_PREFIX, Address, Record
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable
+
+    from wetware.cluster.core.policy import AccountLimits
+    from wetware.kv.client import Store
+
+__all__ = ["RETRY_SECONDS", "SandboxIndex"]
+
+RETRY_SECONDS: Final = 1.0
+MAX_RECORD_BYTES: Final = 16 << 20
+"""The size of an account's records, unless its policy has a limit on `jobs` or `store`."""
+_LOAD_SECONDS: Final = 15.0
+
+_log = logging.getLogger("wetware.kept")
+
+
+class SandboxIndex:
+    """The size and the timeout of each record.
+
+    Args:
+        store: The node's internal records.
+        on_release: Called when a sandbox loses its holder; with None if any sandbox may have.
+
+    Attributes:
+        due: The sandboxes whose timeout has ended.
+        counts: The number of sandboxes, by account.
+    """
+
+    def __init__(self, store: Store, on_release: Callable[[Address | None], None]) -> None:
+        self.due: asyncio.Queue[Address] = asyncio.Queue()
+        self.counts: Counter[str] = Counter()
+        self._store, self._on_release = store, on_release
+        self._bytes: Counter[str] = Counter()
+        self._sizes: dict[Address, int] = {}
+        self._reserved: dict[Address, int] = {}
+        self._timers: dict[Address, asyncio.TimerHandle] = {}
+        self._loaded = asyncio.Event()
+
+    async def follow(self) -> None:
+        """Keep the index current until cancelled."""
+        while True:
+            try:
+                since = await self._store.revision()
+                async for item in self._store.items(RECORD_PREFIX):
+                    self._apply(item.key, item.value)
+                self._loaded.set()
+                self._on_release(None)
+                async for event in self._store.watch(KEPT_PREFIX, since):
+                    self._apply(event.key, event.value)
+            except WetwareError as error:
+                _log.debug("cannot follow the records of kept sandboxes: %s", error)
+            finally:
+                self._loaded.clear()
+                for address in list(self._sizes):
+                    self._apply(address.record, None)
+            await asyncio.sleep(RETRY_SECONDS)
+
+    def _apply(self, key: str, value: bytes | None) -> None:
+        address = Address(*key.split("/")[-2:])
+        if key == address.holder and value is None:
+            self._on_release(address)
+        if key != address.record:
+            return
+        if (size := self._sizes.pop(address, None)) is not None:
+            self.counts[address.account] -= 1
+            self._bytes[address.account] -= size
+        self.remind(address, None)
+        if value is not None:
+            self._sizes[address] = len(value)
+            self.counts[address.account] += 1
+            self._bytes[address.account] += len(value)
+            with contextlib.suppress(LocalError):  # each use of that sandbox reports it
+                if expires := Record.decode(value).expires:
+                    self.remind(address, expires - time.time())
+
+    def remind(self, address: Address, seconds: float | None) -> None:
+        """Put a sandbox into `due` after this time, instead of any time that was set before."""
+        if (timer := self._timers.pop(address, None)) is not None:
+            timer.cancel()
+        if seconds is not None and address in self._sizes:
+            self._timers[address] = asyncio.get_running_loop().call_later(
+                seconds, self.due.put_nowait, address
+            )
+
+    @contextlib.asynccontextmanager
+    async def room_for(self, address: Address, record: Record, limits: AccountLimits) -> AsyncIterator[None]:
+        """Reserve room for a new record while the block creates it. Raises `LimitError`."""
+        try:
+            async with asyncio.timeout(_LOAD_SECONDS):
+                await self._loaded.wait()
+        except TimeoutError:
+            raise BrokenError("cannot count the account's sandboxes: see `ww kv status`") from None
+        account, size = address.account, len(record.encode())
+        added = [size]
+        added += (
+            n for each, n in self._reserved.items() if each.account == account and each not in self._sizes
+        )
+        max_bytes = limits.store.get("", MAX_RECORD_BYTES) if limits.jobs is None else limits.jobs
+        for name, what, used, allowed in (
+            (
+                "sandboxes",
+                "sandboxes",
+                self.counts[account] + len(added),
+                limits.sandboxes,
+            ),
+            ("jobs", "bytes of sandbox records", self._bytes[account] + sum(added), max_bytes),
+        ):
+            if used > allowed:
+                raise LimitError(
+                    f"this account may keep {allowed} {what}: kill a sandbox, or raise "
+                    f"`limits = {{ {name} = … }}` in the node's policy",
+                    limit=name,
+                    used=used,
+                    allowed=allowed,
+                )
+        self._reserved[address] = size
+        try:
+            yield
+        finally:
+            self._reserved.pop(address, None)

@@ -1,0 +1,211 @@
+"""Turns a template into an interpreter that runs with the rights of its account."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, cast
+
+from wetware.errors import BrokenError
+from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, InterpreterSpec
+from wetware.wasm.limits import Limits
+from wetware.work.job_types import JobSpec
+from wetware.work.node.account_node import AccountSpawner
+from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS
+from wetware.work.node.names import resolve_spec
+from wetware.work.stored_spec import duration_to_seconds
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+    from contextlib import AbstractAsyncContextManager
+
+    from wetware.host.executor import Executor
+    from wetware.host.process import Process
+    from wetware.kept.node.ledger import Record
+    from wetware.sandbox.connection import Connection
+    from wetware.sandbox.result import Result
+    from wetware.sandbox.snapshots.saved import SavedSession, Start
+    from wetware.sandbox.snapshots.session_store import SessionStore
+    from wetware.services.tcp.guest_network import GuestNetwork
+    from wetware.work.node.admission import AdmissionControl
+    from wetware.work.node.names import Accounts, AccountSession
+
+    Templates = Callable[[str, str], Awaitable[Mapping[str, object]]]
+
+__all__ = ["KeptInterpreter", "Launcher"]
+
+DEFAULT_IDLE_SECONDS: Final = 30.0
+_OPERATOR_ARGUMENTS: Final = ("step_limits", "installable")
+"""What a template may have beyond the arguments of a job, because only an operator can write it."""
+
+
+class _Spawner(AccountSpawner):
+    """Spawns through the account's executor. Unless that is leashed, the process is then used without RPC."""
+
+    process: Process
+    env: Mapping[str, str]  # given to `Interpreter`, it would undo changes of `os.environ` at each wake-up
+
+    def __init__(
+        self, session: AccountSession, store: SessionStore, account: str, executor: Executor, *, leashed: bool
+    ) -> None:
+        super().__init__(session, store, account)
+        self._executor, self._leashed = executor, leashed
+
+    async def spawn(self, program: object, **spec: object) -> object:
+        spawn = getattr(self._session, "spawn_sandbox" if self._leashed else "spawn")
+        self._handle = handle = await spawn(
+            program, env=self.env, **spec
+        )  # releasing it could kill the process
+        if (process := self._executor.find(handle.pid)) is None:
+            raise BrokenError(f"the sandbox could not start: it {await handle.monitor()}")
+        self.process, handle.fiber = process, process.fiber
+        return handle if self._leashed else process
+
+
+class KeptInterpreter(Interpreter):
+    """The process of a kept sandbox.
+
+    Attributes:
+        sleeps_after: The seconds without a request after which it should be saved and ended.
+    """
+
+    def __init__(
+        self,
+        spawner: _Spawner,
+        spec: InterpreterSpec,
+        start: Start | None,
+        sleeps_after: float,
+        *,
+        renewed: bool,
+    ) -> None:
+        super().__init__(spawner, PRACTICALLY_INFINITE_SECONDS, spec, start, renewed=renewed)
+        self._spawner, self.sleeps_after = spawner, sleeps_after
+        if start is None and (directory := spawner.env.get("PWD")):
+            self._start_up_source = (
+                f"import os; os.makedirs({directory!r}, exist_ok=True); os.chdir({directory!r}); del os"
+            )
+
+    def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
+        return self._limits  # the operator may have raised or lowered them
+
+    async def start(self, snippets: int) -> None:
+        """Start the process, and number its snippets from `snippets` on, for tracebacks."""
+        await self._start_process()
+        self._count = snippets
+
+    async def _start_up(self, seconds: float) -> Result:
+        """Omit the output of a successful start, which would shift the streamed output."""
+        result = await super()._start_up(seconds)
+        return replace(result, stdout_bytes=b"", stderr_bytes=b"") if result.ok else result
+
+    @property
+    def snippets(self) -> int:
+        """The number of snippets that the sandbox has run."""
+        return self._count
+
+    @property
+    def memory_limit(self) -> int:
+        """The limit in bytes that the template and the policy have given."""
+        return self._spawner.process.fiber.limits.memory
+
+    @property
+    def has_connections(self) -> bool:
+        """Whether it has an open socket, which sleeping would break."""
+        network = cast("GuestNetwork | None", self._spawner.process.fiber.network)
+        return network is not None and network.open > 0
+
+    def on_exit(self, callback: Callable[[], object]) -> None:
+        """Call a function once the process has ended."""
+        self._streams.exit.add_done_callback(lambda _: callback())
+
+    async def snapshot(self) -> SavedSession:
+        """Capture its state. Raises `LocalError` if it has threads or subprocesses."""
+        return await self._capture_state()
+
+    def connect(self) -> AbstractAsyncContextManager[Connection]:
+        """Give access to its files and commands."""
+        return self._connect()
+
+    async def stop(self) -> None:
+        """End the process. A running snippet gets its result first."""
+        self._spawner.process.kill()
+        await asyncio.wait([self._streams.exit])
+        async with self._lock:
+            await self.close()
+
+    def allowed_seconds(self, asked: float | None) -> float | None:
+        """Return the timeout of a snippet. A request cannot exceed the template's deadline."""
+        deadline = self._step_limits.deadline
+        return asked if asked is None or deadline is None else min(asked, deadline)
+
+    async def streaming(self, run: Awaitable[Result], on_output: Callable[[bytes, bytes], None]) -> Result:
+        """Await a call of `run`, and pass on its new stdout and stderr whenever the snippet waits."""
+        streams, token, passed = self._streams, self._token.encode(), [0, 0]
+
+        def pass_on() -> None:
+            if self._startup is None:
+                return
+            parts = []
+            for number, stream in enumerate((streams.output, streams.errors)):
+                end = _end_of_output(stream, token, passed[number])
+                end = min(end, passed[number] + self._output_limit - sum(passed))
+                parts.append(bytes(stream[passed[number] : end]))
+                passed[number] += len(parts[-1])
+            if any(parts):
+                on_output(*parts)
+
+        streams.on_wait = pass_on
+        try:
+            return await run
+        finally:
+            streams.on_wait = None
+
+
+def _end_of_output(stream: bytearray, token: bytes, start: int) -> int:
+    """Return where the snippet's reply begins, or might turn out to begin."""
+    if (found := stream.find(token, start)) >= 0:
+        return found
+    return len(stream) - next(n for n in range(len(token) - 1, -1, -1) if stream.endswith(token[:n]))
+
+
+class Launcher:
+    """Starts the interpreters of a node's kept sandboxes."""
+
+    def __init__(
+        self,
+        templates: Templates,
+        accounts: Accounts,
+        admission: AdmissionControl,
+        sessions: SessionStore,
+        executor: Executor,
+    ) -> None:
+        self.accounts, self._admission = accounts, admission
+        self._templates, self._sessions, self._executor = templates, sessions, executor
+
+    async def launch(
+        self, account: str, record: Record, start: Start | None, *, renewed: bool
+    ) -> KeptInterpreter:
+        """Start a process, as the template and the policy allow it now. Raises `WetwareError`."""
+        stored = dict(await self._templates(account, record.template))
+        idle = duration_to_seconds(cast("float", stored.pop("idle", DEFAULT_IDLE_SECONDS)))
+        own: dict[str, object] = {name: stored.pop(name) for name in _OPERATOR_ARGUMENTS if name in stored}
+        self._admission.check_grants(account, stored)
+        session = self._admission.recent_session(account)
+        spec = await resolve_spec(session, stored, JobSpec)
+        spec.update(own)
+        spec["step_limits"] = Limits.of(spec.get("step_limits"))  # None would not bound threads between steps
+        spec["values"] = {**spec.get("values", {}), "__inline_figures__": True}
+        leashed = "exec" in self.accounts.grant_of(account).leashes
+        spawner = _Spawner(session, self._sessions, account, self._executor, leashed=leashed)
+        spawner.env = {**record.env, **spec.pop("env", {})}
+        if start is not None:
+            spec = {name: each for name, each in spec.items() if name not in NEW_SESSION_ARGUMENTS}
+        python = KeptInterpreter(
+            spawner,
+            cast("InterpreterSpec", spec),
+            start,
+            idle if record.idle is None else min(idle, record.idle),
+            renewed=renewed,
+        )
+        await python.start(record.snippets)
+        return python

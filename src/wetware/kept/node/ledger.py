@@ -1,0 +1,307 @@
+"""The records of kept sandboxes in the key-value store. Only nodes can read or write them.
+
+    kept/record/ACCOUNT/ID   the `Record`
+    kept/state/ACCOUNT/ID    the CID of the last save; the store replicates its blob
+    kept/holder/ACCOUNT/ID   the node on which the sandbox is awake; attached to a lease
+
+Invariants:
+
+1. The version of the holder's key is the fencing token. Each write by a holder requires that version.
+2. `Record.running` is set with the claim, and cleared with the last save. If it is set while the sandbox has
+   no holder, state was lost.
+
+Tests: `tests/kept/test_fencing.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Final, NamedTuple, Self
+from weakref import WeakValueDictionary
+
+from wetware.errors import BrokenError, WetwareError
+from wetware.kept.records import NoSandboxError, SandboxInfo, SandboxOptions
+from wetware.services.blobs.core.blob_cid import BlobCid
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from wetware.kv.client import HeldLease
+    from wetware.kv.internal_records import InternalRecords
+    from wetware.sandbox.snapshots.saved import SavedSession
+    from wetware.sandbox.snapshots.session_store import SessionStore
+
+__all__ = [
+    "KEPT_PREFIX",
+    "KEY_PREFIXES",
+    "LEASE_SECONDS",
+    "RECORD_PREFIX",
+    "Address",
+    "Claim",
+    "Entry",
+    "FencedError",
+    "Ledger",
+    "Record",
+]
+
+KEPT_PREFIX: Final = "kept/"
+RECORD_PREFIX: Final = "kept/record/"
+_STATE_PREFIX: Final = "kept/state/"
+_HOLDER_PREFIX: Final = "kept/holder/"
+KEY_PREFIXES: Final = (RECORD_PREFIX, _HOLDER_PREFIX, _STATE_PREFIX)
+LEASE_SECONDS: Final = 6.0
+"""How long a sandbox stays with a node that is unreachable."""
+_PAGE_ITEMS: Final = 100
+_CONCURRENT_SAVES: Final = 4
+
+_log = logging.getLogger("wetware.kept")
+
+
+class FencedError(BrokenError):
+    """The lease on a sandbox has ended."""
+
+
+class Address(NamedTuple):
+    """A sandbox's account and id, and its keys."""
+
+    account: str
+    id: str
+
+    @property
+    def record(self) -> str:
+        return f"{RECORD_PREFIX}{self.account}/{self.id}"
+
+    @property
+    def state(self) -> str:
+        return f"{_STATE_PREFIX}{self.account}/{self.id}"
+
+    @property
+    def holder(self) -> str:
+        return f"{_HOLDER_PREFIX}{self.account}/{self.id}"
+
+
+class Claim(NamedTuple):
+    """The right to answer for a sandbox and to save it, with the fencing token."""
+
+    address: Address
+    token: int
+
+
+@dataclass(frozen=True, kw_only=True)
+class Record(SandboxOptions):
+    """The stored description of a sandbox. See `SandboxInfo`; `snippets` counts those that were saved."""
+
+    created: float
+    name: str = ""
+    expires: float = 0.0
+    saved: float = 0.0
+    paused: bool = False
+    running: bool = False
+    memory: int = 0
+    snippets: int = 0
+    notice: str = ""
+
+    @property
+    def is_due(self) -> bool:
+        """Whether its timeout has ended."""
+        return 0 < self.expires <= time.time()
+
+    def with_timeout(self, seconds: float | None) -> Self:
+        """Return the record with a timeout that starts now, or at the end of its pause."""
+        expires = 0.0 if seconds is None or self.paused else time.time() + seconds
+        return replace(self, timeout=seconds, expires=expires)
+
+    def as_paused(self) -> Self:
+        """Return the record of the paused sandbox."""
+        return replace(self, paused=True, expires=0.0)
+
+    def as_resumed(self) -> Self:
+        """Return the record after the end of any pause."""
+        return replace(self, paused=False).with_timeout(self.timeout) if self.paused or self.is_due else self
+
+    def after_loss(self, why: str) -> Self:
+        """Return the record of a sandbox whose process has ended without a save."""
+        when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(self.saved))
+        state = f"from its last saved state, of {when}" if self.saved else "without its variables and files"
+        reason = (
+            why[:300].encode(errors="replace").decode().replace("\0", "?")
+        )  # a guest can choose parts of it
+        return replace(self, running=False, notice=f"The sandbox was restarted {state}: {reason}.")
+
+    def without_holder(self) -> Self:
+        """Return the record as it is once the sandbox has no holder."""
+        lost = "its node or its client was lost" if self.name else "its node was lost"
+        return self.after_loss(lost) if self.running else self
+
+
+class Entry(NamedTuple):
+    """The keys of a sandbox, read at one moment. Missing keys give empty text and a version of 0."""
+
+    address: Address
+    record: Record
+    version: int = 0
+    holder: str = ""
+    token: int = 0
+    cid: str = ""
+
+    @property
+    def has_expired(self) -> bool:
+        """Whether it only waits to be deleted. A named session does not expire while it is in use."""
+        record = self.record
+        return record.is_due and record.on_timeout == "kill" and not (record.name and self.holder)
+
+    def info(self) -> SandboxInfo:
+        """Return what its account may see."""
+        record = self.record if self.holder else self.record.without_holder()
+        shared = {name: value for name, value in vars(record).items() if name in SandboxInfo.__annotations__}
+        return SandboxInfo(id=self.address.id, awake=bool(self.holder), **shared)
+
+
+class Ledger:
+    """Reads and changes the records, on behalf of the node `me`."""
+
+    def __init__(self, store: InternalRecords, sessions: SessionStore, me: str) -> None:
+        self.store, self.sessions, self.me = store, sessions, me
+        self._slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
+
+    def save_slots(self, account: str) -> asyncio.Semaphore:
+        """Bound an account's snapshots in memory, because many sandboxes can become idle together."""
+        return self._slots.setdefault(account, asyncio.Semaphore(_CONCURRENT_SAVES))
+
+    async def find(self, address: Address) -> Entry | None:
+        """Return a sandbox's entry, even if it has expired."""
+        keys = address.record, address.holder, address.state
+        record, holder, state = map({item.key: item for item in await self.store.get_all(keys)}.get, keys)
+        if record is None:
+            return None
+        node, token = (holder.value.decode(), holder.version) if holder else ("", 0)
+        cid = state.value.decode() if state else ""
+        return Entry(address, Record.decode(record.value), record.version, node, token, cid)
+
+    async def get(self, address: Address) -> Entry:
+        """Return a sandbox's entry. Raises `NoSandboxError`."""
+        entry = await self.find(address)
+        if entry is None or entry.has_expired:
+            raise NoSandboxError.of(address.id)
+        return entry
+
+    async def find_or_clear(self, address: Address) -> Entry | None:
+        """Return a sandbox's entry. If it has expired, delete it, so that its id can be used again."""
+        while (entry := await self.find(address)) is not None and entry.has_expired:
+            await self.delete(entry)
+        return entry
+
+    async def check(self, claim: Claim) -> Entry:
+        """Return the entry of a claimed sandbox. Raises `FencedError` or `NoSandboxError`."""
+        entry = await self.get(claim.address)
+        if entry.token != claim.token:
+            raise FencedError(
+                f"the lease on sandbox {entry.record.name or claim.address.id} has ended: use it again to "
+                "continue from its last saved state"
+            )
+        return entry
+
+    async def page(self, account: str, after: str, limit: int) -> tuple[list[SandboxInfo], str]:
+        """See `Sandboxes.list`."""
+        prefix = Address(account, "").record
+        page = await self.store.capability.list(
+            prefix=prefix, after=after and prefix + after, limit=min(limit or _PAGE_ITEMS, _PAGE_ITEMS)
+        )
+        entries = [
+            Entry(Address(account, item.key.removeprefix(prefix)), Record.decode(item.value))
+            for item in page.items
+        ]
+        held = await self.store.get_all(entry.address.holder for entry in entries)
+        holders = {item.key: item.value.decode() for item in held}
+        entries = [entry._replace(holder=holders.get(entry.address.holder, "")) for entry in entries]
+        return [each.info() for each in entries if not each.has_expired], entries[
+            -1
+        ].address.id if page.more else ""
+
+    async def write(
+        self, entry: Entry, record: Record, *, cid: str = "", release: bool = False
+    ) -> Entry | None:
+        """Replace a record, and with `cid` the saved state. Return None if `entry` is no longer current."""
+        address = entry.address
+        done = await self.store.commit(
+            expect={address.record: entry.version, address.holder: entry.token},
+            put={address.record: record.encode(), **({address.state: cid} if cid else {})},
+            delete=[address.holder] if release else (),
+            blobs=[cid] if cid else (),
+        )
+        return entry._replace(record=record, version=done.revision, cid=cid or entry.cid) if done else None
+
+    async def update(self, address: Address, change: Callable[[Record], Record]) -> None:
+        """Change a record, on any node. Raises `NoSandboxError`."""
+        while True:
+            entry = await self.get(address)
+            if (record := change(entry.record)) == entry.record or await self.write(entry, record):
+                return
+
+    async def claim(self, entry: Entry, lease: HeldLease) -> Entry | None:
+        """Become a sandbox's holder, and create its record if it is new. None if `entry` is outdated."""
+        address = entry.address
+        # Two transactions, because a lease is attached to all keys of one.
+        held = await self.store.commit(
+            expect={address.record: entry.version, address.holder: entry.token},
+            put={address.holder: self.me},
+            lease=lease,
+        )
+        if not held:
+            return None
+        record, claimed = replace(entry.record.without_holder().as_resumed(), running=True), None
+        try:
+            entry = entry._replace(holder=self.me, token=held.revision)
+            claimed = await self.write(entry, record, cid="" if entry.version else entry.cid)
+        finally:
+            if claimed is None:
+                await self.store.commit(expect={address.holder: held.revision}, delete=[address.holder])
+        return claimed
+
+    async def update_claimed(
+        self, claim: Claim, change: Callable[[Record], Record], *, cid: str = "", release: bool = False
+    ) -> Entry:
+        """Change a record as its holder, and return the former entry. Raises the errors of `check`."""
+        while True:
+            entry = await self.check(claim)
+            if await self.write(entry, change(entry.record), cid=cid, release=release):
+                return entry
+
+    async def save(
+        self,
+        claim: Claim,
+        snapshot: SavedSession,
+        change: Callable[[Record], Record],
+        *,
+        release: bool = False,
+    ) -> str:
+        """Replace a sandbox's saved state, and return the new CID. Raises `WetwareError`."""
+        account, previous = claim.address.account, (await self.check(claim)).cid
+        cid = str(await self.sessions.store_provisionally(snapshot, account, previous))
+        try:
+            await self.update_claimed(
+                claim, lambda record: change(replace(record, saved=time.time())), cid=cid, release=release
+            )
+        except (FencedError, NoSandboxError):  # after other errors, the write may have happened
+            await self._release_blob("" if cid == previous else cid, account)
+            raise
+        await self._release_blob("" if cid == previous else previous, account)
+        return cid
+
+    async def delete(self, entry: Entry) -> bool:
+        """Delete a sandbox, which makes its holder stop it. Return False if `entry` is no longer current."""
+        address = entry.address
+        keys = address.record, address.holder, address.state
+        if done := await self.store.commit(expect={address.record: entry.version}, delete=keys):
+            await self._release_blob(entry.cid, address.account)
+        return bool(done)
+
+    async def _release_blob(self, cid: str, account: str) -> None:
+        try:
+            if cid:
+                await self.sessions.release(BlobCid.parse(cid), account)
+        except (WetwareError, OSError) as error:  # `kv/named_blobs.py` releases it later, as on other nodes
+            _log.debug("could not release the saved state %s: %s", cid, error)

@@ -1,0 +1,339 @@
+"""Serves `kept.capnp:KeptSandbox`. Any node changes the record; all else is done by the sandbox's holder."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import time
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, cast
+
+from wetware.base import plain_data
+from wetware.base.snippet_request import MAX_FILE_BYTES, MAX_VALUE_BYTES
+from wetware.base.uninterrupted import uninterrupted
+from wetware.capnp import to_dict
+from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
+from wetware.kept.node.awake import AwakeSandbox
+from wetware.kept.node.commands import (
+    Attachment,
+    RelayedCommand,
+    SharedCommand,
+    check_unread_output,
+    describe_command,
+)
+from wetware.kept.node.ledger import Address, Entry, Record
+from wetware.kept.records import NoSandboxError, new_id, timeout_from_wire
+from wetware.schema import kept_capnp as wire
+from wetware.spawn.process_info import exit_reason_fields
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Iterable
+
+    from wetware.kept.node.access import Access
+    from wetware.sandbox.result import Result
+    from wetware.sandbox.snapshots.saved import Start
+    from wetware.schema import sandbox_capnp
+
+__all__ = ["KeptSandboxServer"]
+
+_MAX_ARGUMENT_BYTES: Final = 4 << 20
+_ITEM_OVERHEAD_BYTES: Final = 64
+_SINK_SECONDS: Final = 30.0
+
+
+class KeptSandboxServer(wire.KeptSandbox_Server):
+    """One sandbox of an account, which need not exist."""
+
+    def __init__(self, access: Access, sandbox: str) -> None:
+        access.keeper()
+        if not access.reaches(sandbox):
+            raise NoSandboxError.of(sandbox)
+        self._access, self._address = access, Address(access.account, sandbox)
+
+    @contextlib.asynccontextmanager
+    async def _use(self) -> AsyncIterator[AwakeSandbox | wire.KeptSandbox]:
+        """Wake the sandbox, and keep it awake during the block; or yield its capability at its holder."""
+        with contextlib.ExitStack() as stack:
+            async with self._access.keeper().locate(self._address, wake=True) as found:
+                assert not isinstance(found, Entry), "it was woken"
+                if isinstance(found, AwakeSandbox):
+                    found.begin_use()
+                    stack.callback(found.end_use)
+            yield found
+        self._access.keeper()  # the account may have been revoked meanwhile
+
+    # --- the record
+    async def info(self, *, context: object) -> wire.KeptSandbox_InfoResults_Fields:
+        return {"info": (await self._access.keeper().ledger.get(self._address)).info().encode()}
+
+    async def set_timeout(self, *, timeout: float, context: object) -> None:
+        seconds = timeout_from_wire(timeout)
+        await self._access.keeper(manage=True).ledger.update(
+            self._address, lambda each: each.with_timeout(seconds)
+        )
+
+    async def resume(self, *, context: object) -> None:
+        await self._access.keeper(manage=True).ledger.update(self._address, Record.as_resumed)
+
+    async def kill(self, *, context: object) -> None:
+        await uninterrupted(self._access.keeper(manage=True).kill(self._address))
+
+    # --- saving
+    async def pause(self, *, context: object) -> wire.KeptSandbox_PauseResults_Fields:
+        keeper = self._access.keeper(manage=True)
+        while True:
+            async with keeper.locate(self._address, wake=False) as found:
+                if isinstance(found, AwakeSandbox):
+                    await uninterrupted(found.save(sleep=True, pause=True))
+                    return {"changed": True}
+                if not isinstance(found, Entry):
+                    return {"changed": (await found.pause()).changed}
+                if found.record.paused or await keeper.ledger.write(
+                    found, found.record.as_paused(), release=True
+                ):
+                    return {"changed": not found.record.paused}
+
+    async def save(self, *, context: object) -> None:
+        async with self._access.keeper(manage=True).locate(self._address, wake=False) as found:
+            if isinstance(found, AwakeSandbox):
+                await uninterrupted(found.save())
+                notice = await found.take_notice(await found.check())
+            elif isinstance(found, Entry):
+                record = found.record.without_holder()
+                if notice := record.notice:
+                    await self._access.keeper().ledger.write(found, replace(record, notice=""), release=True)
+            else:
+                await found.save()
+                return
+        if notice:  # or the caller would believe that its earlier changes are safe
+            raise BrokenError(f"changes were lost before this save. {notice.removesuffix('.')}")
+
+    async def fork(self, *, key: str, context: object) -> wire.KeptSandbox_ForkResults_Fields:
+        keeper, account = self._access.keeper(manage=True), self._access.account
+        address = Address(account, new_id(account, f"fork {self._address.id}", key))
+        if (entry := await keeper.ledger.find_or_clear(address)) is not None:
+            return {"info": entry.info().encode()}
+        # The lock is held to the end, so that a sandbox has only one snapshot in memory at a time.
+        async with keeper.locate(self._address, wake=False) as found:
+            start: Start | None
+            if isinstance(found, AwakeSandbox):
+                start = await uninterrupted(found.snapshot())
+                record = replace(await found.check(), snippets=found.python.snippets)
+            elif isinstance(found, Entry):
+                start, record = found.cid or None, found.record.without_holder()
+            else:
+                return {"info": (await found.fork(key=key)).info}
+            record = replace(record, created=time.time(), running=False, paused=False)
+            return {"info": (await keeper.create(address, record, start)).info().encode()}
+
+    # --- code
+    async def run(
+        self,
+        *,
+        source: memoryview,
+        stdin: memoryview,
+        values: memoryview,
+        files: Iterable[wire.File],
+        timeout: float,
+        output: wire.OutputSink,
+        context: object,
+    ) -> wire.KeptSandbox_RunResults_Fields:
+        code, variables = _bounded("source and values", (source, values), MAX_VALUE_BYTES)
+        parts = _bounded(
+            "files", (part for each in files for part in (each.name, each.content)), MAX_FILE_BYTES
+        )
+        (given,), contents = (
+            _bounded("stdin", [stdin], MAX_FILE_BYTES),
+            dict(zip(parts[::2], parts[1::2], strict=True)),
+        )
+        relay, seconds = _OutputRelay(output), timeout_from_wire(timeout)
+        with contextlib.closing(relay):
+            async with self._use() as box:
+                if not isinstance(box, AwakeSandbox):
+                    listed: list[wire.File_Fields] = [{"name": n, "content": c} for n, c in contents.items()]
+                    call = box.run(
+                        source=code,
+                        stdin=given,
+                        values=variables,
+                        files=listed,
+                        timeout=timeout,
+                        output=relay if output else None,
+                    )
+                    return {"outcome": (await call).outcome}
+                async with box.turn():
+                    try:
+                        running = box.python.run(
+                            code.decode(errors="surrogatepass"),
+                            stdin=given,
+                            values=dict(plain_data.decode(variables)) if variables else None,
+                            files={
+                                name.decode(errors="surrogatepass"): each for name, each in contents.items()
+                            },
+                            timeout=box.python.allowed_seconds(seconds),
+                        )
+                    except (ValueError, TypeError, RecursionError):
+                        raise LocalError("invalid request: send UTF-8, and `values` as plain data") from None
+                    result = await (box.python.streaming(running, relay.add) if output else running)
+                    notice = await box.notice_after_snippet()
+            await relay.finish()
+        return {"outcome": _outcome_fields(result, notice)}
+
+    # --- files and commands
+    async def file(
+        self,
+        *,
+        operation: str,
+        path: memoryview,
+        offset: int,
+        content: memoryview,
+        target: memoryview,
+        context: object,
+    ) -> sandbox_capnp.Sandbox_FileResults_Fields:
+        request: sandbox_capnp.Sandbox_FileParams_Fields = {
+            "operation": operation,
+            "path": path,
+            "offset": offset,
+            "content": content,
+            "target": target,
+        }
+        async with self._use() as box:
+            if isinstance(box, AwakeSandbox):
+                async with box.python.connect() as connection:
+                    reply = await connection.sandbox.file(**request)
+                await box.check()
+            else:
+                reply = await box.file(**request)
+        return cast("sandbox_capnp.Sandbox_FileResults_Fields", to_dict(reply))
+
+    async def start(
+        self,
+        *,
+        argv: Iterable[memoryview],
+        env: Iterable[memoryview],
+        cwd: memoryview,
+        merge_stderr: bool,
+        context: object,
+    ) -> sandbox_capnp.Sandbox_StartResults_Fields:
+        words, variables = (
+            _bounded("arguments", argv, _MAX_ARGUMENT_BYTES),
+            _bounded("env", env, _MAX_ARGUMENT_BYTES),
+        )
+        request: sandbox_capnp.Sandbox_StartParams_Fields = {
+            "argv": words,
+            "env": variables,
+            "cwd": cwd,
+            "merge_stderr": merge_stderr,
+        }
+
+        async def start_here(box: AwakeSandbox) -> sandbox_capnp.Sandbox_StartResults_Fields:
+            check_unread_output(self._access.state.commands)
+            async with contextlib.AsyncExitStack() as use:
+                reply = await (await use.enter_async_context(box.python.connect())).sandbox.start(**request)
+                if reply.errno:
+                    return {"errno": reply.errno, "problem": reply.problem}
+                info = describe_command(reply.pid, words, bytes(cwd), variables)
+                command = SharedCommand(box, reply.command, info, use.pop_all())
+            self._access.state.commands.add(command)
+            command.add_reader(attachment := Attachment(command, self._access.keeper))
+            return {"command": attachment, "pid": reply.pid}
+
+        async with self._use() as found:
+            if isinstance(found, AwakeSandbox):
+                return await uninterrupted(start_here(found))  # or it could run without being listed
+            reply = await found.start(**request)
+            return {
+                "command": self._relayed(reply.command),
+                "pid": reply.pid,
+                "errno": reply.errno,
+                "problem": reply.problem,
+            }
+
+    async def commands(self, *, context: object) -> wire.KeptSandbox_CommandsResults_Fields:
+        async with self._access.keeper().locate(self._address, wake=False) as found:
+            if isinstance(found, AwakeSandbox):
+                return {"commands": json.dumps([each.info for each in found.commands.values()]).encode()}
+            return {"commands": b"[]" if isinstance(found, Entry) else (await found.commands()).commands}
+
+    async def attach(self, *, pid: int, context: object) -> wire.KeptSandbox_AttachResults_Fields:
+        async with self._access.keeper().locate(self._address, wake=False) as found:
+            if isinstance(found, AwakeSandbox):
+                command = found.commands.get(pid)
+                return {} if command is None else {"command": Attachment(command, self._access.keeper)}
+            return (
+                {}
+                if isinstance(found, Entry)
+                else {"command": self._relayed((await found.attach(pid=pid)).command)}
+            )
+
+    def _relayed(self, command: sandbox_capnp.Command) -> RelayedCommand | None:
+        return RelayedCommand(command, self._access.keeper) if command else None
+
+
+class _OutputRelay(wire.OutputSink_Server):
+    """Sends a snippet's output to its client, one call at a time. A slow client does not delay the code."""
+
+    def __init__(self, sink: wire.OutputSink) -> None:
+        self._sink = sink
+        self._unsent = bytearray(), bytearray()
+        self._sending: asyncio.Task[None] | None = None
+
+    async def write(self, *, stdout: memoryview, stderr: memoryview, context: object) -> None:
+        await self._sink.write(stdout=stdout, stderr=stderr)
+
+    def add(self, stdout: bytes, stderr: bytes) -> None:
+        self._unsent[0].extend(stdout)
+        self._unsent[1].extend(stderr)
+        self._sending = self._sending or asyncio.create_task(self._send())
+
+    async def _send(self) -> None:
+        with contextlib.suppress(WetwareError):  # nothing more is sent, and the outcome has the rest
+            while any(self._unsent):
+                (stdout, stderr), self._unsent = self._unsent, (bytearray(), bytearray())
+                await self._sink.write(stdout=bytes(stdout), stderr=bytes(stderr))
+            self._sending = None
+
+    async def finish(self) -> None:
+        """Wait for the call in progress, so that the outcome does not overtake it."""
+        self._unsent = bytearray(), bytearray()
+        if self._sending is not None:
+            try:
+                await asyncio.wait_for(self._sending, _SINK_SECONDS)
+            except TimeoutError:  # or a client could make the node hold any number of results
+                raise BrokenError(
+                    "the snippet has run, but its client did not take the output in time"
+                ) from None
+
+    def close(self) -> None:
+        if self._sending is not None:
+            self._sending.cancel()
+
+
+def _bounded(what: str, parts: Iterable[memoryview], allowed: int) -> list[bytes]:
+    """Copy data from a request. It is counted first, because a message can list the same bytes many times."""
+    copies, size = [], 0
+    for part in parts:
+        if (size := size + len(part) + _ITEM_OVERHEAD_BYTES) > allowed:
+            raise LimitError(
+                f"a request may have {allowed} bytes of {what}: write larger data with `files.write`",
+                limit=what,
+                used=size,
+                allowed=allowed,
+            )
+        copies.append(bytes(part))
+    return copies
+
+
+def _outcome_fields(result: Result, notice: str) -> wire.Outcome_Fields:
+    shown = {"value": result.value, "repr": result.value_repr, "display": result.display}
+    return {
+        "stdout": result.stdout_bytes,
+        "stderr": result.stderr_bytes,
+        "reason": exit_reason_fields(result.reason),
+        "shown": plain_data.encode(shown, large_numbers=True),
+        "files": [{"name": n.encode(errors="surrogatepass"), "content": c} for n, c in result.files.items()],
+        "cpu": result.cpu,
+        "memory": result.memory,
+        "seconds": result.seconds,
+        "notice": notice,
+    }

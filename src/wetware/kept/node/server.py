@@ -1,0 +1,51 @@
+"""Serves `kept.capnp:Sandboxes`. Every login creates one, so the rest is imported on first use."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING
+
+from wetware.schema import kept_capnp as wire
+
+if TYPE_CHECKING:
+    from wetware.kept.node.access import Access
+
+__all__ = ["SandboxesServer"]
+
+
+class SandboxesServer(wire.Sandboxes_Server):
+    """The kept sandboxes of an account. Their keys contain the account, so it reaches no others."""
+
+    def __init__(self, access: Access) -> None:
+        self._access = access
+
+    async def create(
+        self, *, options: memoryview, key: str, context: object
+    ) -> wire.Sandboxes_CreateResults_Fields:
+        from wetware.kept.node.ledger import Address, Record
+        from wetware.kept.records import SandboxOptions, new_id
+
+        keeper, account = self._access.keeper(manage=True), self._access.account
+        record = Record(**vars(SandboxOptions.from_client(options)), created=time.time())
+        entry = await keeper.create(Address(account, new_id(account, "create", key)), record)
+        return {"info": entry.info().encode()}
+
+    async def list(self, *, after: str, limit: int, context: object) -> wire.Sandboxes_ListResults_Fields:
+        from wetware.kept.records import check_key
+
+        check_key("id", after)
+        access = self._access
+        infos, following = await access.keeper(manage=True).ledger.page(access.account, after, limit)
+        # The ids of named sessions come last.
+        following = following if access.reaches(following) else ""
+        return {"infos": [each.encode() for each in infos if access.reaches(each.id)], "next": following}
+
+    async def open(self, *, id: str, context: object) -> wire.Sandboxes_OpenResults_Fields:  # noqa: A002 - the schema's name
+        from wetware.kept.node.sandbox_server import KeptSandboxServer
+
+        return {"sandbox": KeptSandboxServer(self._access, id)}
+
+    async def hold(self, *, name: str, context: object) -> wire.Sandboxes_HoldResults_Fields:
+        from wetware.kept.node.held_session import hold_session
+
+        return await hold_session(self._access, name)

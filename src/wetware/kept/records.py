@@ -1,0 +1,174 @@
+"""The descriptions of kept sandboxes that clients and nodes exchange as JSON. No I/O."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import secrets
+from dataclasses import dataclass, field, fields
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self
+
+from wetware.errors import LocalError
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+__all__ = [
+    "ID_LENGTH",
+    "NO_TIMEOUT",
+    "CommandInfo",
+    "JsonRecord",
+    "NoSandboxError",
+    "SandboxInfo",
+    "SandboxOptions",
+    "check_key",
+    "checked_seconds",
+    "new_id",
+    "timeout_from_wire",
+]
+
+ID_LENGTH: Final = 20
+NO_TIMEOUT: Final = -1.0
+MAX_OPTIONS_BYTES: Final = 16 << 10
+MAX_KEY_LENGTH: Final = 256
+MAX_SECONDS: Final = 100 * 365 * 86400.0
+
+
+class NoSandboxError(LocalError, LookupError):
+    """The account has no sandbox with this id."""
+
+    PREFIX: Final = "there is no sandbox "
+    """How a client recognizes this error, because RPC carries only its text."""
+
+    @classmethod
+    def of(cls, sandbox: str) -> Self:
+        """Return the error for an id."""
+        return cls(f"{cls.PREFIX}{sandbox[:60]!r}: it may have expired or been killed; create a new one")
+
+
+@dataclass(frozen=True, kw_only=True)
+class JsonRecord:
+    """A dataclass that is sent or stored as a JSON object."""
+
+    def encode(self) -> bytes:
+        """Return the JSON."""
+        return json.dumps(vars(self), separators=(",", ":")).encode()
+
+    @classmethod
+    def decode(cls, content: bytes | memoryview) -> Self:
+        """Parse the JSON, and ignore the fields of later versions. Raises `LocalError`."""
+        try:
+            found = dict(json.loads(bytes(content)))
+            return cls(**{each.name: found[each.name] for each in fields(cls) if each.name in found})
+        except (ValueError, TypeError, RecursionError) as error:
+            raise LocalError(f"invalid description of a sandbox: {error!s:.200}") from None
+
+
+@dataclass(frozen=True, kw_only=True)
+class SandboxOptions(JsonRecord):
+    """The arguments of `KeptSandboxes.create`. None of them grants anything."""
+
+    template: str = ""
+    env: Mapping[str, str] = field(default_factory=dict)
+    metadata: Mapping[str, str] = field(default_factory=dict)
+    timeout: float | None = None
+    on_timeout: Literal["kill", "pause"] = "kill"
+    idle: float | None = None
+
+    @classmethod
+    def from_client(cls, content: memoryview) -> Self:
+        """Parse and check the options in a request. Raises `LocalError`."""
+        _check_size(len(content))
+        return cls.decode(content).checked()
+
+    def checked(self) -> Self:
+        """Return the options. Raises `LocalError` if one is invalid."""
+        check_key("template", self.template)
+        for name, given in ("env", self.env), ("metadata", self.metadata):
+            if not isinstance(given, dict) or not all(map(_is_text, (*given, *given.values()))):
+                raise LocalError(f"invalid {name} {given!r:.60}: map text to text, without NUL")
+        if any(not name or "=" in name for name in self.env):
+            raise LocalError("invalid name in env: use names that are not empty, and have no '='")
+        if self.on_timeout not in ("kill", "pause"):
+            raise LocalError(f"invalid on_timeout {self.on_timeout!r:.60}: use 'kill' or 'pause'")
+        checked_seconds("timeout", self.timeout)
+        checked_seconds("idle", self.idle)
+        _check_size(len(self.encode()))
+        return self
+
+
+@dataclass(frozen=True, kw_only=True)
+class SandboxInfo(JsonRecord):
+    """The state of a kept sandbox. Times are Unix times.
+
+    Attributes:
+        id: Identifies it within its account.
+        name: The `keep` of a named session; empty for a sandbox from a template.
+        template, metadata, on_timeout: See `KeptSandboxes.create`.
+        created: When it was created.
+        expires: When its timeout ends, or 0 for never.
+        saved: When it was last saved, or 0.
+        paused: Whether it was paused, and has not been used since.
+        awake: Whether it has a process.
+        memory: Its memory limit in bytes, as of its creation.
+        notice: Describes a loss of unsaved state that no `run` has reported yet; usually empty.
+    """
+
+    id: str
+    name: str
+    template: str
+    metadata: Mapping[str, str]
+    on_timeout: Literal["kill", "pause"]
+    created: float
+    expires: float
+    saved: float
+    paused: bool
+    awake: bool
+    memory: int
+    notice: str
+
+
+class CommandInfo(NamedTuple):
+    """A running command, as it was started. Very long arguments and variables are cut off."""
+
+    pid: int
+    argv: list[str]
+    cwd: str
+    env: dict[str, str]
+
+
+def new_id(account: str, purpose: str, key: str) -> str:
+    """Return the id that a key always gives for a purpose, or a random id for an empty key."""
+    check_key("key or name", key)
+    seed = f"{account}\0{purpose}\0{key}".encode() if key else secrets.token_bytes()
+    return hashlib.sha256(seed).hexdigest()[:ID_LENGTH]
+
+
+def check_key(what: str, given: str) -> None:
+    """Raise `LocalError` unless a name or key is short text."""
+    if not _is_text(given) or len(given) > MAX_KEY_LENGTH:
+        raise LocalError(f"invalid {what} {given!r:.60}: use text of at most {MAX_KEY_LENGTH} characters")
+
+
+def checked_seconds(what: str, given: object) -> float | None:
+    """Return a duration or None. Raises `LocalError` for anything else."""
+    if given is None or (isinstance(given, int | float) and 0 <= given <= MAX_SECONDS):
+        return given
+    raise LocalError(f"invalid {what} {given!r:.60}: use a number of seconds, from 0 to 100 years")
+
+
+def timeout_from_wire(seconds: float) -> float | None:
+    """Convert a timeout of `kept.capnp`. Raises `LocalError`."""
+    return None if seconds < 0 else checked_seconds("timeout", seconds)
+
+
+def _is_text(given: object) -> bool:
+    return isinstance(given, str) and "\0" not in given and given.encode(errors="replace").decode() == given
+
+
+def _check_size(size: int) -> None:
+    if size > MAX_OPTIONS_BYTES:
+        raise LocalError(
+            f"a sandbox's env and metadata have {size} bytes, but at most {MAX_OPTIONS_BYTES} are allowed: "
+            "put large values into files"
+        )

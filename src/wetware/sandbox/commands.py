@@ -1,0 +1,336 @@
+"""A session's commands, which run beside its interpreter and on the same files.
+
+Invariants:
+
+1. A session is not idle while one of its commands runs.
+2. `run` kills its command at a limit and on cancellation. The session survives that.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Sequence
+from signal import SIGKILL
+from typing import TYPE_CHECKING, NamedTuple, Self, TypedDict, TypeVar, Unpack
+
+from wetware.base.keyword_arguments import check_names
+from wetware.base.uninterrupted import uninterrupted
+from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.process.reasons import Exited, Limit
+from wetware.sandbox.connection import SandboxEndedError, encoded, os_error
+from wetware.sandbox.result import Result
+from wetware.sandbox.run import apply_output_limit, as_bytes
+from wetware.sandbox.running import STOP_GRACE_SECONDS, OutputForwarder
+from wetware.sandbox.step_limits import CpuWatch, duration_in_seconds, expire
+from wetware.spawn.waiting import timeout_excluding_approval_waits
+from wetware.wasm.sandbox_access import CHUNK_BYTES
+
+if TYPE_CHECKING:
+    import os
+    from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+
+    from wetware.process.reasons import ExitReason
+    from wetware.sandbox.connection import Connect, Connection
+    from wetware.schema.sandbox_capnp import Command as CommandClient
+    from wetware.wasm.limits import Limits
+
+__all__ = ["Command", "CommandInput", "CommandOptions", "Commands", "Output"]
+
+_T = TypeVar("_T")
+
+
+class CommandOptions(TypedDict, total=False):
+    """How a command starts.
+
+    Attributes:
+        cwd: Its working directory; by default "/".
+        env: Environment variables, in addition to the session's.
+        merge_stderr: Whether its standard error goes to its standard output, in the order of the writes.
+    """
+
+    cwd: str | os.PathLike[str] | None
+    env: Mapping[str, str] | None
+    merge_stderr: bool
+
+
+class CommandInput(CommandOptions, total=False):
+    """The arguments of `Commands.run`: those of `CommandOptions`, and the following.
+
+    Attributes:
+        stdin: The standard input.
+        timeout: When the command is killed: seconds, or text such as "5s". By default, as for a snippet.
+        on_output: Called with text from stdout and stderr as it is printed.
+    """
+
+    stdin: str | bytes
+    timeout: float | str | None
+    on_output: Callable[[str], object] | None
+
+
+class Output(NamedTuple):
+    """The next bytes of a command's streams. One of them may be empty."""
+
+    stdout: bytes
+    stderr: bytes
+
+
+class Command:
+    """A command in the background. `async for` yields its `Output`, and leaving `async with` kills it.
+
+    Like a process with pipes, it blocks while 256 KiB of a stream are unread.
+
+    Attributes:
+        pid: The number by which the sandbox's programs know it.
+    """
+
+    def __init__(
+        self, connection: Connection, client: CommandClient, pid: int, ended: asyncio.Task[int]
+    ) -> None:
+        self.pid = pid
+        self._connection, self._client, self._exit = connection, client, ended
+        self._write_lock = asyncio.Lock()
+        self._reading: asyncio.Task[Output] | None = None
+        self._has_more = True
+
+    async def write(self, content: bytes | str) -> None:
+        """Write to its standard input, waiting for space. Raises `BrokenError` if that is closed."""
+        whole = as_bytes(content)
+        async with self._write_lock:
+            for start in range(0, len(whole), CHUNK_BYTES):
+                call = self._client.write(content=whole[start : start + CHUNK_BYTES])
+                if (await self._connection.wait(call)).refused:
+                    raise BrokenError(f"cannot write: command {self.pid} has ended, or its stdin is closed")
+
+    async def close_stdin(self) -> None:
+        """End its standard input, after all earlier writes."""
+        async with self._write_lock:
+            await self._connection.call(self._client.write(last=True))
+
+    async def __aiter__(self) -> AsyncIterator[Output]:
+        while self._has_more or self._reading is not None:
+            # The call outlives a cancelled reader, or the output that it has taken would be lost.
+            reading = self._reading = self._reading or _start_task(self._read())
+            output = await asyncio.shield(reading)
+            if self._reading is reading:  # else another reader has taken it
+                self._reading = None
+                if any(output):
+                    yield output
+
+    async def _read(self) -> Output:
+        reply = await self._connection.wait(self._client.read())
+        self._has_more = not reply.ended
+        return Output(bytes(reply.stdout), bytes(reply.stderr))
+
+    async def signal(self, number: int) -> None:
+        """Send a signal to it and to the processes that it has started, if any of them still runs."""
+        await self._connection.call(self._client.signal(number=int(number)))
+
+    async def kill(self) -> None:
+        """Send SIGKILL, and wait for the exit."""
+        with contextlib.suppress(SandboxEndedError):
+            await self.signal(SIGKILL)
+            await self._connection.call(asyncio.wait([self._exit]))
+
+    async def wait(self) -> int:
+        """Return its exit code, or 128 plus a signal's number. Raises `ClosedError` if the session ends."""
+        return await asyncio.shield(self._exit)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_error: object) -> None:
+        await uninterrupted(self._close())
+
+    async def _close(self) -> None:
+        await self.kill()
+        with contextlib.suppress(SandboxEndedError):
+            async for _ in self:  # the node keeps a command's buffers until they are read
+                pass
+
+
+class Commands:
+    """Runs commands in a session, also several at once and during a snippet.
+
+    A command is text for `bash -c`, or a list of a program and its arguments.
+    """
+
+    def __init__(
+        self,
+        connect: Connect,
+        step_limits: Callable[[], Limits],
+        measure: Callable[[], Awaitable[tuple[float, int]]],
+        granted: Sequence[object],
+    ) -> None:
+        self._connect, self._step_limits, self._measure, self._granted = (
+            connect,
+            step_limits,
+            measure,
+            granted,
+        )
+        self._running: dict[asyncio.Task[int], Command] = {}
+
+    @property
+    def running(self) -> list[Command]:
+        """The commands that have not ended, oldest first."""
+        return [command for ended, command in self._running.items() if not ended.done()]
+
+    async def start(self, command: str | Sequence[str], **options: Unpack[CommandOptions]) -> Command:
+        """Start a command in the background. The session's `limits` apply to it, but not its `step_limits`.
+
+        Raises:
+            OSError: The program or the directory cannot be used. It is also a `WetwareError`.
+            ClosedError: The session has ended.
+            LimitError: The session has too many commands.
+            LocalError: An argument is invalid, or the node is too old.
+        """
+        check_names(options, CommandOptions, "a command")
+        argv, env = _arguments(command), _variables(options.get("env") or {})
+        cwd, merged = encoded("cwd", options.get("cwd") or ""), bool(options.get("merge_stderr"))
+        async with contextlib.AsyncExitStack() as stack:
+            connection = await stack.enter_async_context(self._connect())
+            call = connection.sandbox.start(argv=argv, env=env, cwd=cwd, merge_stderr=merged)
+            try:  # not cancelled, because the command could then start without a handle
+                reply = await asyncio.shield(_start_task(connection.wait(call)))
+            except asyncio.CancelledError:
+                _start_task(call.command.signal(number=int(SIGKILL)))
+                raise
+            if reply.errno:
+                raise os_error(reply.errno, problem=reply.problem)
+            ended = _start_task(_wait_for_exit(connection, reply.command, stack.pop_all()))
+        self._running[ended] = Command(connection, reply.command, reply.pid, ended)
+        ended.add_done_callback(self._running.pop)
+        return self._running[ended]
+
+    async def run(self, command: str | Sequence[str], **given: Unpack[CommandInput]) -> Result:
+        """Run a command to completion, within the same limits as a snippet. Raises the errors of `start`.
+
+        The result has no value and no files. Its `cpu` is what the whole session has used meanwhile.
+        """
+        check_names(given, CommandInput, "a command")
+        stdin, timeout = as_bytes(given.get("stdin", b"")), given.get("timeout")
+        seconds = None if timeout is None else duration_in_seconds("timeout", timeout)
+        began = time.monotonic()
+        async with self._connect():
+            limits = self._step_limits()
+            collected = _CollectedOutput(limits.output or 0, given.get("on_output"))
+            cpu, memory = before = await self._measure()
+            started = await self.start(
+                command,
+                cwd=given.get("cwd"),
+                env=given.get("env"),
+                merge_stderr=given.get("merge_stderr", False),
+            )
+            feeding = _start_task(_feed(started, stdin))
+            try:
+                allowed = (limits.deadline or 0) if seconds is None else seconds
+                reason = await self._supervise(started, collected, allowed, limits.cpu, cpu)
+            except SandboxEndedError as error:
+                reason = error.reason
+            except BaseException:
+                with contextlib.suppress(WetwareError):  # it would hide the first error
+                    await uninterrupted(started.kill())
+                raise
+            finally:
+                feeding.cancel()
+            with contextlib.suppress(WetwareError):  # the node is lost
+                cpu, memory = await self._measure()
+        reason = collected.finish(reason)
+        return Result(
+            stdout_bytes=bytes(collected.output),
+            stderr_bytes=bytes(collected.errors),
+            reason=reason,
+            cpu=max(0.0, cpu - before[0]),
+            memory=memory,
+            seconds=time.monotonic() - began,
+        )
+
+    async def _supervise(
+        self,
+        command: Command,
+        collected: _CollectedOutput,
+        seconds: float,
+        max_cpu: float | None,
+        used: float,
+    ) -> ExitReason:
+        watch = None
+        try:
+            async with timeout_excluding_approval_waits(seconds, self._granted) as limit:
+                if max_cpu is not None:
+                    watch = CpuWatch(self._measure, used, max_cpu, lambda why: expire(limit, why))
+                if not await collected.read_from(command):
+                    await command.kill()
+                return Exited(await command.wait())
+        except TimeoutError:
+            if not limit.expired():
+                raise
+        finally:
+            if watch is not None:
+                watch.task.cancel()
+        await command.kill()
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(collected.read_from(command), STOP_GRACE_SECONDS)
+        return (watch and watch.exceeded) or Limit("deadline", seconds, seconds)
+
+
+class _CollectedOutput:
+    def __init__(self, limit: int, on_output: Callable[[str], object] | None) -> None:
+        self.output, self.errors = streams = bytearray(), bytearray()
+        self._limit = limit
+        self._forwarders = (
+            [] if on_output is None else [(OutputForwarder(on_output), each) for each in streams]
+        )
+
+    async def read_from(self, command: Command) -> bool:
+        """Read to the end of the output. Return False if it exceeds the limit first."""
+        async for stdout, stderr in command:
+            self.output += stdout
+            self.errors += stderr
+            if len(self.output) + len(self.errors) > self._limit:
+                return False
+            for forwarder, stream in self._forwarders:
+                forwarder.forward_new_text(stream)
+        return True
+
+    def finish(self, reason: ExitReason) -> ExitReason:
+        reason = apply_output_limit(reason, self.output, self.errors, self._limit)
+        for forwarder, stream in self._forwarders:
+            forwarder.forward_remaining_text(stream)
+        return reason
+
+
+def _start_task(work: Awaitable[_T]) -> asyncio.Task[_T]:
+    """Start a task whose error is not logged if its result is no longer wanted."""
+    task = asyncio.ensure_future(work)
+    task.add_done_callback(lambda done: done.cancelled() or done.exception())
+    return task
+
+
+async def _wait_for_exit(
+    connection: Connection, client: CommandClient, use: contextlib.AsyncExitStack
+) -> int:
+    async with use:
+        reply = await connection.wait(client.wait())
+    return reply.exit_code
+
+
+async def _feed(command: Command, stdin: bytes) -> None:
+    await command.write(stdin)  # fails if the command does not want all of it
+    await command.close_stdin()
+
+
+def _arguments(command: object) -> list[bytes]:
+    argv = ["/bin/bash", "-c", command] if isinstance(command, str) else command
+    if not isinstance(argv, Sequence) or isinstance(argv, bytes) or not argv:
+        raise LocalError(
+            f"invalid command {command!r:.80}: pass text, or a list of a program and its arguments"
+        )
+    return [encoded("a command's argument", each) for each in argv]
+
+
+def _variables(env: Mapping[str, str]) -> list[bytes]:
+    for name in env:
+        if not name or b"=" in encoded("a variable's name", name):
+            raise LocalError(f"invalid environment variable {name!r}: use a name without '='")
+    return [encoded("env", name) + b"=" + encoded(f"env[{name!r}]", value) for name, value in env.items()]

@@ -1,0 +1,114 @@
+"""What a session's `files` and `commands` share: its `Sandbox` capability, and the errors of their calls."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from functools import cache
+from typing import TYPE_CHECKING, Final, Protocol, TypeVar
+
+from wetware.capnp.client import hook_of
+from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
+from wetware.host.process import Process
+from wetware.schema.sandbox_capnp import Sandbox
+from wetware.wasm.sandbox_access import bytes_of
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+    from contextlib import AbstractAsyncContextManager
+
+    from wetware.capnp.client import Client
+    from wetware.process.reasons import ExitReason
+
+__all__ = ["Connect", "Connection", "SandboxEndedError", "encoded", "os_error"]
+
+_T = TypeVar("_T")
+_EXIT_SECONDS: Final = 15.0
+"""How long a failed call waits for the exit reason that would explain it."""
+
+
+class _RemoteNode(Protocol):
+    async def ask(self, question: Awaitable[_T]) -> _T: ...
+
+
+class _RemoteProcess(Protocol):
+    @property
+    def node(self) -> _RemoteNode: ...
+    def sandbox(self) -> Client: ...
+
+
+class SandboxEndedError(ClosedError):
+    """The session has ended during a call; `reason` says why."""
+
+    reason: ExitReason
+
+
+class Connection:
+    """The sandbox of a session's process.
+
+    Args:
+        process: The process.
+        ended: Waits for its exit, and returns the reason.
+
+    Raises:
+        LocalError: Its node offers no access to sandboxes.
+    """
+
+    def __init__(self, process: Process | _RemoteProcess, ended: Callable[[], Awaitable[ExitReason]]) -> None:
+        self._ended = ended
+        self._node: _RemoteNode | None = None
+        if isinstance(process, Process):
+            import wetware.capnp.rpc.vat  # noqa: F401 - lets a server become a capability
+            from wetware.host.sandbox_capability import SandboxFacade
+
+            self.sandbox = Sandbox(hook_of(SandboxFacade(process)))
+        else:
+            self.sandbox, self._node = Sandbox(hook_of(process.sandbox())), process.node
+
+    async def call(self, call: Awaitable[_T]) -> _T:
+        """Like `wait`, for a call that is answered at once. Raises `NodeLostError` if a node does not."""
+        return await (self.wait(call) if self._node is None else self._node.ask(self.wait(call)))
+
+    async def wait(self, call: Awaitable[_T]) -> _T:
+        """Await a call. Raises `SandboxEndedError` if the sandbox ends first."""
+        try:
+            return await call
+        except (BrokenError, ClosedError) as broken:
+            try:
+                reason = await asyncio.wait_for(self._ended(), _EXIT_SECONDS)
+            except TimeoutError:
+                raise broken from None
+        error = SandboxEndedError(f"this interpreter has ended ({reason}); create a new one")
+        error.reason = reason
+        raise error
+
+
+class Connect(Protocol):
+    """Wakes a session. Inside the block, it is not idle."""
+
+    def __call__(self) -> AbstractAsyncContextManager[Connection]: ...
+
+
+def encoded(what: str, text: str | os.PathLike[str]) -> bytes:
+    """Encode a path or an argument. Raises `LocalError`, which names `what`."""
+    given: object = os.fspath(text) if isinstance(text, os.PathLike) else text
+    if not isinstance(given, str):
+        raise LocalError(f"{what} must be text, not {type(given).__name__}")
+    try:
+        return bytes_of(given)
+    except UnicodeEncodeError as error:
+        raise LocalError(f"cannot encode {what} as UTF-8: {error}") from None
+
+
+def os_error(number: int, path: str | None = None, problem: str = "") -> OSError:
+    """Return Python's error for a number, such as `FileNotFoundError`, which is also a `WetwareError`."""
+    kind: type = type(OSError(number, ""))
+    return _error_class(kind)(number, problem or os.strerror(number), path)
+
+
+@cache
+def _error_class(kind: type) -> type[OSError]:
+    def reduce(error: OSError) -> tuple[object, ...]:  # `pickle` cannot find this class by its name
+        return os_error, (error.errno, error.filename, error.strerror)
+
+    return type(kind.__name__, (kind, WetwareError), {"__reduce__": reduce})

@@ -1,0 +1,167 @@
+"""A session's files, as bytes. Whole files and trees are handled here, so a node takes only small steps."""
+
+from __future__ import annotations
+
+import errno
+import os
+import posixpath
+from collections.abc import AsyncIterable
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+from wetware.errors import LimitError
+from wetware.sandbox.connection import encoded, os_error
+from wetware.sandbox.run import as_bytes
+from wetware.wasm.sandbox_access import CHUNK_BYTES, FileInfo, text_of
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Sequence
+
+    from wetware.sandbox.connection import Connect
+    from wetware.schema.sandbox_capnp import Sandbox_FileResults
+    from wetware.wasm.sandbox_access import FileOperation
+
+__all__ = ["FileInfo", "Files"]
+
+DEFAULT_READ_BYTES: Final = 256 << 20
+MAX_ENTRIES: Final = 200_000
+"""For one listing or removal. A program that keeps creating files would otherwise prolong it for ever."""
+
+_Path: TypeAlias = str | os.PathLike[str]
+
+
+class Files:
+    """The files that a session's code sees, with the same rights. They can be used while that code runs.
+
+    Relative paths start at "/". A failed operation raises the usual `OSError`, such as `FileNotFoundError`,
+    which here is also a `WetwareError`. If the session has ended, it raises `ClosedError`.
+    """
+
+    def __init__(self, connect: Connect) -> None:
+        self._connect = connect
+
+    async def read(self, path: _Path, *, limit: int = DEFAULT_READ_BYTES) -> bytes:
+        """Return the content of a regular file. Raises `LimitError` if it has more than `limit` bytes."""
+        chunks, size = [], 0
+        async for chunk in self.read_chunks(path):
+            size += len(chunk)
+            if size > limit:
+                raise LimitError(
+                    f"{os.fspath(path)!r} has more than {limit} bytes: raise `limit`, or use `read_chunks`",
+                    limit="read",
+                    used=size,
+                    allowed=limit,
+                )
+            chunks.append(chunk)
+        return b"".join(chunks)
+
+    async def read_chunks(self, path: _Path, *, offset: int = 0) -> AsyncIterator[bytes]:
+        """Yield the content of a regular file from `offset` on, in chunks of at most 256 KiB."""
+        while chunk := bytes((await self._call("read", path, offset)).content):
+            yield chunk
+            if len(chunk) < CHUNK_BYTES:
+                return
+            offset += len(chunk)
+
+    async def write(self, path: _Path, content: bytes | str | AsyncIterable[bytes]) -> None:
+        """Create or overwrite a file, and create its directories. After an error, a part of it may remain."""
+        chunks = _chunks(content)
+        first = await anext(chunks, b"")
+        try:
+            await self._call("create", path, content=first)
+        except FileNotFoundError:
+            await self.mkdir(posixpath.dirname(path) or ".")
+            await self._call("create", path, content=first)
+        offset = len(first)
+        async for chunk in chunks:
+            await self._call("write", path, offset, chunk)
+            offset += len(chunk)
+
+    async def stat(self, path: _Path) -> FileInfo:
+        """Describe a file or directory. A link is followed."""
+        return _entries(await self._call("stat", path))[0]
+
+    async def list(self, path: _Path = ".") -> Sequence[FileInfo]:
+        """Describe the entries of a directory, sorted by name. Links among them are not followed."""
+        found: list[FileInfo] = []
+        cookie = 0
+        for _ in range(MAX_ENTRIES):
+            page = await self._call("list", path, cookie)
+            found += _entries(page)
+            if len(found) > MAX_ENTRIES:
+                break
+            if not (cookie := int.from_bytes(page.content[:8], "little")):
+                return sorted(found)
+        raise _too_many_entries(path)
+
+    async def mkdir(self, path: _Path) -> None:
+        """Create a directory and its parents, unless they exist."""
+        parts = text_of(encoded("a path", path)).split("/")
+        for count in range(1, len(parts) + 1):
+            partial = "/".join(parts[:count]) or "/"
+            try:
+                await self._call("mkdir", partial)
+            except OSError:  # a directory that exists can also give "read-only file system"
+                if not await self._is_directory(partial):
+                    raise
+
+    async def _is_directory(self, path: str) -> bool:
+        try:
+            return (await self.stat(path)).is_dir
+        except OSError:
+            return False
+
+    async def remove(self, path: _Path, *, recursive: bool = False) -> None:
+        """Remove a file, a link or an empty directory; with `recursive`, also a directory's content."""
+        pending, count = [path], 0
+        while pending:
+            try:
+                await self._call("remove", pending[-1])
+                pending.pop()
+            except OSError as error:
+                has_content = recursive and error.errno == errno.ENOTEMPTY
+                if not has_content or not (entries := await self.list(pending[-1])):
+                    raise
+                if (count := count + len(entries)) > MAX_ENTRIES:
+                    raise _too_many_entries(path) from None
+                pending += [posixpath.join(pending[-1], each.name) for each in entries]
+
+    async def rename(self, path: _Path, target: _Path) -> None:
+        """Move a file or directory, like `os.replace`."""
+        await self._call("rename", path, target=target)
+
+    async def _call(
+        self, operation: FileOperation, path: _Path, offset: int = 0, content: bytes = b"", target: _Path = ""
+    ) -> Sandbox_FileResults:
+        old, new = encoded("a path", path), encoded("a path", target)
+        async with self._connect() as connection:
+            reply = await connection.call(
+                connection.sandbox.file(
+                    operation=operation, path=old, offset=offset, content=content, target=new
+                )
+            )
+        if reply.errno:
+            raise os_error(reply.errno, os.fspath(path))
+        return reply
+
+
+async def _chunks(content: bytes | str | AsyncIterable[bytes]) -> AsyncIterator[bytes]:
+    if isinstance(content, AsyncIterable):
+        async for part in content:
+            async for chunk in _chunks(part):
+                yield chunk
+    else:
+        whole = as_bytes(content, "content")
+        for start in range(0, len(whole), CHUNK_BYTES):
+            yield whole[start : start + CHUNK_BYTES]
+
+
+def _entries(reply: Sandbox_FileResults) -> list[FileInfo]:
+    return [FileInfo(text_of(each.name), each.mode, each.size, each.modified) for each in reply.entries]
+
+
+def _too_many_entries(path: _Path) -> LimitError:
+    return LimitError(
+        f"{os.fspath(path)!r} has more than {MAX_ENTRIES} entries: use a command, such as `find` or `rm`",
+        limit="entries",
+        allowed=MAX_ENTRIES,
+    )

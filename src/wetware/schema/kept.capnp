@@ -1,0 +1,80 @@
+@0xe4a7c2d91b6f3a85;
+# Kept sandboxes: interpreters that the cluster saves when they are idle, and wakes on any node.
+#
+# `options` and `info` are JSON: `SandboxOptions` and `SandboxInfo` of `kept/records.py`. A timeout is in
+# seconds, and a negative one means none.
+
+using Core = import "core.capnp";
+using Process = import "process.capnp";
+using Sandbox = import "sandbox.capnp";
+
+interface Sandboxes {
+  # The kept sandboxes of one account.
+
+  create @0 (options :Data, key :Text) -> (info :Data);
+  # Start a sandbox from a template. While it exists, the same `key` returns it again.
+
+  list @1 (after :Text, limit :UInt32) -> (infos :List(Data), next :Text);
+  # Return a page, ordered by id. `next` is the following page's `after`, or empty.
+
+  open @2 (id :Text) -> (sandbox :KeptSandbox);
+  # If the account has no such sandbox, the calls on the result fail.
+
+  hold @3 (name :Text) -> (session :HeldSession, cid :Text, notice :Text);
+  # Take the lease on a named session whose process the caller runs. `cid` is its last save, or empty.
+}
+
+interface KeptSandbox extends(Sandbox.Sandbox) {
+  # A call that needs the process wakes it, or is forwarded to the node on which it is awake.
+
+  info @0 () -> (info :Data);
+  setTimeout @1 (timeout :Float64) -> ();
+  pause @2 () -> (changed :Bool);
+  resume @3 () -> ();
+  save @4 () -> ();
+  kill @5 () -> ();
+  fork @6 (key :Text) -> (info :Data);
+
+  run @7 (source :Data, stdin :Data, values :Data, files :List(File), timeout :Float64, output :OutputSink)
+    -> (outcome :Outcome);
+  # Run a snippet. `values` is plain data, or empty. Cancelling the call interrupts the snippet.
+
+  commands @8 () -> (commands :Data);
+  # Return the running commands, as a JSON list of `CommandInfo`.
+
+  attach @9 (pid :UInt32) -> (command :Sandbox.Command);
+  # Return a running command, or null.
+}
+
+interface OutputSink {
+  write @0 (stdout :Data, stderr :Data) -> ();
+  # Receives the beginning of a snippet's output while it runs. `Outcome` has all of it.
+}
+
+interface HeldSession {
+  # Releasing this capability ends the lease.
+
+  save @0 (state :Core.State, timeout :Float64) -> (cid :Text);
+  # Replace the saved state. Fails if the lease has ended.
+
+  end @1 () -> ();
+}
+
+struct File {
+  name @0 :Data;
+  content @1 :Data;
+}
+
+struct Outcome {
+  stdout @0 :Data;
+  stderr @1 :Data;
+  reason @2 :Process.ExitReason;
+  shown @3 :Data;
+  # Plain data: the "value", "repr" and "display" of the snippet.
+  files @4 :List(File);
+  cpu @5 :Float64;
+  memory @6 :UInt64;
+  seconds @7 :Float64;
+  notice @8 :Text;
+  # Says that unsaved state was lost, and why. Usually empty.
+}

@@ -1,0 +1,540 @@
+"""Generated from kept.capnp by `python -m wetware.capnp.generate`; do not edit.
+
+Kept sandboxes: interpreters that the cluster saves when they are idle, and wakes on any node.
+
+`options` and `info` are JSON: `SandboxOptions` and `SandboxInfo` of `kept/records.py`. A timeout is in
+seconds, and a negative one means none.
+"""
+
+# ruff: noqa
+# fmt: off
+# mypy: disable-error-code="empty-body"
+
+from __future__ import annotations
+
+from wetware.capnp import generated as _rt
+
+_FILE_ID = 0xe4a7c2d91b6f3a85
+
+if _rt.TYPE_CHECKING:
+    from . import sandbox_capnp
+else:
+    sandbox_capnp = _rt.schema_module(globals(), 'sandbox.capnp', 'sandbox_capnp', 0xd3b1c7a95e42f608)
+
+class Sandboxes_CreateParams(_rt.StructReader, size=(0, 2), id=0xad24dfd510d2155e):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandboxes_CreateParams_Builder"
+    options: _rt.Data = _rt.at(0)
+    key: _rt.Text = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandboxes_CreateParams_Fields]) -> Sandboxes_CreateParams_Builder:
+        return _rt.new_message(Sandboxes_CreateParams_Builder, fields)
+class Sandboxes_CreateParams_Builder(Sandboxes_CreateParams, _rt.StructBuilder): __slots__ = ()
+
+class Sandboxes_CreateResults(_rt.StructReader, size=(0, 1), id=0xb1369ee0a4529607):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandboxes_CreateResults_Builder"
+    info: _rt.Data = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandboxes_CreateResults_Fields]) -> Sandboxes_CreateResults_Builder:
+        return _rt.new_message(Sandboxes_CreateResults_Builder, fields)
+class Sandboxes_CreateResults_Builder(Sandboxes_CreateResults, _rt.StructBuilder): __slots__ = ()
+class Sandboxes_CreateResults_Promise(_rt.PendingCall[Sandboxes_CreateResults]): __slots__ = ()
+
+class Sandboxes_ListParams(_rt.StructReader, size=(1, 1), id=0xbe401df4226f5fb4):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandboxes_ListParams_Builder"
+    after: _rt.Text = _rt.at(0)
+    limit: _rt.UInt32 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandboxes_ListParams_Fields]) -> Sandboxes_ListParams_Builder:
+        return _rt.new_message(Sandboxes_ListParams_Builder, fields)
+class Sandboxes_ListParams_Builder(Sandboxes_ListParams, _rt.StructBuilder): __slots__ = ()
+
+class Sandboxes_ListResults(_rt.StructReader, size=(0, 2), id=0xc6703594c5afd7f7):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandboxes_ListResults_Builder"
+    infos: _rt.DataList = _rt.at(0)
+    next: _rt.Text = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandboxes_ListResults_Fields]) -> Sandboxes_ListResults_Builder:
+        return _rt.new_message(Sandboxes_ListResults_Builder, fields)
+class Sandboxes_ListResults_Builder(Sandboxes_ListResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_infos: _rt.InitList[memoryview] = _rt.init("infos")
+class Sandboxes_ListResults_Promise(_rt.PendingCall[Sandboxes_ListResults]): __slots__ = ()
+
+class Sandboxes_OpenParams(_rt.StructReader, size=(0, 1), id=0x9aa4cd7b43fcc73d):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandboxes_OpenParams_Builder"
+    id: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandboxes_OpenParams_Fields]) -> Sandboxes_OpenParams_Builder:
+        return _rt.new_message(Sandboxes_OpenParams_Builder, fields)
+class Sandboxes_OpenParams_Builder(Sandboxes_OpenParams, _rt.StructBuilder): __slots__ = ()
+
+class Sandboxes_OpenResults(_rt.StructReader, size=(0, 1), id=0xa20db21eaba374e6):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandboxes_OpenResults_Builder"
+    sandbox: _rt.Interface[KeptSandbox, KeptSandbox_Server] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandboxes_OpenResults_Fields]) -> Sandboxes_OpenResults_Builder:
+        return _rt.new_message(Sandboxes_OpenResults_Builder, fields)
+class Sandboxes_OpenResults_Builder(Sandboxes_OpenResults, _rt.StructBuilder): __slots__ = ()
+class Sandboxes_OpenResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    sandbox: _rt.Pipelined[KeptSandbox] = _rt.pipelined(0)
+class Sandboxes_OpenResults_Promise(Sandboxes_OpenResults_Pipeline, _rt.PendingCall[Sandboxes_OpenResults]): __slots__ = ()
+
+class Sandboxes_HoldParams(_rt.StructReader, size=(0, 1), id=0xe87de85276cc26be):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandboxes_HoldParams_Builder"
+    name: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandboxes_HoldParams_Fields]) -> Sandboxes_HoldParams_Builder:
+        return _rt.new_message(Sandboxes_HoldParams_Builder, fields)
+class Sandboxes_HoldParams_Builder(Sandboxes_HoldParams, _rt.StructBuilder): __slots__ = ()
+
+class Sandboxes_HoldResults(_rt.StructReader, size=(0, 3), id=0xd55ff38f39ecd391):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandboxes_HoldResults_Builder"
+    session: _rt.Interface[HeldSession, HeldSession_Server] = _rt.at(0)
+    cid: _rt.Text = _rt.at(1)
+    notice: _rt.Text = _rt.at(2)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandboxes_HoldResults_Fields]) -> Sandboxes_HoldResults_Builder:
+        return _rt.new_message(Sandboxes_HoldResults_Builder, fields)
+class Sandboxes_HoldResults_Builder(Sandboxes_HoldResults, _rt.StructBuilder): __slots__ = ()
+class Sandboxes_HoldResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    session: _rt.Pipelined[HeldSession] = _rt.pipelined(0)
+class Sandboxes_HoldResults_Promise(Sandboxes_HoldResults_Pipeline, _rt.PendingCall[Sandboxes_HoldResults]): __slots__ = ()
+
+class Sandboxes(_rt.Client, id=0x97fcad31f2855335):
+    """The kept sandboxes of one account."""
+    __slots__ = ()
+    CreateParams: _rt.TypeAlias = "Sandboxes_CreateParams"
+    CreateResults: _rt.TypeAlias = "Sandboxes_CreateResults"
+    ListParams: _rt.TypeAlias = "Sandboxes_ListParams"
+    ListResults: _rt.TypeAlias = "Sandboxes_ListResults"
+    OpenParams: _rt.TypeAlias = "Sandboxes_OpenParams"
+    OpenResults: _rt.TypeAlias = "Sandboxes_OpenResults"
+    HoldParams: _rt.TypeAlias = "Sandboxes_HoldParams"
+    HoldResults: _rt.TypeAlias = "Sandboxes_HoldResults"
+    Server: _rt.TypeAlias = "Sandboxes_Server"
+    @_rt.method(0)
+    def create(self, **params: _rt.Unpack[Sandboxes_CreateParams_Fields]) -> Sandboxes_CreateResults_Promise:
+        """Start a sandbox from a template. While it exists, the same `key` returns it again."""
+        ...
+    @_rt.method(1)
+    def list(self, **params: _rt.Unpack[Sandboxes_ListParams_Fields]) -> Sandboxes_ListResults_Promise:
+        """Return a page, ordered by id. `next` is the following page's `after`, or empty."""
+        ...
+    @_rt.method(2)
+    def open(self, **params: _rt.Unpack[Sandboxes_OpenParams_Fields]) -> Sandboxes_OpenResults_Promise:
+        """If the account has no such sandbox, the calls on the result fail."""
+        ...
+    @_rt.method(3)
+    def hold(self, **params: _rt.Unpack[Sandboxes_HoldParams_Fields]) -> Sandboxes_HoldResults_Promise:
+        """Take the lease on a named session whose process the caller runs. `cid` is its last save, or empty."""
+        ...
+class Sandboxes_Server(_rt.Server, client=Sandboxes):
+    __slots__ = ()
+    @_rt.abstractmethod
+    async def create(
+        self, *, options: memoryview, key: str, context: _rt.CallContext,
+    ) -> _rt.Returns[Sandboxes_CreateResults, Sandboxes_CreateResults_Fields]: ...
+    @_rt.abstractmethod
+    async def list(
+        self, *, after: str, limit: int, context: _rt.CallContext,
+    ) -> _rt.Returns[Sandboxes_ListResults, Sandboxes_ListResults_Fields]: ...
+    @_rt.abstractmethod
+    async def open(
+        self, *, id: str, context: _rt.CallContext,
+    ) -> _rt.Returns[Sandboxes_OpenResults, Sandboxes_OpenResults_Fields]: ...
+    @_rt.abstractmethod
+    async def hold(
+        self, *, name: str, context: _rt.CallContext,
+    ) -> _rt.Returns[Sandboxes_HoldResults, Sandboxes_HoldResults_Fields]: ...
+
+class KeptSandbox_InfoResults(_rt.StructReader, size=(0, 1), id=0x849c57b9afea1cd9):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "KeptSandbox_InfoResults_Builder"
+    info: _rt.Data = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[KeptSandbox_InfoResults_Fields]) -> KeptSandbox_InfoResults_Builder:
+        return _rt.new_message(KeptSandbox_InfoResults_Builder, fields)
+class KeptSandbox_InfoResults_Builder(KeptSandbox_InfoResults, _rt.StructBuilder): __slots__ = ()
+class KeptSandbox_InfoResults_Promise(_rt.PendingCall[KeptSandbox_InfoResults]): __slots__ = ()
+
+class KeptSandbox_SetTimeoutParams(_rt.StructReader, size=(1, 0), id=0xf43aae4e4bee5a0a):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "KeptSandbox_SetTimeoutParams_Builder"
+    timeout: _rt.Float64 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[KeptSandbox_SetTimeoutParams_Fields]) -> KeptSandbox_SetTimeoutParams_Builder:
+        return _rt.new_message(KeptSandbox_SetTimeoutParams_Builder, fields)
+class KeptSandbox_SetTimeoutParams_Builder(KeptSandbox_SetTimeoutParams, _rt.StructBuilder): __slots__ = ()
+
+class KeptSandbox_PauseResults(_rt.StructReader, size=(1, 0), id=0xcac6eea2f6f394fd):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "KeptSandbox_PauseResults_Builder"
+    changed: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[KeptSandbox_PauseResults_Fields]) -> KeptSandbox_PauseResults_Builder:
+        return _rt.new_message(KeptSandbox_PauseResults_Builder, fields)
+class KeptSandbox_PauseResults_Builder(KeptSandbox_PauseResults, _rt.StructBuilder): __slots__ = ()
+class KeptSandbox_PauseResults_Promise(_rt.PendingCall[KeptSandbox_PauseResults]): __slots__ = ()
+
+class KeptSandbox_ForkParams(_rt.StructReader, size=(0, 1), id=0xacadbbaff238ba6f):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "KeptSandbox_ForkParams_Builder"
+    key: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[KeptSandbox_ForkParams_Fields]) -> KeptSandbox_ForkParams_Builder:
+        return _rt.new_message(KeptSandbox_ForkParams_Builder, fields)
+class KeptSandbox_ForkParams_Builder(KeptSandbox_ForkParams, _rt.StructBuilder): __slots__ = ()
+
+class KeptSandbox_ForkResults(_rt.StructReader, size=(0, 1), id=0xa826833efad6a30b):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "KeptSandbox_ForkResults_Builder"
+    info: _rt.Data = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[KeptSandbox_ForkResults_Fields]) -> KeptSandbox_ForkResults_Builder:
+        return _rt.new_message(KeptSandbox_ForkResults_Builder, fields)
+class KeptSandbox_ForkResults_Builder(KeptSandbox_ForkResults, _rt.StructBuilder): __slots__ = ()
+class KeptSandbox_ForkResults_Promise(_rt.PendingCall[KeptSandbox_ForkResults]): __slots__ = ()
+
+class KeptSandbox_RunParams(_rt.StructReader, size=(1, 5), id=0xdde606f7a3d303da):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "KeptSandbox_RunParams_Builder"
+    source: _rt.Data = _rt.at(0)
+    stdin: _rt.Data = _rt.at(1)
+    values: _rt.Data = _rt.at(2)
+    files: _rt.StructList[File, File_Builder, File_Fields] = _rt.at(3)
+    timeout: _rt.Float64 = _rt.at(0)
+    output: _rt.Interface[OutputSink, OutputSink_Server] = _rt.at(4)
+    @staticmethod
+    def new(**fields: _rt.Unpack[KeptSandbox_RunParams_Fields]) -> KeptSandbox_RunParams_Builder:
+        return _rt.new_message(KeptSandbox_RunParams_Builder, fields)
+class KeptSandbox_RunParams_Builder(KeptSandbox_RunParams, _rt.StructBuilder):
+    __slots__ = ()
+    init_files: _rt.InitList[File_Builder] = _rt.init("files")
+
+class KeptSandbox_RunResults(_rt.StructReader, size=(0, 1), id=0xf29a59151b750e6a):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "KeptSandbox_RunResults_Builder"
+    outcome: _rt.Struct[Outcome, Outcome_Builder, Outcome_Fields] = _rt.at(0)
+    has_outcome = _rt.has("outcome")
+    @staticmethod
+    def new(**fields: _rt.Unpack[KeptSandbox_RunResults_Fields]) -> KeptSandbox_RunResults_Builder:
+        return _rt.new_message(KeptSandbox_RunResults_Builder, fields)
+class KeptSandbox_RunResults_Builder(KeptSandbox_RunResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_outcome: _rt.InitStruct[Outcome_Builder] = _rt.init("outcome")
+class KeptSandbox_RunResults_Promise(_rt.PendingCall[KeptSandbox_RunResults]): __slots__ = ()
+
+class KeptSandbox_CommandsResults(_rt.StructReader, size=(0, 1), id=0xfc141bdf764546af):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "KeptSandbox_CommandsResults_Builder"
+    commands: _rt.Data = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[KeptSandbox_CommandsResults_Fields]) -> KeptSandbox_CommandsResults_Builder:
+        return _rt.new_message(KeptSandbox_CommandsResults_Builder, fields)
+class KeptSandbox_CommandsResults_Builder(KeptSandbox_CommandsResults, _rt.StructBuilder): __slots__ = ()
+class KeptSandbox_CommandsResults_Promise(_rt.PendingCall[KeptSandbox_CommandsResults]): __slots__ = ()
+
+class KeptSandbox_AttachParams(_rt.StructReader, size=(1, 0), id=0xdf13063f35aad112):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "KeptSandbox_AttachParams_Builder"
+    pid: _rt.UInt32 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[KeptSandbox_AttachParams_Fields]) -> KeptSandbox_AttachParams_Builder:
+        return _rt.new_message(KeptSandbox_AttachParams_Builder, fields)
+class KeptSandbox_AttachParams_Builder(KeptSandbox_AttachParams, _rt.StructBuilder): __slots__ = ()
+
+class KeptSandbox_AttachResults(_rt.StructReader, size=(0, 1), id=0xbf8778c809327a78):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "KeptSandbox_AttachResults_Builder"
+    command: _rt.Interface[sandbox_capnp.Command, sandbox_capnp.Command_Server] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[KeptSandbox_AttachResults_Fields]) -> KeptSandbox_AttachResults_Builder:
+        return _rt.new_message(KeptSandbox_AttachResults_Builder, fields)
+class KeptSandbox_AttachResults_Builder(KeptSandbox_AttachResults, _rt.StructBuilder): __slots__ = ()
+class KeptSandbox_AttachResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    command: _rt.Pipelined[sandbox_capnp.Command] = _rt.pipelined(0)
+class KeptSandbox_AttachResults_Promise(KeptSandbox_AttachResults_Pipeline, _rt.PendingCall[KeptSandbox_AttachResults]): __slots__ = ()
+
+class KeptSandbox(sandbox_capnp.Sandbox, id=0xf8818186526acb00):
+    """A call that needs the process wakes it, or is forwarded to the node on which it is awake."""
+    __slots__ = ()
+    InfoParams: _rt.TypeAlias = "_rt.Empty"
+    InfoResults: _rt.TypeAlias = "KeptSandbox_InfoResults"
+    SetTimeoutParams: _rt.TypeAlias = "KeptSandbox_SetTimeoutParams"
+    SetTimeoutResults: _rt.TypeAlias = "_rt.Empty"
+    PauseParams: _rt.TypeAlias = "_rt.Empty"
+    PauseResults: _rt.TypeAlias = "KeptSandbox_PauseResults"
+    ResumeParams: _rt.TypeAlias = "_rt.Empty"
+    ResumeResults: _rt.TypeAlias = "_rt.Empty"
+    SaveParams: _rt.TypeAlias = "_rt.Empty"
+    SaveResults: _rt.TypeAlias = "_rt.Empty"
+    KillParams: _rt.TypeAlias = "_rt.Empty"
+    KillResults: _rt.TypeAlias = "_rt.Empty"
+    ForkParams: _rt.TypeAlias = "KeptSandbox_ForkParams"
+    ForkResults: _rt.TypeAlias = "KeptSandbox_ForkResults"
+    RunParams: _rt.TypeAlias = "KeptSandbox_RunParams"
+    RunResults: _rt.TypeAlias = "KeptSandbox_RunResults"
+    CommandsParams: _rt.TypeAlias = "_rt.Empty"
+    CommandsResults: _rt.TypeAlias = "KeptSandbox_CommandsResults"
+    AttachParams: _rt.TypeAlias = "KeptSandbox_AttachParams"
+    AttachResults: _rt.TypeAlias = "KeptSandbox_AttachResults"
+    Server: _rt.TypeAlias = "KeptSandbox_Server"
+    @_rt.method(0)
+    def info(self) -> KeptSandbox_InfoResults_Promise: ...
+    @_rt.method(1)
+    def set_timeout(self, **params: _rt.Unpack[KeptSandbox_SetTimeoutParams_Fields]) -> _rt.Empty_Promise: ...
+    @_rt.method(2)
+    def pause(self) -> KeptSandbox_PauseResults_Promise: ...
+    @_rt.method(3)
+    def resume(self) -> _rt.Empty_Promise: ...
+    @_rt.method(4)
+    def save(self) -> _rt.Empty_Promise: ...
+    @_rt.method(5)
+    def kill(self) -> _rt.Empty_Promise: ...
+    @_rt.method(6)
+    def fork(self, **params: _rt.Unpack[KeptSandbox_ForkParams_Fields]) -> KeptSandbox_ForkResults_Promise: ...
+    @_rt.method(7)
+    def run(self, **params: _rt.Unpack[KeptSandbox_RunParams_Fields]) -> KeptSandbox_RunResults_Promise:
+        """Run a snippet. `values` is plain data, or empty. Cancelling the call interrupts the snippet."""
+        ...
+    @_rt.method(8)
+    def commands(self) -> KeptSandbox_CommandsResults_Promise:
+        """Return the running commands, as a JSON list of `CommandInfo`."""
+        ...
+    @_rt.method(9)
+    def attach(self, **params: _rt.Unpack[KeptSandbox_AttachParams_Fields]) -> KeptSandbox_AttachResults_Promise:
+        """Return a running command, or null."""
+        ...
+class KeptSandbox_Server(sandbox_capnp.Sandbox_Server, client=KeptSandbox):
+    __slots__ = ()
+    @_rt.abstractmethod
+    async def info(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[KeptSandbox_InfoResults, KeptSandbox_InfoResults_Fields]: ...
+    @_rt.abstractmethod
+    async def set_timeout(
+        self, *, timeout: float, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def pause(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[KeptSandbox_PauseResults, KeptSandbox_PauseResults_Fields]: ...
+    @_rt.abstractmethod
+    async def resume(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def save(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def kill(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def fork(
+        self, *, key: str, context: _rt.CallContext,
+    ) -> _rt.Returns[KeptSandbox_ForkResults, KeptSandbox_ForkResults_Fields]: ...
+    @_rt.abstractmethod
+    async def run(
+        self, *, source: memoryview, stdin: memoryview, values: memoryview, files: _rt.ListReader[File],
+        timeout: float, output: OutputSink, context: _rt.CallContext,
+    ) -> _rt.Returns[KeptSandbox_RunResults, KeptSandbox_RunResults_Fields]: ...
+    @_rt.abstractmethod
+    async def commands(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[KeptSandbox_CommandsResults, KeptSandbox_CommandsResults_Fields]: ...
+    @_rt.abstractmethod
+    async def attach(
+        self, *, pid: int, context: _rt.CallContext,
+    ) -> _rt.Returns[KeptSandbox_AttachResults, KeptSandbox_AttachResults_Fields]: ...
+
+class OutputSink_WriteParams(_rt.StructReader, size=(0, 2), id=0xb34c79cc1e2066c1):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "OutputSink_WriteParams_Builder"
+    stdout: _rt.Data = _rt.at(0)
+    stderr: _rt.Data = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[OutputSink_WriteParams_Fields]) -> OutputSink_WriteParams_Builder:
+        return _rt.new_message(OutputSink_WriteParams_Builder, fields)
+class OutputSink_WriteParams_Builder(OutputSink_WriteParams, _rt.StructBuilder): __slots__ = ()
+
+class OutputSink(_rt.Client, id=0x90c64363e97efbe9):
+    __slots__ = ()
+    WriteParams: _rt.TypeAlias = "OutputSink_WriteParams"
+    WriteResults: _rt.TypeAlias = "_rt.Empty"
+    Server: _rt.TypeAlias = "OutputSink_Server"
+    @_rt.method(0)
+    def write(self, **params: _rt.Unpack[OutputSink_WriteParams_Fields]) -> _rt.Empty_Promise:
+        """Receives the beginning of a snippet's output while it runs. `Outcome` has all of it."""
+        ...
+class OutputSink_Server(_rt.Server, client=OutputSink):
+    __slots__ = ()
+    @_rt.abstractmethod
+    async def write(
+        self, *, stdout: memoryview, stderr: memoryview, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+
+class HeldSession_SaveParams(_rt.StructReader, size=(1, 1), id=0xbcac87d441d6fb1b):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "HeldSession_SaveParams_Builder"
+    state: _rt.Interface[core_capnp.State, core_capnp.State_Server] = _rt.at(0)
+    timeout: _rt.Float64 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[HeldSession_SaveParams_Fields]) -> HeldSession_SaveParams_Builder:
+        return _rt.new_message(HeldSession_SaveParams_Builder, fields)
+class HeldSession_SaveParams_Builder(HeldSession_SaveParams, _rt.StructBuilder): __slots__ = ()
+
+class HeldSession_SaveResults(_rt.StructReader, size=(0, 1), id=0xde3149f66fda0107):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "HeldSession_SaveResults_Builder"
+    cid: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[HeldSession_SaveResults_Fields]) -> HeldSession_SaveResults_Builder:
+        return _rt.new_message(HeldSession_SaveResults_Builder, fields)
+class HeldSession_SaveResults_Builder(HeldSession_SaveResults, _rt.StructBuilder): __slots__ = ()
+class HeldSession_SaveResults_Promise(_rt.PendingCall[HeldSession_SaveResults]): __slots__ = ()
+
+class HeldSession(_rt.Client, id=0xdbe1a27afe3bb4ab):
+    """Releasing this capability ends the lease."""
+    __slots__ = ()
+    SaveParams: _rt.TypeAlias = "HeldSession_SaveParams"
+    SaveResults: _rt.TypeAlias = "HeldSession_SaveResults"
+    EndParams: _rt.TypeAlias = "_rt.Empty"
+    EndResults: _rt.TypeAlias = "_rt.Empty"
+    Server: _rt.TypeAlias = "HeldSession_Server"
+    @_rt.method(0)
+    def save(self, **params: _rt.Unpack[HeldSession_SaveParams_Fields]) -> HeldSession_SaveResults_Promise:
+        """Replace the saved state. Fails if the lease has ended."""
+        ...
+    @_rt.method(1)
+    def end(self) -> _rt.Empty_Promise: ...
+class HeldSession_Server(_rt.Server, client=HeldSession):
+    __slots__ = ()
+    @_rt.abstractmethod
+    async def save(
+        self, *, state: core_capnp.State, timeout: float, context: _rt.CallContext,
+    ) -> _rt.Returns[HeldSession_SaveResults, HeldSession_SaveResults_Fields]: ...
+    @_rt.abstractmethod
+    async def end(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+
+class File(_rt.StructReader, size=(0, 2), id=0x8a6549e581bed3e1):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "File_Builder"
+    name: _rt.Data = _rt.at(0)
+    content: _rt.Data = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[File_Fields]) -> File_Builder:
+        return _rt.new_message(File_Builder, fields)
+class File_Builder(File, _rt.StructBuilder): __slots__ = ()
+class File_Promise(_rt.PendingCall[File]): __slots__ = ()
+
+class Outcome(_rt.StructReader, size=(3, 6), id=0x9e8f0379a5aa896e):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Outcome_Builder"
+    stdout: _rt.Data = _rt.at(0)
+    stderr: _rt.Data = _rt.at(1)
+    reason: _rt.Struct[process_capnp.ExitReason, process_capnp.ExitReason_Builder, process_capnp.ExitReason_Fields] = _rt.at(2)
+    has_reason = _rt.has("reason")
+    shown: _rt.Data = _rt.at(3, doc="""Plain data: the "value", "repr" and "display" of the snippet.""")
+    files: _rt.StructList[File, File_Builder, File_Fields] = _rt.at(4)
+    cpu: _rt.Float64 = _rt.at(0)
+    memory: _rt.UInt64 = _rt.at(1)
+    seconds: _rt.Float64 = _rt.at(2)
+    notice: _rt.Text = _rt.at(5, doc="""Says that unsaved state was lost, and why. Usually empty.""")
+    @staticmethod
+    def new(**fields: _rt.Unpack[Outcome_Fields]) -> Outcome_Builder:
+        return _rt.new_message(Outcome_Builder, fields)
+class Outcome_Builder(Outcome, _rt.StructBuilder):
+    __slots__ = ()
+    init_reason: _rt.InitStruct[process_capnp.ExitReason_Builder] = _rt.init("reason")
+    init_files: _rt.InitList[File_Builder] = _rt.init("files")
+class Outcome_Promise(_rt.PendingCall[Outcome]): __slots__ = ()
+
+if _rt.TYPE_CHECKING:
+    from . import core_capnp
+else:
+    core_capnp = _rt.schema_module(globals(), 'core.capnp', 'core_capnp', 0xe82706a772b0927b)
+if _rt.TYPE_CHECKING:
+    from . import process_capnp
+else:
+    process_capnp = _rt.schema_module(globals(), 'process.capnp', 'process_capnp', 0x9a51e53177277763)
+
+if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
+    Sandboxes_CreateParams_Fields = _rt.TypedDict("Sandboxes_CreateParams_Fields", {
+        "options": "_rt.Bytes | None", "key": "str | None",
+    }, total=False)
+    Sandboxes_CreateResults_Fields = _rt.TypedDict("Sandboxes_CreateResults_Fields", {
+        "info": "_rt.Bytes",
+    }, total=False)
+    Sandboxes_ListParams_Fields = _rt.TypedDict("Sandboxes_ListParams_Fields", {
+        "after": "str | None", "limit": "int",
+    }, total=False)
+    Sandboxes_ListResults_Fields = _rt.TypedDict("Sandboxes_ListResults_Fields", {
+        "infos": "_rt.Iterable[_rt.Bytes]", "next": "str",
+    }, total=False)
+    Sandboxes_OpenParams_Fields = _rt.TypedDict("Sandboxes_OpenParams_Fields", {
+        "id": "str | None",
+    }, total=False)
+    Sandboxes_OpenResults_Fields = _rt.TypedDict("Sandboxes_OpenResults_Fields", {
+        "sandbox": "KeptSandbox | KeptSandbox_Server | None",
+    }, total=False)
+    Sandboxes_HoldParams_Fields = _rt.TypedDict("Sandboxes_HoldParams_Fields", {
+        "name": "str | None",
+    }, total=False)
+    Sandboxes_HoldResults_Fields = _rt.TypedDict("Sandboxes_HoldResults_Fields", {
+        "session": "HeldSession | HeldSession_Server | None", "cid": "str", "notice": "str",
+    }, total=False)
+    KeptSandbox_InfoResults_Fields = _rt.TypedDict("KeptSandbox_InfoResults_Fields", {
+        "info": "_rt.Bytes",
+    }, total=False)
+    KeptSandbox_SetTimeoutParams_Fields = _rt.TypedDict("KeptSandbox_SetTimeoutParams_Fields", {
+        "timeout": "float",
+    }, total=False)
+    KeptSandbox_PauseResults_Fields = _rt.TypedDict("KeptSandbox_PauseResults_Fields", {
+        "changed": "bool",
+    }, total=False)
+    KeptSandbox_ForkParams_Fields = _rt.TypedDict("KeptSandbox_ForkParams_Fields", {
+        "key": "str | None",
+    }, total=False)
+    KeptSandbox_ForkResults_Fields = _rt.TypedDict("KeptSandbox_ForkResults_Fields", {
+        "info": "_rt.Bytes",
+    }, total=False)
+    KeptSandbox_RunParams_Fields = _rt.TypedDict("KeptSandbox_RunParams_Fields", {
+        "source": "_rt.Bytes | None", "stdin": "_rt.Bytes | None", "values": "_rt.Bytes | None",
+        "files": "_rt.Iterable[File | File_Fields] | None", "timeout": "float",
+        "output": "OutputSink | OutputSink_Server | None",
+    }, total=False)
+    KeptSandbox_RunResults_Fields = _rt.TypedDict("KeptSandbox_RunResults_Fields", {
+        "outcome": "Outcome | Outcome_Fields",
+    }, total=False)
+    KeptSandbox_CommandsResults_Fields = _rt.TypedDict("KeptSandbox_CommandsResults_Fields", {
+        "commands": "_rt.Bytes",
+    }, total=False)
+    KeptSandbox_AttachParams_Fields = _rt.TypedDict("KeptSandbox_AttachParams_Fields", {
+        "pid": "int",
+    }, total=False)
+    KeptSandbox_AttachResults_Fields = _rt.TypedDict("KeptSandbox_AttachResults_Fields", {
+        "command": "sandbox_capnp.Command | sandbox_capnp.Command_Server | None",
+    }, total=False)
+    OutputSink_WriteParams_Fields = _rt.TypedDict("OutputSink_WriteParams_Fields", {
+        "stdout": "_rt.Bytes | None", "stderr": "_rt.Bytes | None",
+    }, total=False)
+    HeldSession_SaveParams_Fields = _rt.TypedDict("HeldSession_SaveParams_Fields", {
+        "state": "core_capnp.State | core_capnp.State_Server | None", "timeout": "float",
+    }, total=False)
+    HeldSession_SaveResults_Fields = _rt.TypedDict("HeldSession_SaveResults_Fields", {
+        "cid": "str",
+    }, total=False)
+    File_Fields = _rt.TypedDict("File_Fields", {"name": "_rt.Bytes", "content": "_rt.Bytes"}, total=False)
+    Outcome_Fields = _rt.TypedDict("Outcome_Fields", {
+        "stdout": "_rt.Bytes", "stderr": "_rt.Bytes",
+        "reason": "process_capnp.ExitReason | process_capnp.ExitReason_Fields", "shown": "_rt.Bytes",
+        "files": "_rt.Iterable[File | File_Fields]", "cpu": "float", "memory": "int", "seconds": "float",
+        "notice": "str",
+    }, total=False)

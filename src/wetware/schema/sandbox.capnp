@@ -1,0 +1,41 @@
+@0xd3b1c7a95e42f608;
+# The files and commands of a sandbox: a Python process with its subprocesses.
+#
+# Paths and arguments are `Data`, because they need not be UTF-8. An `errno` is a Linux error number, or 0 for
+# success. Once the sandbox has ended, calls fail with `disconnected`, except `Command.read` and `signal`.
+
+interface Sandbox {
+  # Gives all authority of the sandbox's subprocesses. Only `Executor.spawn` returns it.
+
+  file @0 (operation :Text, path :Data, offset :UInt64, content :Data, target :Data)
+    -> (errno :UInt16, content :Data, entries :List(FileInfo));
+  # Perform one bounded operation; see `wasm/sandbox_access.py:FileRequest`.
+
+  start @1 (argv :List(Data), env :List(Data), cwd :Data, mergeStderr :Bool)
+    -> (command :Command, pid :UInt32, errno :UInt16, problem :Text);
+  # Start a command in a new process group. `env` has the form NAME=value, and is added to the sandbox's.
+}
+
+interface Command {
+  # Releasing a command closes its stdin and discards its output, but does not end it.
+
+  write @0 (content :Data, last :Bool) -> (refused :Bool);
+  # Write to stdin, and with `last` close it. Make one call at a time. `refused` means that it was closed.
+
+  read @1 () -> (stdout :Data, stderr :Data, ended :Bool);
+  # Wait for output. The command blocks while its buffers are full.
+
+  signal @2 (number :UInt8) -> ();
+  # Send a signal to the command's process group.
+
+  wait @3 () -> (exitCode :UInt32);
+  # Wait for the command's first process. A signal gives 128 plus its number.
+}
+
+struct FileInfo {
+  name @0 :Data;
+  mode @1 :UInt32;
+  size @2 :UInt64;
+  modified @3 :Float64;
+  # Seconds since the epoch.
+}

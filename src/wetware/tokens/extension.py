@@ -1,0 +1,96 @@
+"""Attaches tokens and templates to a node."""
+
+from __future__ import annotations
+
+import contextlib
+from functools import partial
+from typing import TYPE_CHECKING
+
+from wetware.errors import BrokenError, RemoteError
+from wetware.host.extension import Extension
+from wetware.tokens import ADMIN_GRANT, GATEWAY_GRANT
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable, Mapping
+
+    from wetware.capnp.runtime import Server
+    from wetware.cluster.core.policy import Grant, Policy
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.host.extension import ClusterContext
+    from wetware.kv.extension import KvExtension
+    from wetware.tokens.service import TokenService
+    from wetware.work.extension import WorkExtension
+
+__all__ = ["TokensExtension"]
+
+
+class TokensExtension(Extension):
+    """Lets gateways exchange tokens for sessions, and lets operators manage tokens and templates."""
+
+    grants = frozenset({GATEWAY_GRANT, ADMIN_GRANT})
+    _policy: Policy
+
+    def __init__(
+        self, kv: KvExtension, work: WorkExtension, sandboxes: Callable[[PeerId, str], Server]
+    ) -> None:
+        self._kv = kv
+        self._work = work
+        self._sandboxes = sandboxes
+        self._service: TokenService | None = None
+        self._is_member = False
+
+    async def open(self, cluster: ClusterContext) -> None:
+        self._policy = cluster.policy
+
+    @contextlib.asynccontextmanager
+    async def joined(self) -> AsyncIterator[None]:
+        self._is_member = True
+        try:
+            yield
+        finally:
+            service, self._service, self._is_member = self._service, None, False
+            if service is not None:
+                await service.close()
+
+    def service(self) -> TokenService:
+        """Return the node's token sessions. They are loaded at their first use."""
+        if not self._is_member:
+            raise BrokenError("the node is starting or stopping: retry later")
+        if self._service is None:
+            from wetware.tokens.service import TokenService
+
+            self._service = TokenService(self._kv.store, self._policy, self._work.accounts, self._sandboxes)
+        return self._service
+
+    def _service_for(self, account: PeerId | None, name: str) -> TokenService:
+        if account is not None and name not in self._policy.decide(account):
+            raise RemoteError(f"this node no longer grants {name!r} to this account")
+        return self.service()
+
+    def gateway(self, account: PeerId | None = None) -> Server:
+        """Return the capability of a gateway: for an account, or for the program that embeds this node."""
+        from wetware.tokens.gateway_server import GatewayServer
+
+        return GatewayServer(partial(self._service_for, account, GATEWAY_GRANT), account)
+
+    def admin(self, account: PeerId | None = None) -> Server:
+        """Return the capability of an operator: for an account, or for the program that embeds this node."""
+        from wetware.tokens.methods import MethodServer
+
+        return MethodServer(lambda: self._service_for(account, ADMIN_GRANT).operator_methods())
+
+    async def sandbox_spec(self, account: str, template: str) -> Mapping[str, object]:
+        """Return the stored arguments of a sandbox. Raises `NotFoundError` unless they are permitted."""
+        return (await self.service().registry.template(account, template)).sandbox_spec
+
+    async def purge(self, account: PeerId) -> None:
+        """Revoke all tokens of an account."""
+        await self.service().purge(account)
+
+    def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
+        makers = {GATEWAY_GRANT: self.gateway, ADMIN_GRANT: self.admin}
+        return {name: make(account) for name, make in makers.items() if name in grant and not introduced}
+
+    def revoke(self, account: PeerId, reason: str) -> None:
+        if self._service is not None:
+            self._service.revoke_account(account, reason)

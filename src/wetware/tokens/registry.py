@@ -1,0 +1,116 @@
+"""The tokens and templates in the store. They are internal records, which no `store` grant reaches."""
+
+from __future__ import annotations
+
+import re
+import time
+from dataclasses import asdict
+from typing import TYPE_CHECKING, Final
+
+from wetware.base import plain_data
+from wetware.errors import LocalError
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
+from wetware.kv.internal_records import InternalRecords
+from wetware.tokens.credentials import TokenRecord
+from wetware.tokens.errors import NotFoundError
+from wetware.tokens.templates import BUILT_IN_TEMPLATE, DEFAULT_TEMPLATE, Template
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from wetware.cluster.core.policy import Policy
+    from wetware.kv.cluster_store import ClusterStore
+
+__all__ = ["Registry"]
+
+TEMPLATE_CACHE_SECONDS: Final = 1.0
+_TOKENS: Final = "gateway/tokens/"
+_TEMPLATES: Final = "gateway/templates/"
+_NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
+
+
+class Registry:
+    """Reads and writes tokens and templates."""
+
+    def __init__(self, store: ClusterStore, policy: Policy) -> None:
+        self._records = InternalRecords(store.service)
+        self._policy = policy
+        self._templates: dict[str, tuple[float, Template]] = {}
+
+    async def add_token(self, record: TokenRecord) -> None:
+        """Store a token's record."""
+        _check_name(record.name)
+        await self._records.put(_TOKENS + record.id, plain_data.encode(asdict(record)))
+
+    async def find_tokens(self, ids: Sequence[str]) -> list[TokenRecord]:
+        """Return the records of those tokens that exist."""
+        return [
+            TokenRecord(**plain_data.decode(item.value))
+            for first in range(0, len(ids), MAX_TRANSACTION_KEYS)
+            for item in await self._records.get_all(
+                _TOKENS + each for each in ids[first : first + MAX_TRANSACTION_KEYS]
+            )
+        ]
+
+    async def tokens(self) -> list[TokenRecord]:
+        """Return the records of all tokens."""
+        return [TokenRecord(**plain_data.decode(item.value)) async for item in self._records.items(_TOKENS)]
+
+    async def remove_token(self, token: str) -> bool:
+        """Remove a token by its id, and return whether it existed."""
+        return await self._remove(_TOKENS + token)
+
+    async def set_template(self, name: str, table: Mapping[str, object]) -> None:
+        """Create or replace a template. Raises `LocalError` if it is invalid."""
+        _check_name(name)
+        Template.parse(table)
+        await self._records.put(_TEMPLATES + name, plain_data.encode(table))
+        self._templates.pop(name, None)
+
+    async def remove_template(self, name: str) -> bool:
+        """Remove a template, and return whether it existed."""
+        existed = await self._remove(_TEMPLATES + name)
+        self._templates.pop(name, None)
+        return existed
+
+    async def _remove(self, key: str) -> bool:
+        if await self._records.get(key) is None:
+            return False
+        await self._records.delete(key)
+        return True
+
+    async def templates(self) -> dict[str, Mapping[str, object]]:
+        """Return all templates, as the operator wrote them."""
+        return {DEFAULT_TEMPLATE: BUILT_IN_TEMPLATE} | {
+            item.key.removeprefix(_TEMPLATES): plain_data.decode(item.value)
+            async for item in self._records.items(_TEMPLATES)
+        }
+
+    async def template_names(self, account: str) -> list[str]:
+        """Return the names of the templates that an account may use."""
+        tables = await self.templates()
+        return [name for name in tables if Template.parse(tables[name]).permits(account, self._policy)]
+
+    async def template(self, account: str, name: str) -> Template:
+        """Return a template, or the default one for "". Raises `NotFoundError` unless it is permitted."""
+        name, now = name or DEFAULT_TEMPLATE, time.monotonic()
+        expires, template = self._templates.get(name, (now, None))
+        if expires <= now and (template := await self._read_template(name)) is not None:
+            self._templates[name] = now + TEMPLATE_CACHE_SECONDS, template
+        if template is None or not template.permits(account, self._policy):
+            raise NotFoundError(
+                f"this account has no template {name!r:.80}: the operator can add it with `ww template set`"
+            )
+        return template
+
+    async def _read_template(self, name: str) -> Template | None:
+        if _NAME.fullmatch(name) and (found := await self._records.get_all([_TEMPLATES + name])):
+            return Template.parse(plain_data.decode(found[0].value))
+        return Template.parse(BUILT_IN_TEMPLATE) if name == DEFAULT_TEMPLATE else None
+
+
+def _check_name(name: str) -> None:
+    if not _NAME.fullmatch(name):
+        raise LocalError(
+            f"invalid name {name!r:.80}: use up to 64 letters, digits, dots, dashes and underscores"
+        )

@@ -1,0 +1,213 @@
+"""Exchanges tokens for sessions, and ends the sessions of revoked tokens.
+
+Invariants:
+
+1. A session is opened only after a linearizable read of its token's record.
+2. All capabilities of a session are behind a membrane, so revoking it also cancels the calls in progress.
+3. A node that cannot read the store ends all sessions, because it could be missing a revocation. So a session
+   outlives its token by at most `MAX_UNCONFIRMED_SECONDS`.
+
+Tests: `tests/tokens/`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import re
+import time
+from dataclasses import asdict
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from wetware.accounts.work_session import WorkSession
+from wetware.capnp.rpc.membrane import Membrane
+from wetware.cluster.keys.identity import PeerId
+from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.tokens.credentials import Credential, TokenRecord
+from wetware.tokens.errors import REVOKED
+from wetware.tokens.methods import MethodServer
+from wetware.tokens.registry import Registry
+from wetware.tokens.session import TokenSession, wait_until_revoked
+from wetware.tokens.work import TokenWork
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from wetware.capnp.runtime import Server
+    from wetware.cluster.core.policy import Policy
+    from wetware.kv.cluster_store import ClusterStore
+    from wetware.schema.gateway_capnp import Gateway_OpenResults_Fields
+    from wetware.tokens.methods import Methods
+    from wetware.work.node.names import Accounts
+
+__all__ = ["TokenService"]
+
+CHECK_INTERVAL_SECONDS: Final = 0.5
+MAX_UNCONFIRMED_SECONDS: Final = 4.0
+REPORT_LIFETIME_SECONDS: Final = 15.0
+MAX_REPORTS: Final = 256
+_UNCONFIRMED: Final = "the node cannot reach the store to check the token: retry later"
+
+
+class _Use(NamedTuple):
+    """The use of a token through the gateways of one account. An embedded gateway has no account."""
+
+    gateway: PeerId | None
+    token: str
+    account: PeerId
+
+
+class TokenService:
+    """The token sessions of one node.
+
+    Args:
+        store: the cluster's store.
+        policy: the login policy.
+        accounts: the rights of accounts on this node.
+        sandboxes: returns the capability for an account's sandboxes, or for only the one with the given id.
+    """
+
+    def __init__(
+        self,
+        store: ClusterStore,
+        policy: Policy,
+        accounts: Accounts,
+        sandboxes: Callable[[PeerId, str], Server],
+    ) -> None:
+        self.registry = Registry(store, policy)
+        self._policy = policy
+        self._accounts = accounts
+        self._sandboxes = sandboxes
+        self._membranes: dict[_Use, Membrane] = {}
+        self._sessions: dict[PeerId, tuple[int, WorkSession]] = {}
+        self._reports: dict[str, tuple[float, Mapping[str, object]]] = {}
+        self._watching: asyncio.Task[None] | None = None
+        self._is_closed = False
+
+    async def open(self, gateway: PeerId | None, text: str) -> Gateway_OpenResults_Fields:
+        """Return the session of a credential, or no fields if it is invalid."""
+        credential, confirmed = Credential.parse(text), asyncio.get_running_loop().time()
+        try:
+            async with asyncio.timeout(MAX_UNCONFIRMED_SECONDS):
+                found = await self.registry.find_tokens([credential.token])
+        except (TimeoutError, WetwareError):
+            raise BrokenError(_UNCONFIRMED) from None
+        if self._is_closed:
+            raise BrokenError("the node is stopping: retry later")
+        if not found or not credential.matches(found[0]):
+            return {}
+        account = PeerId.parse(found[0].account)
+        if self._policy.grant_of(account) is None:
+            return {}
+        methods: Methods = {"ended": wait_until_revoked}
+        if not credential.sandbox:
+            node = partial(self._session_of, account)
+            # Not `has_name`: without a policy file, each token could then answer every person's requests.
+            work = TokenWork(node, partial(self._policy.has_own_name, account))
+            methods = {**TokenSession(account, node, self.registry).methods(), **work.methods()}
+        membrane = self._membranes.setdefault(_Use(gateway, credential.token, account), Membrane())
+        if self._watching is None or self._watching.done():
+            self._watching = asyncio.create_task(self._watch(confirmed), name="tokens")
+        return {
+            "account": str(account),
+            "methods": membrane.wrap(MethodServer(lambda: methods)),
+            "sandboxes": membrane.wrap(self._sandboxes(account, credential.sandbox)),
+        }
+
+    def _session_of(self, account: PeerId) -> WorkSession:
+        known = self._sessions.get(account)
+        if known is None or known[0] != self._policy.revision:
+            known = self._sessions[account] = self._policy.revision, WorkSession(self._accounts, str(account))
+        return known[1]
+
+    async def _watch(self, confirmed: float) -> None:
+        try:
+            async with asyncio.timeout_at(confirmed + MAX_UNCONFIRMED_SECONDS) as limit:
+                while self._membranes:
+                    await asyncio.sleep(CHECK_INTERVAL_SECONDS)
+                    with contextlib.suppress(WetwareError):  # an election need not end any session
+                        began = asyncio.get_running_loop().time()
+                        await self._end_stale_sessions()
+                        limit.reschedule(began + MAX_UNCONFIRMED_SECONDS)
+        except TimeoutError:
+            pass
+        finally:
+            self._end(lambda _: True, _UNCONFIRMED)
+
+    async def _end_stale_sessions(self) -> None:
+        tokens = {use.token for use in self._membranes}
+        revoked = tokens - {record.id for record in await self.registry.find_tokens(list(tokens))}
+        self._end(lambda use: use.token in revoked, REVOKED)
+        unused = {use for use, each in self._membranes.items() if not each.size and not each.under_way}
+        self._end(unused.__contains__, "the session was released")
+
+    def _end(self, selects: Callable[[_Use], bool], reason: str) -> None:
+        for use in list(filter(selects, self._membranes)):
+            self._membranes.pop(use).revoke(reason)
+        for account in self._sessions.keys() - {use.account for use in self._membranes}:
+            del self._sessions[account]
+
+    def revoke_account(self, account: PeerId, reason: str) -> None:
+        """End the sessions that act as an account, and those that it has opened as a gateway."""
+        self._end(lambda use: account in (use.account, use.gateway), reason)
+
+    async def purge(self, account: PeerId) -> None:
+        """Revoke all tokens of an account."""
+        for record in await self.registry.tokens():
+            if record.account == str(account):
+                await self._revoke(record.id)
+
+    async def close(self) -> None:
+        """End all sessions."""
+        self._is_closed = True
+        self._end(lambda _: True, "the node is stopping: retry later")
+        if self._watching is not None:
+            self._watching.cancel()
+            await asyncio.wait([self._watching])
+
+    def report(self, url: str, counts: Mapping[str, int]) -> None:
+        """Remember that a gateway is alive."""
+        self._reports.pop(url, None)
+        self._reports[url] = time.monotonic() + REPORT_LIFETIME_SECONDS, {"url": url, **counts}
+        if len(self._reports) > MAX_REPORTS:
+            del self._reports[next(iter(self._reports))]
+
+    def operator_methods(self) -> Methods:
+        """Return the methods that `TokenAdmin` calls."""
+        return {
+            "add_token": self._add_token,
+            "tokens": self._tokens,
+            "revoke": self._revoke,
+            "set_template": self._set_template,
+            "templates": self._templates,
+            "remove_template": self.registry.remove_template,
+            "gateways": self._gateways,
+        }
+
+    async def _add_token(self, name: str, account: str, digest: str, verifier: str) -> str:
+        peer = self._policy.names.get(account) or PeerId.parse(account)
+        if self._policy.grant_of(peer) is None:
+            raise LocalError(f"the policy does not admit the account {peer}: choose one with --account")
+        if not re.fullmatch(r"[0-9a-f]{64}", digest):
+            raise LocalError("invalid hash of a token: use SHA-256, in hexadecimal")
+        record = TokenRecord(name, str(peer), time.time(), digest, str(PeerId.parse(verifier)))
+        await self.registry.add_token(record)
+        return record.account
+
+    async def _tokens(self) -> object:
+        return [asdict(record) for record in await self.registry.tokens()]
+
+    async def _revoke(self, token: str) -> bool:
+        existed = await self.registry.remove_token(token)
+        self._end(lambda use: use.token == token, REVOKED)
+        return existed
+
+    async def _set_template(self, name: str, table: dict[str, object]) -> None:
+        await self.registry.set_template(name, table)
+
+    async def _templates(self) -> object:
+        return await self.registry.templates()
+
+    async def _gateways(self) -> object:
+        return [report for expires, report in self._reports.values() if expires > time.monotonic()]

@@ -1,0 +1,104 @@
+"""What a token may do on a node, apart from using sandboxes.
+
+Invariants:
+
+1. `TokenSession.methods` is an allow list. No method returns a capability of the account.
+2. No argument carries a grant or a host path: grants come from a template, which is resolved here.
+3. Everything runs through the account's own session, so the node's policy applies as well.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Final, cast
+
+from wetware.errors import LocalError
+from wetware.process.reasons import Limit
+from wetware.sandbox.source_text import mark_as_source
+from wetware.tokens.pacing import Pacer
+from wetware.work.job_types import JobSpec
+from wetware.work.node.names import resolve_spec
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from wetware.accounts.work_session import WorkSession
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.tokens.methods import Methods
+    from wetware.tokens.registry import Registry
+
+__all__ = ["TokenSession", "wait_until_revoked"]
+
+_OFFLINE_KEYS: Final = frozenset({"packages", "imports", "env", "limits", "isolation", "dirs", "secrets"})
+
+
+async def wait_until_revoked() -> None:
+    """Never return. A revocation fails this call, which tells the gateway to end the token's streams."""
+    await asyncio.Event().wait()
+
+
+class TokenSession:
+    """The methods of a token.
+
+    Attributes:
+        account: the account as which the token acts.
+        node: returns the account's session under the current policy.
+    """
+
+    def __init__(self, account: PeerId, node: Callable[[], WorkSession], registry: Registry) -> None:
+        self.account = account
+        self.node = node
+        self._registry = registry
+        self._pacer = Pacer()
+
+    def methods(self) -> Methods:
+        """Return the methods that a gateway can call."""
+        return {
+            "ended": wait_until_revoked,
+            "templates": self.templates,
+            "has_network": self.has_network,
+            "run": self.run,
+        }
+
+    async def spec(self, template: str, seconds: float | None = None) -> dict[str, object]:
+        """Return the stored arguments of a run or a job. `seconds` can only shorten its deadline."""
+        if seconds is not None and not seconds > 0:  # a node reads 0 as "no limit"
+            raise LocalError(f"invalid timeout {seconds}: use a positive number of seconds")
+        spec = (await self._registry.template(str(self.account), template)).run_spec
+        limits = cast("dict[str, float]", spec["limits"])
+        deadline = min(filter(None, (limits["deadline"], seconds, self.node().max_deadline)))
+        return {**spec, "limits": {**limits, "deadline": deadline}}
+
+    async def templates(self) -> list[str]:
+        """Return the names of the templates that the account may use."""
+        return await self._registry.template_names(str(self.account))
+
+    async def has_network(self, template: str) -> bool:
+        """Return whether a template grants any host, or any object that could lead to one."""
+        return any(value for key, value in (await self.spec(template)).items() if key not in _OFFLINE_KEYS)
+
+    async def run(
+        self,
+        source: str,
+        *,
+        template: str = "",
+        stdin: str = "",
+        files: dict[str, bytes] | None = None,
+        fetch: list[str] | None = None,
+        seconds: float | None = None,
+    ) -> dict[str, object]:
+        """Run Python source in a fresh process. Return a `RunOutcome` with the files that `fetch` names."""
+        async with self._pacer.turn():
+            node = self.node()
+            spec = await resolve_spec(node, await self.spec(template, seconds), JobSpec)
+            result = await node.run(mark_as_source(source), stdin=stdin, files=files, **spec)
+        return {
+            "stdout": result.stdout,
+            "stderr": result.stderr,
+            "exit_code": result.exit_code,
+            "reason": str(result.reason),
+            "limit": result.reason.which if isinstance(result.reason, Limit) else "",
+            "seconds": result.seconds,
+            "cpu": result.cpu,
+            "files": {name: result.files[name] for name in fetch or () if name in result.files},
+        }

@@ -1,0 +1,88 @@
+"""Templates: the named packages, limits and grants from which all code behind a token runs."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final, cast
+
+from wetware.errors import LocalError
+from wetware.sandbox.step_limits import checked_step_limits
+from wetware.work.job_types import JobSpec
+from wetware.work.stored_spec import check_stored_values, duration_to_seconds, stored_spec
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from wetware.cluster.core.policy import Policy
+
+__all__ = ["BUILT_IN_TEMPLATE", "DEFAULT_TEMPLATE", "Template"]
+
+DEFAULT_TEMPLATE: Final = "default"
+BUILT_IN_TEMPLATE: Final[Mapping[str, object]] = {"accounts": "all"}
+"""The default template, until the operator replaces it: the standard library, and no grant."""
+DEFAULT_STEP_SECONDS: Final = 300.0
+
+_JOB_KEYS: Final = (
+    *("packages", "imports", "env", "limits", "isolation"),
+    *("network", "dirs", "capabilities", "secrets", "secret_headers"),
+)
+_KEYS: Final = ("accounts", *_JOB_KEYS, "step_limits", "installable", "idle")
+
+
+@dataclass(frozen=True, slots=True)
+class Template:
+    """A valid template.
+
+    Attributes:
+        accounts: the peer ids and names of the accounts that may use it; None for all.
+        sandbox_spec: the arguments of a sandbox, in stored form (`work/stored_spec.py`).
+        run_spec: those of a single run or a job, whose limits are the lower of `limits` and `step_limits`.
+    """
+
+    accounts: frozenset[str] | None
+    sandbox_spec: Mapping[str, object]
+    run_spec: Mapping[str, object]
+
+    @classmethod
+    def parse(cls, given: Mapping[str, object]) -> Template:
+        """Validate the table that an operator has written. Raises `LocalError`."""
+        for key in given:
+            if key not in _KEYS:
+                raise LocalError(f"a template has no key {key!r:.60}: valid keys are {', '.join(_KEYS)}")
+        if "accounts" not in given:
+            raise LocalError('a template must say who may use it: set `accounts` to "all" or a list')
+        accounts = None if given["accounts"] == "all" else frozenset(_strings(given, "accounts"))
+        if not isinstance(given.get("network", False), bool):  # a list of hosts would grant all of them
+            raise LocalError("`network` must be true or false: the nodes' options choose the hosts")
+        common = {key: given[key] for key in _JOB_KEYS if key in given}
+        spec: dict[str, object] = stored_spec({"isolation": "process", **common}, JobSpec, "template")
+        check_stored_values(spec)
+
+        step = checked_step_limits(cast("Mapping[str, object] | None", given.get("step_limits")))
+        if 0 in (step.deadline, step.cpu, step.output):
+            raise LocalError("invalid step limit of 0: use a positive value")
+        named = {"deadline": step.deadline or DEFAULT_STEP_SECONDS, "cpu": step.cpu, "output": step.output}
+        step_limits = {name: limit for name, limit in named.items() if limit is not None}
+        limits = cast("dict[str, float]", spec.get("limits", {}))
+        lower = {name: min(limit, limits.get(name, limit)) for name, limit in step_limits.items()}
+
+        sandbox = {**spec, "step_limits": step_limits}
+        if "installable" in given:
+            sandbox["installable"] = _strings(given, "installable")
+        if "idle" in given:
+            sandbox["idle"] = duration_to_seconds(cast("float | str", given["idle"]))
+        return cls(accounts, sandbox, {**spec, "limits": limits | lower})
+
+    def permits(self, account: str, policy: Policy) -> bool:
+        """Return whether an account may use this template."""
+        if self.accounts is None or account in self.accounts:
+            return True
+        # Not `Policy.has_name`: without a policy file, that gives every name to every account.
+        return any(str(policy.names[name]) == account for name in self.accounts & policy.names.keys())
+
+
+def _strings(given: Mapping[str, object], key: str) -> list[str]:
+    value = given[key]
+    if not isinstance(value, list) or not all(isinstance(each, str) for each in value):
+        raise LocalError(f"invalid {key} {value!r:.60}: use a list of strings")
+    return value

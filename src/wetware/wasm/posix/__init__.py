@@ -1,0 +1,1 @@
+"""The subprocesses of a sandbox, and the files that they share."""

@@ -1,0 +1,108 @@
+"""Collects the handlers, adds those for arguments and clocks, and turns them into host functions.
+
+Invariants:
+
+1. Every function of WASI 0.1 is replaced. These stores have no WASI state, without which wasmtime's own
+   functions would abort the node.
+2. A handler returns an errno, raises `FileError`, or returns None after arranging for the fiber to be woken.
+3. Most calls are first tried inside the callback, which is faster. But the fiber is suspended at least every
+   `QUICK_CALLS_NS`, so that a row of calls without a loop can be preempted too.
+4. No call returns without announcing the signals that are pending.
+"""
+
+from __future__ import annotations
+
+import time
+from functools import cache
+from typing import TYPE_CHECKING, Final
+
+from wetware.wasm.hostcall import Attempt, host_function
+from wetware.wasm.posix.calls import descriptors, paths, processes, table
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi.functions import proc_raise, random_get, sched_yield
+from wetware.wasm.wasi.long_arguments import write_sizes, write_strings
+from wetware.wasm.wasi2.file_types import FileError
+
+if TYPE_CHECKING:
+    from wetware.wasm.caller import Caller
+    from wetware.wasm.posix.calls.invocation import Invocation
+    from wetware.wasm.unsafe.store import CoreCallback
+
+__all__ = ["HANDLERS", "host_functions"]
+
+QUICK_CALLS_NS: Final = 1_000_000
+_CLOCK_COUNT: Final = 4  # real time, monotonic time, and the CPU times of the process and the thread
+_NEVER_QUICK: Final = frozenset({"proc_exec", "proc_exit", "proc_fork", "random_get", "sched_yield"})
+"""These end the fiber or its slice, start another fiber, or must not be tried twice."""
+
+
+def _clock_time_get(call: Invocation, clock: int, _precision: int, result: int) -> int:
+    if clock == abi.CLOCK_REALTIME:
+        now = time.time_ns()
+    elif clock == abi.CLOCK_MONOTONIC:
+        now = time.monotonic_ns() - call.fiber.clock_base
+    elif clock < _CLOCK_COUNT:
+        now = call.fiber.cpu_now_ns()
+    else:
+        return abi.EINVAL
+    call.memory.write(result, now.to_bytes(8, "little"))
+    return abi.SUCCESS
+
+
+def _clock_res_get(call: Invocation, clock: int, result: int) -> int:
+    if clock >= _CLOCK_COUNT:
+        return abi.EINVAL
+    call.memory.write(result, (1).to_bytes(8, "little"))
+    return abi.SUCCESS
+
+
+HANDLERS: Final[dict[str, Attempt]] = {
+    **descriptors.HANDLERS,
+    **paths.HANDLERS,
+    **processes.HANDLERS,
+    "args_get": lambda call, *results: write_strings(call.memory, call.process.argv, *results),
+    "args_sizes_get": lambda call, *results: write_sizes(call.memory, call.process.argv, *results),
+    "environ_get": lambda call, *results: write_strings(call.memory, call.process.env, *results),
+    "environ_sizes_get": lambda call, *results: write_sizes(call.memory, call.process.env, *results),
+    "clock_res_get": _clock_res_get,
+    "clock_time_get": _clock_time_get,
+    "proc_raise": lambda call, signal: proc_raise(call.fiber, signal),
+    "random_get": lambda call, *buffer: random_get(call.fiber, *buffer),
+    "sched_yield": lambda call: sched_yield(call.fiber),
+}
+
+
+def _attempt(handler: Attempt, *, quick: bool) -> Attempt:
+    now = time.monotonic_ns
+
+    def attempt(fiber: Caller, *arguments: int) -> int | None:
+        call: Invocation = fiber.keep
+        if not quick:
+            call.memory, call.quick_until = fiber.memory, now() + QUICK_CALLS_NS
+        elif now() > call.quick_until or fiber.ending is not None:
+            return None
+        try:
+            errno = handler(call, *arguments)
+        except FileError as error:
+            errno = error.number
+        if call.process.pending:
+            call.announce_signals()
+        return errno
+
+    return attempt
+
+
+@cache
+def host_functions() -> dict[tuple[str, str], CoreCallback]:
+    """Return the host functions, by import module and name."""
+    return {
+        (module, name): host_function(
+            name,
+            _attempt(HANDLERS[name], quick=False),
+            inline=False,
+            shortcut=None if name in _NEVER_QUICK else _attempt(HANDLERS[name], quick=True),
+            table=parameters,
+        )
+        for module, parameters in ((abi.MODULE_NAME, abi.PARAMETERS), (table.MODULE_NAME, table.PARAMETERS))
+        for name in parameters
+    }

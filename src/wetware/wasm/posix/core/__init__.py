@@ -1,0 +1,1 @@
+"""The state of a sandbox's processes and signals, without I/O."""

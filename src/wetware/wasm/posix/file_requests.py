@@ -1,0 +1,104 @@
+"""Performs the host's operations on a sandbox's files, with the rights of the sandbox's processes."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import posixpath
+import stat
+from itertools import islice
+from typing import TYPE_CHECKING, Final
+
+from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE, ProcessFiles
+from wetware.wasm.posix.sandbox import LINUX_ERRNO
+from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, FileInfo, FileReply, text_of
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi.listing import entries
+from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError
+
+if TYPE_CHECKING:
+    from wetware.wasm.posix.descriptions import Description
+    from wetware.wasm.posix.sandbox_files import SandboxFiles
+    from wetware.wasm.sandbox_access import FileRequest
+    from wetware.wasm.wasi2.file_types import Stat
+
+__all__ = ["perform"]
+
+_TYPE_BITS: Final = {
+    abi.FILETYPE_CHARACTER_DEVICE: stat.S_IFCHR,
+    abi.FILETYPE_DIRECTORY: stat.S_IFDIR,
+    abi.FILETYPE_REGULAR: stat.S_IFREG,
+    abi.FILETYPE_SYMBOLIC_LINK: stat.S_IFLNK,
+    FILETYPE_FIFO: stat.S_IFIFO,
+}
+
+
+def perform(sandbox: SandboxFiles, request: FileRequest) -> FileReply:
+    """Perform a request, on any thread. It never waits for a process."""
+    try:
+        with sandbox.lock:
+            return _perform(ProcessFiles(sandbox), request)
+    except FileError as error:
+        return FileReply(LINUX_ERRNO.get(error.number, errno.EIO))
+
+
+def _perform(files: ProcessFiles, request: FileRequest) -> FileReply:
+    operation, path, offset, content, target = request
+    match operation:
+        case "read":
+            with _open_regular(files, path, 0, write=False) as file:
+                return FileReply(content=file.read_at(CHUNK_BYTES, offset))
+        case "create" | "write":
+            with _open_regular(
+                files, path, CREATE | TRUNCATE if operation == "create" else 0, write=True
+            ) as file:
+                _write_all(file, content, offset)
+        case "stat":
+            return FileReply(entries=(_info(posixpath.basename(path.rstrip("/")), files.stat(path)),))
+        case "list":
+            with files.open(path, DIRECTORY) as folder:
+                return _list(folder, offset)
+        case "mkdir":
+            files.mkdir(path)
+        case "remove":
+            is_folder = files.stat(path, follow=False).filetype == abi.FILETYPE_DIRECTORY
+            (files.rmdir if is_folder else files.unlink)(path)
+        case "rename":
+            files.rename(path, target)
+    return FileReply()
+
+
+def _open_regular(files: ProcessFiles, path: str, flags: int, *, write: bool) -> Description:
+    """Open a file, but not a device, which may have no end, or a pipe, whose peer would notice."""
+    kind = abi.FILETYPE_REGULAR
+    with contextlib.suppress(FileError):  # `open` reports it, or creates the file
+        kind = files.stat(path).filetype
+    if kind != abi.FILETYPE_REGULAR:
+        raise FileError(abi.EISDIR if kind == abi.FILETYPE_DIRECTORY else abi.ESPIPE)
+    return files.open(path, flags, read=not write, write=write)
+
+
+def _write_all(file: Description, content: bytes, offset: int) -> None:
+    while content:
+        if not (count := file.write_at(content, offset)):
+            raise FileError(abi.ENOSPC)
+        content, offset = content[count:], offset + count
+
+
+def _list(folder: Description, cookie: int) -> FileReply:
+    raw, complete = folder.entries(cookie)
+    page, found = list(islice(entries(raw), PAGE_ENTRIES)), []
+    for _, _, begin, end in page:
+        if (name := text_of(raw[begin:end])) not in (".", ".."):
+            try:
+                found.append(_info(name, folder.stat_entry(name)))
+            except FileError:  # the entry still has a name, as in `ls`
+                found.append(FileInfo(name, 0, 0, 0.0))
+    is_last = not page or (complete and len(page) < PAGE_ENTRIES)
+    return FileReply(0, b"" if is_last else page[-1][0].to_bytes(8, "little"), tuple(found))
+
+
+def _info(name: str, found: Stat) -> FileInfo:
+    return FileInfo(
+        name, _TYPE_BITS.get(found.filetype, 0) | (found.mode or 0), found.size, found.modified / 1e9
+    )

@@ -1,0 +1,40 @@
+"""What a sandbox needs from the node or the isolated worker that runs its fibers."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from wetware.errors import WetwareError
+    from wetware.process.reasons import ExitReason
+    from wetware.wasm.fiber import Fiber
+    from wetware.wasm.posix.commands import Executable
+    from wetware.wasm.posix.process import Launch
+    from wetware.wasm.program import Program
+
+__all__ = ["Launcher"]
+
+
+class Launcher(Protocol):
+    """Runs one sandbox's subprocesses. It is called on any thread, under the lock, and must not block."""
+
+    def load(self, executable: Executable, done: Callable[[Program | WetwareError], None]) -> None:
+        """Load a program, and call `done`, now or later."""
+
+    def start(self, launch: Launch, program: Program) -> None:
+        """Start a fiber later, with `Sandbox.child_limits` and without streams.
+
+        Call `launch.attach`, and then `launch.started` before the fiber runs; or else `launch.fail`. Once the
+        fiber is closed and no limit counts it any more, call `SandboxProcess.ended`.
+        """
+
+    def end(self, fiber: Fiber, reason: ExitReason) -> None:
+        """End the root's or a subprocess's fiber at its next yield."""
+
+    def set_timer(self, key: int, deadline: int | None, callback: Callable[[], None]) -> None:
+        """Replace the timer `key` by one for a `time.monotonic_ns` time; None only cancels it."""
+
+    def close(self) -> None:
+        """Abandon the loads and timers, because the root has ended."""

@@ -1,0 +1,203 @@
+"""Resolves an absolute path over all mounts of a sandbox: the in-memory tree and the granted directories.
+
+Invariants:
+
+1. This only selects a store and a path in it. The store confines that path, as it does a guest's.
+2. The deepest grant wins. What a granted directory lacks is looked up at the same path in the tree.
+3. A symbolic link in the tree can lead into a granted directory, but no link leads out of one.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import stat
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi2.file_nodes import (
+    DEVICES,
+    PROGRAM_MTIME_NS,
+    STANDARD_DEVICES,
+    SYSTEM_FILES_SPACE,
+    Node,
+    OpenFile,
+)
+from wetware.wasm.wasi2.file_types import EILSEQ, MAX_PATH_BYTES, FileError
+from wetware.wasm.wasi2.tree_paths import MAX_LINKS, is_command
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from wetware.wasm.wasi.setup import OpenDirectory
+    from wetware.wasm.wasi2.file_store import FileStore
+    from wetware.wasm.wasi2.file_tree import FileTree
+
+__all__ = ["Mounts", "Place", "check_path", "check_permission"]
+
+_DESCRIPTOR_FOLDER: Final[Node] = DEVICES.content["fd"]
+_FIRST_PARENT_INODE: Final = 1 << 39
+_MAX_DISK_LOOKUPS: Final = 512
+"""The most components that one path may look up on disk. The sandbox's lock is held meanwhile."""
+_MAX_LINK_BYTES: Final = 2 * MAX_PATH_BYTES
+"""The total length of the links that one path may follow. A search of PATH resolves hundreds of paths."""
+
+
+class Place(NamedTuple):
+    """Where a path leads. Its last component need not exist.
+
+    Attributes:
+        files: The store.
+        directory: An open folder of the store.
+        path: The path relative to that folder.
+        absolute: The path in the sandbox, without "." and "..".
+        node, folder: The nodes of the entry and of its folder, if they are in memory.
+        descriptor: For `/dev/fd/N` and the standard devices, the descriptor that they stand for.
+    """
+
+    files: FileTree | FileStore
+    directory: int
+    path: str
+    absolute: str
+    node: Node | None = None
+    folder: Node | None = None
+    descriptor: int | None = None
+
+
+class _Step(NamedTuple):
+    """A resolved prefix of a path ("" for the root), its node in the tree, and the grant that covers it."""
+
+    path: str
+    node: Node | None
+    grant: str | None
+
+
+def check_path(path: str) -> None:
+    """Raise `FileError` for a path or a link's target that no store can hold."""
+    if not path or "\0" in path:
+        raise FileError(abi.EINVAL if path else abi.ENOENT)
+    try:
+        if len(path.encode()) > MAX_PATH_BYTES:
+            raise FileError(abi.ENAMETOOLONG)
+    except UnicodeError:  # Python, results and saved sessions could not name such a file
+        raise FileError(EILSEQ) from None
+
+
+def check_permission(node: Node | None, bits: int) -> None:
+    """Raise `FileError` unless an in-memory file has these permission bits. On disk, the kernel checks."""
+    if node is not None and bits & ~node.mode:
+        raise FileError(abi.EACCES)
+
+
+class Mounts:
+    """The mounts of one sandbox. Callers hold its lock.
+
+    Attributes:
+        grants: The store's descriptor for each granted path, which is "" for the root.
+    """
+
+    __slots__ = ("_parents", "_store", "_tree", "grants")
+
+    def __init__(self, tree: FileTree, store: FileStore | None, directories: Sequence[OpenDirectory]) -> None:
+        self._tree, self._store = tree, store
+        paths = (posixpath.normpath(f"/{each.guest.lstrip('/')}").rstrip("/") for each in directories)
+        self.grants = {} if store is None else dict(zip(paths, store.roots, strict=True))
+        # The folders above grants, each with the descriptor of its empty stand-in once that is needed.
+        self._parents = {path[:at]: 0 for path in self.grants for at, char in enumerate(path) if char == "/"}
+
+    def locate(self, path: str, *, follow: bool, physical: bool = False) -> Place:
+        """Resolve a path. Raises `FileError`.
+
+        Args:
+            path: An absolute path.
+            follow: Whether to follow a link in the last component.
+            physical: Whether `Place.absolute` must be free of links also in granted directories.
+        """
+        check_path(path)
+        top = self._tree.get_open_file(self._tree.roots[0]).node
+        steps = [_Step("", top, "" if "" in self.grants else None)]
+        pending = [name for name in reversed(path.split("/")) if name]
+        # Otherwise, a store follows the links in its directories itself, which takes one call for all.
+        physical = physical or ".." in pending
+        name, slash, links, link_bytes, lookups = "", "/" * path.endswith("/"), 0, 0, 0
+        while pending:
+            if (name := pending.pop()) in (".", ".."):
+                del steps[max(1, len(steps) - (name == "..")) :]
+                continue
+            if steps[-1].grant is None:
+                check_permission(steps[-1].node, stat.S_IXUSR)
+            step, kind = self._enter(steps[-1], name, physical=physical)
+            if kind is None and step.path == "/bin" and pending and is_command(top, pending[-1]):
+                pending += ("bin", "usr")
+                continue
+            lookups += steps[-1].grant is not None and kind != abi.FILETYPE_UNKNOWN
+            if lookups > _MAX_DISK_LOOKUPS or len(step.path) > MAX_PATH_BYTES:
+                raise FileError(abi.ENAMETOOLONG)
+            if kind == abi.FILETYPE_SYMBOLIC_LINK and (pending or follow):
+                target = self._target_of(step)
+                links, link_bytes = links + 1, link_bytes + len(target)
+                if links > MAX_LINKS or link_bytes > _MAX_LINK_BYTES:
+                    raise FileError(abi.ELOOP)
+                if target.startswith("/"):
+                    del steps[1:]
+                slash = "/" if target.endswith("/") and not pending else slash
+                pending += filter(None, reversed(target.split("/")))
+                physical = physical or ".." in target
+            elif pending and kind not in (abi.FILETYPE_DIRECTORY, abi.FILETYPE_UNKNOWN):
+                raise FileError(abi.ENOENT if kind is None else abi.ENOTDIR)
+            else:
+                steps.append(step)
+        place = self._place(steps[-1], "/." if name in (".", "..") else slash)
+        if steps[-1].grant is not None:
+            return place
+        return Place(*place[:4], steps[-1].node, steps[-2:][0].node, _descriptor_named(steps))
+
+    def _enter(self, folder: _Step, name: str, *, physical: bool) -> tuple[_Step, int | None]:
+        """Return a folder's entry and its type: None if it is missing, unknown if it was not looked up."""
+        path = f"{folder.path}/{name}"
+        node = folder.node.content.get(name) if folder.node is not None and folder.node.is_folder else None
+        if path in self.grants:
+            return _Step(path, node, path), abi.FILETYPE_DIRECTORY
+        is_parent = path in self._parents
+        if folder.grant is not None:
+            step, has_other = _Step(path, node, folder.grant), node is not None or is_parent
+            if not (physical or has_other):
+                return step, abi.FILETYPE_UNKNOWN
+            if (kind := self._type_on_disk(step, follow=False)) is not None or not has_other:
+                return step, kind
+        return _Step(path, node, None), node.kind if node else abi.FILETYPE_DIRECTORY if is_parent else None
+
+    def _type_on_disk(self, step: _Step, *, follow: bool) -> int | None:
+        place = self._place(step)
+        try:
+            return int(place.files.stat_at(place.directory, follow, place.path).filetype)
+        except FileError as error:
+            if error.number != abi.ENOENT:
+                raise
+        return None
+
+    def _target_of(self, step: _Step) -> str:
+        if step.grant is not None:
+            self._type_on_disk(step, follow=True)  # this fails for a link that leaves the directory
+        place = self._place(step)
+        return place.files.read_link(place.directory, place.path)
+
+    def _place(self, step: _Step, suffix: str = "") -> Place:
+        tree, path = self._tree, step.path
+        if step.grant is not None and self._store is not None:
+            inside = path[len(step.grant) + 1 :] or "."
+            return Place(self._store, self.grants[step.grant], inside + suffix, path or "/")
+        if step.node is None and path in self._parents:
+            if not self._parents[path]:
+                inode = _FIRST_PARENT_INODE + list(self._parents).index(path)
+                empty = Node(SYSTEM_FILES_SPACE, inode, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS)
+                self._parents[path] = tree.add_open_file(OpenFile(empty, []))
+            return Place(tree, self._parents[path], ".", path)
+        return Place(tree, tree.roots[0], (path[1:] or ".") + suffix, path or "/")
+
+
+def _descriptor_named(steps: list[_Step]) -> int | None:
+    path, node, _ = steps[-1]
+    if node is not None:
+        return STANDARD_DEVICES.get(node)
+    name = path.rpartition("/")[2]
+    return int(name) if steps[-2].node is _DESCRIPTOR_FOLDER and name.isascii() and name.isdigit() else None

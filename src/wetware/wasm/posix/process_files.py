@@ -1,0 +1,310 @@
+"""A process's access to its sandbox's files by path, with the results and errors of Linux.
+
+A path is absolute, or relative to the descriptor `at`, or without one to the working directory. Both are
+remembered by their paths, so they do not follow a folder that is renamed.
+
+The owner's permission bits apply. They are not a boundary, because every process can change them.
+"""
+
+from __future__ import annotations
+
+import stat
+from itertools import accumulate
+from typing import TYPE_CHECKING, Final, TypedDict, Unpack
+
+from wetware.wasm.posix.descriptions import Description, PipeEnd, access_flags, describe
+from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS, DescriptorTable
+from wetware.wasm.posix.mounts import Place, check_path, check_permission
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi.listing import entries
+from wetware.wasm.wasi2.descriptors import Descriptor
+from wetware.wasm.wasi2.file_types import DEFAULT_UMASK, ENXIO, FileError, FileUser, Stat
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from wetware.wasm.posix.sandbox_files import SandboxFiles
+    from wetware.wasm.streams.waker import Waker
+
+__all__ = ["CREATE", "DIRECTORY", "EXCLUSIVE", "MAX_DESCRIPTORS", "TRUNCATE", "ProcessFiles"]
+
+CREATE, DIRECTORY, EXCLUSIVE, TRUNCATE = 1, 2, 4, 8
+"""WASI's `oflags`."""
+_FILE_MODE: Final = 0o666
+_FOLDER_MODE: Final = 0o777
+_MODE_BITS: Final = 0o7777
+
+
+class _OpenOptions(TypedDict, total=False):
+    at: int | None
+    read: bool
+    write: bool
+    append: bool
+    blocking: bool
+    follow: bool
+    mode: int
+
+
+class ProcessFiles(DescriptorTable):
+    """The descriptors, working directory and umask of one process. Methods raise `FileError`."""
+
+    __slots__ = ("_opening", "cwd", "user")
+
+    def __init__(self, sandbox: SandboxFiles, cwd: str = "/", umask: int = DEFAULT_UMASK) -> None:
+        super().__init__(sandbox)
+        self.cwd = cwd
+        self.user = FileUser(umask & _FOLDER_MODE)
+        self._opening: PipeEnd | None = None
+
+    @property
+    def umask(self) -> int:
+        return self.user.umask
+
+    @umask.setter
+    def umask(self, mask: int) -> None:
+        self.user.umask = mask & _FOLDER_MODE
+
+    def fork(self) -> ProcessFiles:
+        """Return a copy for a child process."""
+        child = ProcessFiles(self.sandbox, self.cwd, self.umask)
+        with self.sandbox.lock:
+            child._table = dict(self._table)
+            for description, _ in self._table.values():
+                description.retain()
+        return child
+
+    def close_all(self) -> None:
+        with self.sandbox.lock:
+            self.cancel_open()
+            for number in self.numbers():
+                self.close(number)
+
+    def _locate(self, path: str, at: int | None, *, follow: bool = False, physical: bool = False) -> Place:
+        if path and not path.startswith("/"):
+            if at is not None and (self.get(at).filetype != abi.FILETYPE_DIRECTORY or not self.get(at).path):
+                raise FileError(abi.ENOTDIR)
+            path = f"{self.cwd if at is None else self.get(at).path}/{path}"
+        place = self.sandbox.mounts.locate(path, follow=follow, physical=physical)
+        place.files.user = self.user
+        return place
+
+    def _prepare_creation(self, place: Place) -> None:
+        check_permission(place.folder, stat.S_IWUSR)
+        if place.folder is None and place.files is self.sandbox.tree:  # it exists only as a grant's parent
+            for parent in accumulate(f"{name}/" for name in place.path.rstrip("/").split("/")[:-1]):
+                if not _exists(place._replace(path=parent)):
+                    place.files.create_or_remove("path_create_directory", place.directory, parent)
+
+    def _named_description(self, number: int) -> Description:
+        if number not in self._table:
+            raise FileError(abi.ENOENT)
+        return self.get(number)
+
+    # --- opening
+    def open(
+        self,
+        path: str,
+        oflags: int = 0,
+        *,
+        at: int | None = None,
+        read: bool = True,
+        write: bool = False,
+        append: bool = False,
+        blocking: bool = True,
+        follow: bool = True,
+        mode: int = _FILE_MODE,
+    ) -> Description:
+        """Open a file, without waiting for the peer of a named pipe. `/dev/fd/N` is opened like `dup`."""
+        if oflags & ~(CREATE | DIRECTORY | EXCLUSIVE | TRUNCATE):
+            raise FileError(abi.EINVAL)
+        exclusive = oflags & CREATE and oflags & EXCLUSIVE
+        follow = not oflags & CREATE if path.endswith("/") else follow and not exclusive
+        with self.sandbox.lock:
+            files, directory, inside, absolute, node, _, named = place = self._locate(path, at, follow=follow)
+            if named is not None:
+                if oflags & DIRECTORY and self._named_description(named).filetype != abi.FILETYPE_DIRECTORY:
+                    raise FileError(abi.ENOTDIR)
+                return self._named_description(named).retain()
+            if node is None and oflags & CREATE:
+                self._prepare_creation(place)
+            elif not exclusive:
+                check_permission(node, stat.S_IRUSR * read | stat.S_IWUSR * bool(write or oflags & TRUNCATE))
+            number = files.open(directory, follow, inside, oflags, read=read, write=write)
+            with describe(Descriptor(files, number, access_flags(read=read, write=write)), absolute) as new:
+                if oflags & CREATE and mode != _FILE_MODE:
+                    files.set_creation_mode(number, mode & _MODE_BITS)
+                if isinstance(new, PipeEnd) and new.opened.awaits_peer and write and not blocking:
+                    raise FileError(ENXIO)
+                new.append, new.blocking = append, blocking
+                return new.retain()
+
+    def open_descriptor(
+        self, waker: Waker, path: str, oflags: int = 0, **options: Unpack[_OpenOptions]
+    ) -> int | None:
+        """Open a file as a new descriptor.
+
+        Return None while a named pipe has no peer. The caller then repeats the call, or calls `cancel_open`.
+        """
+        with self.sandbox.lock:
+            new, self._opening = self._opening or self.open(path, oflags, **options), None
+            if isinstance(new, PipeEnd) and new.opened.awaits_peer and new.blocking:
+                self._opening = new
+                self.sandbox.tree.pipes.wait(waker, new.opened.node)
+                return None
+            return self.add(new)
+
+    def cancel_open(self) -> None:
+        with self.sandbox.lock:
+            opening, self._opening = self._opening, None
+            if opening is not None:
+                opening.release()
+
+    def open_executable(self, path: str) -> Description:
+        """Open a file that may be run as a program."""
+        with self.sandbox.lock:
+            found = self.stat(path)  # first, because opening a named pipe would release its waiting writer
+            if found.filetype != abi.FILETYPE_REGULAR or not (found.mode or 0) & 0o111:
+                raise FileError(abi.EACCES)
+            with self.open(path) as description:
+                if description.node is not None and description.node.data_only:
+                    raise FileError(abi.EACCES)
+                return description.retain()
+
+    # --- metadata
+    def stat(self, path: str, *, at: int | None = None, follow: bool = True) -> Stat:
+        follow = follow or path.endswith("/")
+        with self.sandbox.lock:
+            place = self._locate(path, at, follow=follow)
+            if place.descriptor is not None:
+                return self._named_description(place.descriptor).stat()
+            return place.files.stat_at(place.directory, follow, place.path)
+
+    def chmod(self, path: str, mode: int, *, at: int | None = None) -> None:
+        with self.sandbox.lock:
+            place = self._locate(path, at, follow=True)
+            place.files.set_mode(place.directory, mode & _MODE_BITS, place.path)
+
+    def set_times(
+        self,
+        path: str,
+        accessed: int,
+        modified: int,
+        flags: int,
+        *,
+        at: int | None = None,
+        follow: bool = True,
+    ) -> None:
+        with self.sandbox.lock:
+            place = self._locate(path, at, follow=follow)
+            place.files.set_times_at(place.directory, follow, place.path, accessed, modified, flags)
+
+    def readlink(self, path: str, *, at: int | None = None) -> str:
+        with self.sandbox.lock:
+            place = self._locate(path, at, follow=path.endswith("/"))
+            return place.files.read_link(place.directory, place.path)
+
+    def realpath(self, path: str, *, at: int | None = None) -> str:
+        """Return the absolute path without links. Its last component need not exist."""
+        with self.sandbox.lock:
+            return self._locate(path, at, follow=True, physical=True).absolute
+
+    def chdir(self, path: str, *, at: int | None = None) -> None:
+        with self.sandbox.lock:
+            if self.stat(path, at=at).filetype != abi.FILETYPE_DIRECTORY:
+                raise FileError(abi.ENOTDIR)
+            self.cwd = self.realpath(path, at=at)
+
+    # --- names
+    def list_folder(self, path: str) -> Iterator[tuple[str, int]]:
+        """Yield the name and type of each entry of a folder. Links among them are not followed."""
+        with self.open(path, DIRECTORY) as folder:
+            cookie, complete = 0, False
+            while not complete:
+                raw, complete = folder.entries(cookie)
+                for following, kind, begin, end in entries(raw):
+                    cookie, name = following, raw[begin:end].decode(errors="replace")
+                    if name not in (".", ".."):
+                        yield name, kind
+
+    def mkdir(self, path: str, mode: int = _FOLDER_MODE, *, at: int | None = None) -> None:
+        with self.sandbox.lock:
+            place = self._locate(path, at)
+            try:
+                self._prepare_creation(place)
+                place.files.create_or_remove("path_create_directory", place.directory, place.path)
+            except FileError as error:
+                # `mkdir -p` must be able to pass through a read-only grant.
+                raise FileError(abi.EEXIST if _exists(place) else error.number) from None
+            if mode != _FOLDER_MODE:
+                place.files.set_creation_mode(place.directory, mode & _MODE_BITS, place.path)
+
+    def mkfifo(self, path: str, mode: int = _FILE_MODE, *, at: int | None = None) -> None:
+        with self.sandbox.lock:
+            place = self._locate_new(path, at)
+            place.files.make_named_pipe(place.directory, place.path, mode & _MODE_BITS)
+
+    def rmdir(self, path: str, *, at: int | None = None) -> None:
+        with self.sandbox.lock:
+            place = self._locate(path, at)
+            check_permission(place.node and place.folder, stat.S_IWUSR)
+            place.files.create_or_remove("path_remove_directory", place.directory, place.path)
+
+    def unlink(self, path: str, *, at: int | None = None) -> None:
+        with self.sandbox.lock:
+            place = self._locate(path, at)
+            if path.endswith("/"):  # a store on disk would follow a link
+                raise FileError(abi.EISDIR if _type_of(place) == abi.FILETYPE_DIRECTORY else abi.ENOTDIR)
+            check_permission(place.node and place.folder, stat.S_IWUSR)
+            place.files.create_or_remove("path_unlink_file", place.directory, place.path)
+
+    def rename(self, old: str, new: str, *, at: int | None = None, new_at: int | None = None) -> None:
+        with self.sandbox.lock:
+            # Linux reports a bad folder of the source before one of the target.
+            source, target = self._locate(old, at, physical=".." in new), self._locate(new, new_at)
+            _check_same_store(source, target)
+            if source.node is not None:
+                check_permission(source.folder, stat.S_IWUSR)
+                self._prepare_creation(target)
+            source.files.rename(source.directory, source.path, target.directory, target.path)
+
+    def link(
+        self, old: str, new: str, *, at: int | None = None, new_at: int | None = None, follow: bool = False
+    ) -> None:
+        with self.sandbox.lock:
+            self.stat(old, at=at, follow=follow)  # Linux reports a missing source first
+            source = self._locate(old, at, follow=follow, physical=follow)
+            _check_same_store(source, target := self._locate_new(new, new_at))
+            source.files.link(source.directory, 0, source.path, target.directory, target.path)
+
+    def symlink(self, target: str, path: str, *, at: int | None = None) -> None:
+        check_path(target)
+        with self.sandbox.lock:
+            place = self._locate_new(path, at)
+            place.files.symlink(target, place.directory, place.path)
+
+    def _locate_new(self, path: str, at: int | None) -> Place:
+        """Locate a new entry that is not a folder, and whose name therefore cannot end with a slash."""
+        place = self._locate(path, at)
+        if path.endswith("/"):
+            _type_of(place)
+            raise FileError(abi.EEXIST)
+        if place.node is None:
+            self._prepare_creation(place)
+        return place
+
+
+def _type_of(place: Place) -> int:
+    return int(place.files.stat_at(place.directory, 0, place.path.rstrip("/")).filetype)
+
+
+def _exists(place: Place) -> bool:
+    try:
+        _type_of(place)
+    except FileError:
+        return False
+    return True
+
+
+def _check_same_store(one: Place, other: Place) -> None:
+    if one.files is not other.files:
+        raise FileError(abi.EXDEV)

@@ -1,0 +1,84 @@
+"""The program behind a sandbox's `python` command.
+
+Invariants:
+
+1. A child starts from a memory image of the root's program, taken before that program ran. It has the same
+   packages, but nothing of the root's memory.
+2. It has no channel to the host, and so no capabilities.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from wetware.base.process_calls import RUN_AS_COMMAND
+from wetware.errors import LocalError
+from wetware.wasm.component.linkage import MAX_IMPORTED_ITEMS
+from wetware.wasm.posix.component_files import share_files
+from wetware.wasm.python.program import PythonProgram
+from wetware.wasm.python.resumed import ResumedProgram
+from wetware.wasm.traps import trap
+from wetware.wasm.unsafe.component import ComponentImports
+
+if TYPE_CHECKING:
+    from wetware.wasm.caller import Caller, Guest
+    from wetware.wasm.python.loaded_interpreter import Runner
+    from wetware.wasm.streams.waker import Waker
+    from wetware.wasm.unsafe.store import Store
+
+__all__ = ["python_program"]
+
+
+def python_program(root: Caller) -> PythonProgram:
+    """Return the program for the Python children of a sandbox. Raises `LocalError`."""
+    program = root.program
+    assert isinstance(program, PythonProgram)
+    if isinstance(program, ResumedProgram) and not _has_command(program.runner):
+        raise LocalError(
+            "an earlier version of wetware saved this session, and its interpreter cannot be a subprocess: "
+            "run the code as a snippet, or start a new session"
+        )
+    return _ChildProgram(program, program.traceback_name(root))
+
+
+def _has_command(runner: Runner) -> bool:
+    with ComponentImports(
+        runner.linkage.engine, runner.component, MAX_IMPORTED_ITEMS, len(runner.modules)
+    ) as imports:
+        return any("process-start" in each.functions for each in imports.interfaces)
+
+
+class _ChildProgram(PythonProgram):
+    __slots__ = ("_name", "_original", "_root")
+
+    def __init__(self, root: PythonProgram, name: str) -> None:
+        super().__init__(root.bytecode, root.runner, root.cid, root.size, {})
+        self._root, self._name = root, name
+        self._original = root.state.program if isinstance(root, ResumedProgram) else root
+        self.reuse_files_of(self._original)
+        self._loaded, self._preloaded = self._original._loaded, self._original._preloaded  # noqa: SLF001 - the same class
+        self._to_load = self._original._to_load  # noqa: SLF001 - as above
+        self.gathers = self.can_talk = False
+
+    def traceback_name(self, _fiber: Caller) -> str:
+        return self._name
+
+    def module_code(self, asker: Waker, path: str) -> bytes | None:
+        return self._root.module_code(asker, path)
+
+    def begin_instance(self, fiber: Guest, store: Store) -> None:
+        assert fiber.posix is not None
+        fiber.application = RUN_AS_COMMAND
+        super().begin_instance(fiber, store)
+        share_files(fiber, fiber.posix.files)
+
+    def _snapshot_after_load(self, fiber: Guest, name: str) -> None:
+        # The image must belong to the original: one per sandbox would be memory that nothing pays for.
+        original = self._original
+        if (loaded := original._loaded) is not None and loaded.name == name:  # noqa: SLF001 - as above
+            self._loaded = loaded
+        else:
+            original._snapshot_after_load(fiber, name)  # noqa: SLF001 - as above
+
+    def wait_for_request(self, _fiber: Guest, _store: Store) -> None:
+        raise trap("a subprocess cannot wait for snippets")

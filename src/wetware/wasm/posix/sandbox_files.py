@@ -1,0 +1,70 @@
+"""The files that the processes of a sandbox share.
+
+They are the root process's own tree and file store. So they are charged to the root, whichever process wrote
+them, and are freed when the root ends. After that, calls fail with EIO.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from wetware.errors import LocalError
+from wetware.wasm.posix.component_view import ComponentView
+from wetware.wasm.posix.descriptions import access_flags
+from wetware.wasm.posix.host_streams import HostStream, Waiters
+from wetware.wasm.posix.mounts import Mounts
+from wetware.wasm.wasi2.descriptors import Descriptor, granted_directories, tree_of
+
+if TYPE_CHECKING:
+    from wetware.wasm.caller import Caller
+    from wetware.wasm.posix.descriptions import Description
+    from wetware.wasm.streams.inputs import Input
+    from wetware.wasm.streams.outputs import Output
+    from wetware.wasm.wasi2.file_store import FileStore
+
+__all__ = ["SandboxFiles"]
+
+
+class SandboxFiles:
+    """The files of one sandbox, given its live root process. Raises `LocalError` if that has no tree.
+
+    Attributes:
+        lock: The sandbox's re-entrant lock.
+        store: The store of the granted directories and volumes, if there are any.
+        grants: Their absolute paths.
+    """
+
+    __slots__ = ("_waiters", "directories", "grants", "lock", "mounts", "root", "store", "tree")
+
+    def __init__(self, root: Caller) -> None:
+        if (tree := tree_of(root)) is None:
+            raise LocalError("only a Python program can have subprocesses; run the command in a sandbox")
+        self.root, self.tree, self.lock = root, tree, tree.lock
+        self.store: FileStore | None = root.handles.files
+        self.directories = granted_directories(root)
+        self.mounts = Mounts(tree, self.store, self.directories)
+        self.grants = [path or "/" for path in self.mounts.grants]
+        self._waiters = Waiters(root)
+        root.handles.shared = ComponentView(tree, self.mounts, self.directories, is_root=True)
+
+    def open_pipe(self) -> int:
+        """Create a pipe, and return the tree's descriptor for its read end. Requires the lock."""
+        self.tree.get_open_file(self.tree.roots[0])  # this fails once the root, which would pay, has ended
+        return self.tree.open_pipe(watched=False)
+
+    def stream(
+        self, source: Input | None, output: Output | None, *, owned: bool = False, counted: bool = True
+    ) -> Description:
+        """Return a description for streams of the engine. Raises `FileError`.
+
+        Args:
+            source: The input, if any.
+            output: The output, if any.
+            owned: Whether the streams are closed with the description.
+            counted: Whether the root's output limit applies. A write beyond it raises `EndOfProcess`.
+        """
+        flags = access_flags(read=source is not None, write=output is not None)
+        with self.lock:
+            descriptor = Descriptor(self.tree, self.open_pipe(), flags)
+            payer = self.root if counted else None
+            return HostStream(descriptor, source, output, waiters=self._waiters, payer=payer, owned=owned)

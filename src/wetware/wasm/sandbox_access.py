@@ -1,0 +1,123 @@
+"""The operations with which the host reaches into a sandbox: plain messages, which can cross to a worker."""
+
+from __future__ import annotations
+
+import stat
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol, TypeAlias
+
+if TYPE_CHECKING:
+    from wetware.wasm.streams.inputs import Input
+    from wetware.wasm.streams.outputs import Output
+
+__all__ = [
+    "CHUNK_BYTES",
+    "PAGE_ENTRIES",
+    "CommandRequest",
+    "FileInfo",
+    "FileOperation",
+    "FileReply",
+    "FileRequest",
+    "SandboxAccess",
+    "StartedCommand",
+    "bytes_of",
+    "text_of",
+]
+
+CHUNK_BYTES: Final = 256 << 10
+"""The maximum content of one message."""
+PAGE_ENTRIES: Final = 500
+"""The maximum number of directory entries in one message."""
+
+FileOperation: TypeAlias = Literal["read", "create", "write", "stat", "list", "mkdir", "remove", "rename"]
+
+
+def text_of(name: bytes | memoryview) -> str:
+    """Decode a path or an argument, as `os.fsdecode` does in a UTF-8 locale."""
+    return str(name, "utf-8", "surrogateescape")
+
+
+def bytes_of(name: str) -> bytes:
+    """Undo `text_of`."""
+    return name.encode(errors="surrogateescape")
+
+
+class FileInfo(NamedTuple):
+    """A file or directory of a sandbox.
+
+    Attributes:
+        name: The last part of its path.
+        mode: Its type and permission bits, as in `os.stat`.
+        size: Its size in bytes.
+        modified: The Unix time of its last change.
+    """
+
+    name: str
+    mode: int
+    size: int
+    modified: float
+
+    @property
+    def is_dir(self) -> bool:
+        """Whether it is a directory."""
+        return stat.S_ISDIR(self.mode)
+
+
+class FileRequest(NamedTuple):
+    """An operation on a path. Nothing stays open afterwards.
+
+    - "read" returns `CHUNK_BYTES` from `offset`, or fewer at the end of the file.
+    - "create" creates or truncates the file, and writes `content`; "write" writes it at `offset`.
+    - "stat" returns one entry, and follows links.
+    - "list" returns at most `PAGE_ENTRIES` entries from `offset` on. If more may follow, the content is the
+      next offset, in 8 little-endian bytes.
+    - "mkdir" creates one directory; "remove" removes a file, a link or an empty directory.
+    - "rename" moves `path` to `target`.
+    """
+
+    operation: FileOperation
+    path: str
+    offset: int = 0
+    content: bytes = b""
+    target: str = ""
+
+
+class FileReply(NamedTuple):
+    """The outcome of a `FileRequest`. `errno` is a Linux error number, or 0."""
+
+    errno: int = 0
+    content: bytes = b""
+    entries: tuple[FileInfo, ...] = ()
+
+
+class CommandRequest(NamedTuple):
+    """A command to start. `env` is added to the sandbox's, and an empty `cwd` means "/"."""
+
+    argv: tuple[str, ...]
+    env: dict[str, str]
+    cwd: str
+
+
+class StartedCommand(Protocol):
+    """A command that the host has started."""
+
+    @property
+    def pid(self) -> int:
+        """The number by which the sandbox's programs know its first process."""
+
+    def signal(self, number: int) -> None:
+        """Send a signal to its process group, if any process is left in it."""
+
+    async def wait(self) -> int:
+        """Return its exit code, or 128 plus a signal's number. Also returns if the sandbox ends."""
+
+
+class SandboxAccess(Protocol):
+    """A sandbox, in this process or in a worker."""
+
+    async def file(self, request: FileRequest) -> FileReply:
+        """Perform an operation with the rights of the sandbox's own programs."""
+
+    async def start(
+        self, request: CommandRequest, stdin: Input, stdout: Output, stderr: Output
+    ) -> StartedCommand:
+        """Start a command. Raises `OSError`. Each stream is closed once no process has it open."""

@@ -1,0 +1,47 @@
+"""A kept sandbox's commands outlive their client, and keep the sandbox awake."""
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
+
+from wetware.errors import BrokenError, RemoteError
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+
+
+async def test_command_can_be_attached_to_through_another_node(tmp_path, monkeypatch):
+    monkeypatch.setattr("wetware.kept.node.awake.BUSY_WAIT_SECONDS", 0.01)
+    async with kept_cluster(tmp_path, 2) as cluster:
+        box = await new_sandbox(await sandboxes_of(cluster), "pass", env={"WORD": "got"})
+        far = (await sandboxes_of(cluster, number=1))[box.id]
+        await box.pause()
+        argv = ["python", "-c", "import os; print(os.environ['WORD'], input()); raise SystemExit(3)"]
+        started = await box.commands.start(argv)
+        assert [(each.pid, each.argv) for each in await far.list_commands()] == [(started.pid, argv)]
+        with pytest.raises(RemoteError, match=f"pid {started.pid}"):
+            await far.pause()
+        attached = await far.attach(started.pid)
+        await attached.write("it\n")
+        for command in attached, started:
+            assert b"".join([each.stdout async for each in command]) == b"got it\n"
+            assert await command.wait() == 3
+        with pytest.raises(ProcessLookupError):
+            await far.attach(started.pid)
+        assert (
+            await far.commands.run(["python", "-c", "print('x' * 900_000)"])
+        ).stdout == "x" * 900_000 + "\n"
+        assert await far.pause()
+
+
+async def test_client_that_does_not_read_cannot_block_a_command_and_is_told_of_the_gap(tmp_path, monkeypatch):
+    monkeypatch.setattr("wetware.kept.node.commands.READER_WAIT_SECONDS", 0.01)
+    async with kept_cluster(tmp_path) as cluster:
+        box = await new_sandbox(await sandboxes_of(cluster))
+        command = await box.commands.start(["python", "-c", "print('x' * 2_000_000)"])
+        assert await command.wait() == 0
+        with pytest.raises(BrokenError, match="was dropped"):
+            await anext(aiter(command))
+        waiting = await box.commands.start(["python", "-c", "input()"])
+        await box.kill()
+        with pytest.raises(BrokenError, match="has ended"):
+            await waiting.wait()

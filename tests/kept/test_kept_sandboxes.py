@@ -1,0 +1,212 @@
+"""A kept sandbox sleeps, wakes, expires, and stays within the rights of its account."""
+
+import asyncio
+import socket
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
+from tenant_cluster import TENANT
+
+from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
+from wetware.kept.client import KeptSandboxes
+from wetware.kept.records import NoSandboxError, SandboxOptions
+from wetware.process.reasons import Limit
+
+pytestmark = PYTHON_GUESTS
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("isolation", ["shared", "process"])
+async def test_idle_sandbox_has_no_process_and_wakes_with_its_state(tmp_path, isolation):
+    async with kept_cluster(tmp_path) as cluster:
+        cluster.templates[""] = {"isolation": isolation}
+        boxes = await sandboxes_of(cluster)
+        source = "import os; x = 41; open('f', 'w').write('kept'); os.environ['B'] = 'new'"
+        box = await new_sandbox(boxes, source, idle=0.05, env={"A": "a", "B": "b"}, metadata={"k": "v"})
+        await until(lambda: not cluster.nodes[0].ps())
+        (info,) = await boxes.list()
+        assert (info.awake, info.paused, info.metadata, info.saved > 0) == (False, False, {"k": "v"}, True)
+        result = await box.run("[x + y, open('f').read(), os.getenv('A'), os.getenv('B')]", values={"y": 1})
+        assert (result.value, box.notice) == ([42, "kept", "a", "new"], "")
+        await box.kill()
+        assert await boxes.list() == []
+        with pytest.raises(NoSandboxError):
+            await box.run("x")
+
+
+async def test_output_arrives_while_the_code_runs_and_cancelling_keeps_the_state(tmp_path):
+    async with kept_cluster(tmp_path) as cluster:
+        box, seen = await new_sandbox(await sandboxes_of(cluster)), []
+        source = "import time; x = 1; print('early'); time.sleep(600)"
+        running = asyncio.create_task(box.run(source, on_output=lambda *each: seen.append(each)))
+        await until(lambda: seen)
+        running.cancel()
+        assert seen.pop() == ("stdout", b"early\n")
+        source = "print('a'); time.sleep(0.02); print('b', end=''); x"
+        assert (await box.run(source, on_output=lambda _, data: seen.append(data))).value == 1
+        assert b"".join(seen) == b"a\nb"
+
+
+@pytest.mark.slow
+async def test_creating_and_forking_can_be_repeated_and_forks_are_independent(tmp_path):
+    async with kept_cluster(tmp_path) as cluster:
+        boxes = await sandboxes_of(cluster)
+        first, second = await asyncio.gather(boxes.create(key="k"), boxes.create(key="k"))
+        assert first == second
+        box = boxes[first.id]
+        await box.run("import random; x = 1")
+        forks = [await box.fork(key="k")]
+        assert await box.fork(key="k") == forks[0]
+        assert [await box.pause(), await box.pause()] == [True, False]
+        forks.append(await box.fork())
+        await box.kill()
+        values = set()
+        for fork in forks:
+            await boxes[fork.id].pause()
+            values.add((await boxes[fork.id].run("x + random.random()")).value)
+        assert [int(each) for each in values] == [1, 1]
+        listed = await boxes.list(limit=1)
+        listed += await boxes.list(after=listed[0].id)
+        assert [each.id for each in listed] == sorted(each.id for each in forks)
+
+
+@pytest.mark.slow
+async def test_timeout_kills_or_pauses_a_sandbox(tmp_path):
+    async with kept_cluster(tmp_path) as cluster:
+        boxes = await sandboxes_of(cluster)
+        killed, paused = await new_sandbox(boxes), await new_sandbox(boxes, "x = 1", on_timeout="pause")
+        running = asyncio.create_task(killed.run("import time; time.sleep(600)"))
+        seen = []
+        source = "import time; x = 2; print(); time.sleep(600)"
+        interrupted = asyncio.create_task(paused.run(source, on_output=lambda *each: seen.append(each)))
+        await until(lambda: seen)
+        await killed.set_timeout(0.05)
+        await paused.set_timeout(0.05)
+        with pytest.raises(NoSandboxError):
+            await running
+        with pytest.raises(BrokenError, match="its timeout ended"):
+            await interrupted
+        await until(lambda: not cluster.nodes[0].ps())
+        assert [(each.id, each.paused, each.expires) for each in await boxes.list()] == [(paused.id, True, 0)]
+        assert (await paused.resume(600)).expires
+        assert (await paused.run("x")).value == 2
+
+
+@pytest.mark.slow
+async def test_sandbox_whose_process_ends_continues_from_its_checkpoint_and_says_so_once(
+    tmp_path, monkeypatch
+):
+    async with kept_cluster(tmp_path) as cluster:
+        with monkeypatch.context() as patch:
+            patch.setattr("wetware.kept.node.awake.CHECKPOINT_SECONDS", 0)
+            box = await new_sandbox(await sandboxes_of(cluster), "x = 1")
+            while not (await box.info()).saved:  # noqa: ASYNC110 - there is no event for it
+                await asyncio.sleep(0.01)
+        assert (await box.run("x = 2; raise SystemExit(3)")).exit_code == 3
+        assert "last saved state" in box.notice
+        assert ((await box.run("x")).value, box.notice) == (1, "")
+        cluster.nodes[0].find(cluster.nodes[0].ps()[0].pid).kill()
+        await until(lambda: not cluster.kept[0].keeper().awake)
+        assert (await box.run("x")).value == 1
+        assert "killed" in box.notice
+
+
+@pytest.mark.slow
+async def test_thread_keeps_a_sandbox_awake(tmp_path):
+    async with kept_cluster(tmp_path) as cluster:
+        source = "import threading as t; e = t.Event(); w = t.Thread(target=e.wait); w.start()"
+        box = await new_sandbox(await sandboxes_of(cluster), source)
+        with pytest.raises(RemoteError, match="threads are still running"):
+            await box.pause()
+        assert (await box.run("e.set(); w.join()")).ok
+        assert await box.pause()
+
+
+@pytest.mark.slow
+async def test_sandbox_with_a_connection_is_saved_but_stays_awake(tmp_path, monkeypatch):
+    monkeypatch.setattr("wetware.kept.node.interpreter._OPERATOR_ARGUMENTS", ("tcp",))
+    async with kept_cluster(tmp_path) as cluster:
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            host, port = server.getsockname()
+            cluster.templates[""] = {"tcp": [f"{host}:{port}"]}
+            source = f"import socket; s = socket.create_connection(({host!r}, {port}))"
+            box = await new_sandbox(await sandboxes_of(cluster), source, idle=0.05)
+            while not (info := await box.info()).saved:  # noqa: ASYNC110 - there is no event for it
+                await asyncio.sleep(0.01)
+            assert info.awake
+            assert (await box.run("s.sendall(b'x'); s.close()")).ok
+        await until(lambda: not cluster.nodes[0].ps())
+
+
+@pytest.mark.slow
+async def test_sandboxes_take_turns_within_the_accounts_processes_and_are_purged(tmp_path):
+    async with kept_cluster(
+        tmp_path, ada=f"{TENANT}\nlimits = {{ processes = 1 }}", op='grant = "all"'
+    ) as cluster:
+        boxes = await sandboxes_of(cluster)
+        both = [await new_sandbox(boxes, f"x = {number}") for number in range(2)]
+        assert [(await box.run("x")).value for box in both] == [0, 1]
+        account, blobs = str(cluster.keys["ada"].peer), await cluster.blob_store()
+        assert blobs.usage()[account]
+        await (await cluster.login("op")).accounts.purge(id=account)
+        await until(lambda: not cluster.nodes[0].ps())
+        assert (await boxes.list(), blobs.usage().get(account, 0)) == ([], 0)
+
+
+async def test_kept_sandbox_is_bound_by_its_template_and_its_accounts_policy(tmp_path):
+    async with kept_cluster(tmp_path, ada=f"{TENANT}\nlimits = {{ jobs = 1000, sandboxes = 2 }}") as cluster:
+        cluster.templates |= {"short": {"step_limits": {"deadline": 0.05}}, "online": {"network": True}}
+        boxes = await sandboxes_of(cluster)
+        with pytest.raises(RemoteError, match="network access"):
+            await boxes.create("online")
+        with pytest.raises(LimitError, match="1000 bytes"):
+            await boxes.create(metadata={"a": "x" * 1000})
+        assert await boxes.list() == []
+        box, unused = [await new_sandbox(boxes, template="short") for _ in range(2)]
+        with pytest.raises(LimitError, match="2 sandboxes"):
+            await boxes.create()
+        result = await box.run("import time; time.sleep(600)", timeout=600)
+        assert result.reason == Limit("deadline", 0.05, 0.05)
+        await unused.pause()
+        del cluster.templates["short"]
+        with pytest.raises(RemoteError, match="no template"):
+            await unused.run("1")
+        assert (await unused.info()).paused
+        cluster.nodes[0].guests.revoke(cluster.keys["ada"].peer, "revoked")
+        with pytest.raises(RemoteError, match="revoked"):
+            await box.info()
+
+
+async def test_sandbox_id_gives_no_access(tmp_path):
+    """Neither to another account, nor to the holder of the access to another sandbox."""
+    async with kept_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
+        boxes = await sandboxes_of(cluster)
+        own, other = await boxes.create(), await boxes.create()
+        narrow = KeptSandboxes(cluster.kept[0].for_token(cluster.keys["ada"].peer, only=own.id))
+        box = narrow[own.id]
+        assert (await box.run("1")).value == 1
+        for stranger in narrow, await sandboxes_of(cluster, "bob"):
+            with pytest.raises(NoSandboxError):
+                await stranger[other.id].run("1")
+        for call in narrow.create, narrow.list, box.kill, box.fork, box.pause, lambda: box.set_timeout(None):
+            with pytest.raises(RemoteError, match="one sandbox"):
+                await call()
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        b"3",
+        b"[" * 9000,
+        b'{"env":[]}',
+        b'{"env":{"a=":""}}',
+        b'{"timeout":NaN}',
+        b'{"template":1}',
+        b" " * 20_000,
+    ],
+    ids=range(7),
+)
+def test_invalid_options_are_refused(content):
+    with pytest.raises(LocalError):
+        SandboxOptions.from_client(memoryview(content))

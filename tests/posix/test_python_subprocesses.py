@@ -1,0 +1,159 @@
+"""`subprocess`, `multiprocessing` and the `python` command in Python guests."""
+
+import subprocess
+import sys
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from python_programs import PRELUDE, PROGRAMS
+
+from wetware import Node
+from wetware.wasm.python.command_files import shell_commands
+
+pytestmark = PYTHON_GUESTS
+needs_shell = pytest.mark.skipif(not shell_commands(), reason="the shell package is not installed")
+
+
+@pytest.fixture
+async def node():
+    async with Node() as running:
+        yield running
+
+
+@pytest.fixture
+async def session(node):
+    async with node.interpreter() as python:
+        await value_of(python, PRELUDE)
+        yield python
+
+
+async def value_of(runner, source, **options):
+    result = await runner.run(source, **options)
+    assert result.ok, result.stderr
+    return result.value
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", PROGRAMS)
+@pytest.mark.parametrize("isolation", ["shared", "process"])
+async def test_program_behaves_as_on_linux(node, name, isolation):
+    source, expected = PROGRAMS[name]
+    result = await node.run(PRELUDE + source, isolation=isolation, limits={"deadline": 300})
+    assert result.stdout.split() == expected.split(), result.stderr
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("name", PROGRAMS)
+def test_expected_output_is_that_of_linux(name, tmp_path, monkeypatch):
+    source, expected = PROGRAMS[name]
+    monkeypatch.setenv("TMPDIR", str(tmp_path.parent))
+    printed = subprocess.check_output([sys.executable, "-c", PRELUDE + source], text=True)
+    assert printed.split() == expected.split()
+
+
+async def test_child_has_neither_the_capabilities_nor_the_requests_of_its_session(node):
+    child = """
+import asyncio, sys
+from wetware.guest import host, session
+print(repr(sys.stdin.read()), repr(host.read_request()), host.read_input(99), "python" in dir())
+async def call():
+    await session.granted("record")("child")
+asyncio.run(call())
+"""
+    calls = []
+    async with node.interpreter(capabilities={"record": calls.append}) as python:
+        source = (
+            f"{PRELUDE}await record('root')\ndone = python('-c', {child!r})\n[done.returncode, done.stdout]"
+        )
+        assert await value_of(python, source, stdin="typed") == [1, "'typed' '' b'' False\n"]
+    assert calls == ["root"]
+
+
+@pytest.mark.slow
+async def test_background_output_stays_out_of_replies(session):
+    noise = "os.write(2, b'.')\nwhile True: os.write(1, b'noise'); time.sleep(0.0002)"
+    await value_of(session, f"child = start({noise!r}, stderr=PIPE); child.stderr.read(1)")
+    for _ in range(5):
+        result = await session.run("write('/big', 'x' * 3_000_000); 'y' * 500_000")
+        assert result.files == {"big": b"x" * 3_000_000}
+        assert (result.value, result.stdout.replace("noise", "")) == ("y" * 500_000, "")
+
+
+@pytest.mark.slow
+async def test_interrupt_kills_only_what_its_snippet_started(session, monkeypatch):
+    monkeypatch.setattr("wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS", 30.0)
+    await value_of(session, "earlier = start('time.sleep(999)')")
+    assert not (await session.run("later = start('time.sleep(999)'); later.wait()", timeout=3)).ok
+    assert await value_of(session, "[later.wait(), earlier.poll()]") == [-9, None]
+
+
+@pytest.mark.slow
+async def test_forked_session_keeps_exit_codes_and_semaphores_and_starts_children(session):
+    source = """
+import multiprocessing
+ended = start("sys.exit(3)", stdout=PIPE)
+ended.stdout.read()
+count, copy = multiprocessing.Semaphore(0), os.dup(1)
+def increase():
+    (child := multiprocessing.Process(target=count.release)).start()
+    child.join()
+    return count.get_value()
+increase()
+"""
+    assert await value_of(session, source) == 1
+    async with (await session.fork())[0] as other:
+        assert await value_of(other, "[ended.wait(), increase()]") == [3, 2]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("pool", ["multiprocessing.Pool", "concurrent.futures.ProcessPoolExecutor"])
+@pytest.mark.parametrize("processes", [0, 2])
+async def test_pools_have_processes_only_with_the_option(node, pool, processes):
+    source = f"""
+import concurrent.futures, multiprocessing, os
+PARENT = os.getpid()
+def is_apart(_):
+    return os.getpid() != PARENT
+with {pool}() as pool:
+    found = list(pool.map(is_apart, range(3)))
+found
+"""
+    assert await value_of(node, source, env={"WW_POOL_PROCESSES": str(processes)}) == [processes > 0] * 3
+
+
+@pytest.mark.slow
+async def test_preloaded_module_sees_the_pid_of_a_child(node):
+    code = "from multiprocessing.util import Finalize; Finalize(None, print, ['ran'], exitpriority=0)"
+    source = f"{PRELUDE}python('-c', {code!r}).stdout"
+    assert await value_of(node, source, imports=["multiprocessing.util"]) == "ran\n"
+
+
+@pytest.mark.slow
+async def test_pip_as_a_subprocess_says_how_to_install(session):
+    code = "import os; os.execvp('p' + 'ip', ['p', 'install', 'tea'])"
+    assert "`%pip install tea`" in await value_of(session, f"python('-c', {code!r}, stderr=STDOUT).stdout")
+
+
+@needs_shell
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("source", "printed"),
+    [
+        ("word = 'hi'\n!echo {word} | python -c 'print(input().upper())'", "HI\n"),
+        ("lines = !echo a; echo b >&2\nprint(lines)", "['a', 'b']\n"),
+        ("%%bash\nfor n in {1..2}; do\n  echo $n\ndone", "1\n2\n"),
+        ("!pip list > saved\n!pip list | cat - saved | grep -c Package", "2\n"),
+        ("!python -m venv v && . v/bin/activate && pip list | grep -c Package; deactivate", "1\n"),
+        ("print(os.system('echo a; exit 3'), os.popen('echo b').read())", "a\n768 b\n\n"),
+    ],
+)
+async def test_shell_lines(session, source, printed):
+    result = await session.run(source)
+    assert (result.stderr, result.stdout) == ("", printed)
+
+
+async def test_long_repr_says_what_was_omitted(node):
+    shown = (await node.run("class A: __repr__ = lambda _: 'a' + '.' * 20_000 + 'z'\nA()")).value_repr
+    assert (shown[0], shown[-1]) == ("a", "z")
+    assert "[... 10052 characters omitted ...]" in shown
+    assert len(shown) <= 10_000

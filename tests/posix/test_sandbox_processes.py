@@ -1,0 +1,229 @@
+"""The subprocesses of a sandbox in the process table, and under the sandbox's limits."""
+
+import asyncio
+
+import pytest
+from isolated_node import BOTH_WAYS
+
+from wetware import Limits, Node, Tcp, Usage, leash
+from wetware.errors import LocalError
+from wetware.wasm.python.command_files import shell_commands
+
+needs_shell = pytest.mark.skipif(not shell_commands(), reason="the shell package is not installed")
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("isolation", BOTH_WAYS)]
+
+PRELUDE = """
+import os, subprocess, sys
+def start(code, **options):
+    return subprocess.Popen([sys.executable, "-c", code], **options)
+def sleeper():
+    return start("import time; time.sleep(600)")
+"""
+FILL = """
+started = []
+try:
+    while len(started) < 10:
+        started.append(sleeper())
+except OSError as error:
+    print(len(started), type(error).__name__)
+"""
+
+
+@pytest.fixture
+async def node():
+    async with Node() as node:
+        yield node
+
+
+async def until(condition):
+    async with asyncio.timeout(60):
+        while not condition():  # noqa: ASYNC110 - the process table has no event for this
+            await asyncio.sleep(0.01)
+
+
+async def test_subprocess_is_listed_paused_and_ended_with_its_sandbox(node, isolation):
+    async with node.interpreter(isolation=isolation) as session:
+        assert (await session.run(PRELUDE + "a, b = sleeper(), sleeper()")).ok
+        root, first, second = node.ps()
+        assert (first.ppid, first.name, first.args[0]) == (root.pid, "python3", "-c")
+        node.find(first.pid).kill()
+        assert (await session.run("a.wait()")).value == -9
+        node.find(root.pid).pause()
+        assert [(each.pid, each.state) for each in node.ps()[1:]] == [(second.pid, "paused")]
+        node.find(root.pid).resume()
+        assert "paused" not in [each.state for each in node.ps()]
+        memory = node.find(root.pid).executor.memory
+    await until(lambda: not node.ps())
+    assert memory.committed == 0
+
+
+@pytest.mark.parametrize("limit", [{"children": 2}, {"total_processes": 3}, {"subprocesses": 2}], ids=str)
+async def test_subprocesses_count_against_process_limits(node, isolation, limit):
+    again = "started[0].kill(); started[0].wait(); [start('pass').wait() for _ in range(3)]"
+    result = await node.run(PRELUDE + FILL + again, limits=limit, isolation=isolation)
+    assert (result.stdout, result.value) == ("2 BlockingIOError\n", [0, 0, 0]), result.stderr
+
+
+async def test_limit_turns_subprocesses_off(node, isolation):
+    result = await node.run(PRELUDE + "sleeper()", limits=Limits(subprocesses=0), isolation=isolation)
+    assert "PermissionError" in result.stderr
+    assert "subprocesses are turned off" in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("limit", "value", "code"),
+    [
+        ("cpu", 0.4, "sum(range(200_000))"),
+        ("total_cpu", 0.4, "sum(range(200_000))"),
+        ("output", 10_000, "print('x' * 3000)"),
+    ],
+)
+async def test_limits_cover_the_whole_tree(node, isolation, limit, value, code):
+    source = f"{PRELUDE}while not start({code!r}).wait(): pass\nsleeper().wait()"
+    result = await node.run(source, limits={limit: value}, isolation=isolation)
+    assert result.reason.which == limit.replace("_", "-")
+
+
+async def test_memory_is_shared_and_returned(node, isolation):
+    source = """
+hold = "x = bytes(50 << 20); print(flush=True); input()"
+def holder():
+    child = start(hold, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    return child, bool(child.stdout.readline())
+(first, fits), (second, also_fits) = holder(), holder()
+first.communicate(b"\\n")
+[fits, also_fits, second.wait(), holder()[1]]
+"""
+    result = await node.run(PRELUDE + source, limits=Limits(memory="128MiB"), isolation=isolation)
+    assert result.value == [True, False, 1, True], result.stderr
+
+
+async def test_busy_child_does_not_keep_its_parent_from_killing_it(node, isolation):
+    source = """
+child = start("print(flush=True)\\nwhile True: pass", stdout=subprocess.PIPE)
+child.stdout.readline()
+import time; time.sleep(0.05)
+child.terminate()
+child.wait()
+"""
+    assert (await node.run(PRELUDE + source, isolation=isolation)).value == -15
+
+
+async def test_step_limit_covers_subprocesses_also_between_steps(node, isolation):
+    async with node.interpreter(step_limits={"cpu": 0.4}, isolation=isolation) as session:
+        await session.run(PRELUDE)
+        result = await session.run("subprocess.run([sys.executable, '-c', 'while True: pass'])")
+        assert result.reason.which == "cpu"
+        assert (await session.run("child = start('while True: pass')")).ok
+        await until(lambda: not session.alive)
+        assert session.ended.which == "cpu"
+
+
+async def test_running_subprocess_prevents_saving(node, isolation):
+    async with node.interpreter(isolation=isolation) as session:
+        await session.run(PRELUDE + "child = sleeper()")
+        with pytest.raises(LocalError, match=r"python3 -c import time; time.sleep\(600\) \(pid \d+\)"):
+            await session.fork()
+        await session.run("child.kill(); child.wait()")
+        (copy,) = await session.fork()
+        async with copy:
+            assert (await copy.run("start('exit(3)').wait()")).value == 3
+
+
+async def test_own_bin_folder_hides_no_command(node, isolation):
+    source = """
+found = os.path.exists("/bin/python3"), os.listdir("/")
+os.mkdir("bin")
+with open("bin/tool", "w") as file:
+    file.write("#!/bin/python3\\nimport sys; print(sys.argv)")
+os.chmod("bin/tool", 0o755)
+[*found, subprocess.check_output(["tool", "x"], text=True)]
+"""
+    result = await node.run(PRELUDE + source, isolation=isolation)
+    assert result.value == [True, [], "['/bin/tool', 'x']\n"], result.stderr
+
+
+@needs_shell
+@pytest.mark.parametrize(
+    ("command", "message"),
+    [
+        ("f() { f | f; }; f", "fork: Cannot allocate memory"),
+        ("f() { f | f & }; f; while :; do :; done", "fork: Cannot allocate memory"),
+        ("yes > file", "No space left"),
+        ("yes > /tmp/file", "No space left"),
+        ("cat /dev/zero | sort", "memory limit"),
+    ],
+)
+async def test_runaway_command_ends_at_a_limit_while_others_go_on(node, isolation, command, message):
+    limits = Limits(memory="56MiB", cpu=1 if "fork" in message else 20, deadline=200)
+    async with node.interpreter() as other:
+        source = f"import os; os.system({command!r})"
+        runaway = asyncio.ensure_future(node.run(source, limits=limits, isolation=isolation))
+        while not (await asyncio.wait([runaway], timeout=0.05))[0]:
+            assert (await other.run("1 + 1")).value == 2
+    assert message in f"{runaway.result().reason} {runaway.result().stderr}"
+    await until(lambda: not node.ps())
+
+
+@needs_shell
+async def test_100_mb_pass_through_bash_tools_and_python(node, isolation):
+    source = """
+import zlib
+copy = "import shutil, sys; shutil.copyfileobj(sys.stdin.buffer, sys.stdout.buffer)"
+check = "import sys, zlib\\nc = 0\\nwhile b := sys.stdin.buffer.read(65536): c = zlib.crc32(b,c)\\nprint(c)"
+line = 'cat | python -c "$1" | (tee /dev/null) | python -c "$2"'
+shell = subprocess.Popen(["bash", "-c", line, "bash", copy, check], stdin=-1, stdout=-1)
+sent = 0
+for _ in range(100):
+    shell.stdin.write(block := os.urandom(1_000_000))
+    sent = zlib.crc32(block, sent)
+int(shell.communicate()[0]) == sent
+"""
+    result = await node.run(PRELUDE + source, limits=Limits(deadline=300), isolation=isolation)
+    assert result.value is True, result.stderr
+
+
+async def test_child_has_the_network_of_its_parent_and_no_other_capability(node, isolation):
+    def greet(_reader, writer):
+        writer.write(b"x" * 5000)
+        writer.close()
+
+    child = """
+import socket
+print(len(socket.create_connection(("granted.test", 7)).makefile().read()), "secret" in globals())
+try:
+    socket.create_connection(("granted.test", 8))
+except PermissionError:
+    print("denied")
+"""
+    usage = Usage()
+    async with await asyncio.start_server(greet, "127.0.0.1", 0) as server:
+        grant = f"granted.test:7=127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        options = {"tcp": grant, "capabilities": {"secret": lambda: 1}, "usage": usage}
+        async with node.interpreter(isolation=isolation, **options) as session:
+            result = await session.run(f"{PRELUDE}start({child!r}).wait(); other = sleeper()")
+            process = node.find(node.ps()[-1].pid)
+            assert (process.channel, process.direct_calls) == (None, None)
+    assert result.stdout == "5000 False\ndenied\n", result.stderr
+    assert usage.bytes >= 5000
+
+
+async def test_child_shares_the_leash_on_the_network(node, isolation):
+    connect = "import socket; socket.create_connection(('granted.test', 7)).close()"
+    async with await asyncio.start_server(lambda _, writer: writer.close(), "127.0.0.1", 0) as server:
+        grant = Tcp(f"granted.test:7=127.0.0.1:{server.sockets[0].getsockname()[1]}")
+        source = f"{PRELUDE}{connect}\n[start({connect!r}).wait() for _ in range(2)]"
+        result = await node.run(source, tcp=leash(grant, max_calls={"connect": 2}), isolation=isolation)
+    assert result.value == [0, 1], result.stderr
+
+
+async def test_command_whose_output_is_unread_delays_no_other(node, isolation):
+    copy = ["python", "-c", "import sys; sys.stdout.buffer.write(sys.stdin.buffer.read())"]
+    content = bytes(range(256)) * 3000
+    async with (
+        node.interpreter(isolation=isolation) as session,
+        await session.commands.start(["python", "-c", "while True: print('x' * 9999)"]),
+    ):
+        assert (await session.commands.run(copy, stdin=content)).stdout_bytes == content
+        with pytest.raises(FileNotFoundError, match="no command 'git'"):
+            await session.commands.run(["git"])

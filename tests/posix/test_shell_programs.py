@@ -1,0 +1,95 @@
+"""The POSIX layer in native/shell/, and what the recipes change in bash and the tools."""
+
+import subprocess
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+
+from wetware import Node
+from wetware.wasm.python.command_files import shell_commands
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.skipif(not shell_commands(), reason="needs `make.py data shell`")]
+
+# Each command, with the words that it prints on Linux.
+COMMANDS = {
+    "fork": {
+        "a=1; (a=2; (echo $a)); echo $a $(echo $(echo b))": "2 1 b",
+        "cat <(echo a) | while read x; do echo $x$x; done; >empty | cat; ls": "aa empty",
+        "coproc cat; echo a >&${COPROC[1]}; read -u ${COPROC[0]} x; echo $x": "a",
+        "echo 'echo $1 $(echo b)' >s; chmod +x s; ./s a; env ./s c": "a b c b",
+        "f() { : | return 3; echo $?; : | exit 4; echo $?; }; f": "3 4",
+        "f() { if (($1)); then f $(($1 - 1)); else (echo deep); fi; }; f 500": "deep",
+        "a=$(seq 200000); (echo ${#a})": "1288894",
+        """awk 'BEGIN { "echo a" | getline x; print x, system("exit 3") }'""": "a 3",
+    },
+    "signals": {
+        "yes | head -1; echo ${PIPESTATUS[@]}": "y 141 0",
+        "trap '' PIPE; yes 2>&- | head -1; [ $PIPESTATUS != 141 ] && echo survived": "y survived",
+        "trap 'echo caught; exit' USR1; kill -USR1 $$ & while :; do :; done": "caught",
+        "sleep 100 & kill -9 $!; wait $!; echo $?": "137",
+        "timeout 0.01 sleep 100; echo $?; timeout 100 false; echo $?": "124 1",
+        "read -t 0.01 < <(exec sleep 100); echo $?; kill $!": "142",
+    },
+    "files": {
+        "umask 027; touch a; mkdir b; stat --format=%a a b $(mktemp -p .)": "640 750 600",
+        "echo a >f; chmod 751 f; sed -i s/a/b/ f; cat f; stat -c %a f": "b 751",
+        "mkdir d; echo a >d/f; tar czf t d; rm --recursive d; tar xf t; grep -r a d": "d/f:a",
+        "mkdir -p a/b; realpath -m --relative-to=a/b c/d": "../../c/d",
+        "mkdir d; echo a >d/f; find . -type f -newermt 2000-01-01 -printf '%P %f %s\\n'": "d/f f 2",
+        "dd if=/dev/urandom of=f bs=1M count=1; dd if=f bs=1M count=1 | wc -c": "1048576",
+        "ls missing; echo $?": "2",
+    },
+    "text": {
+        "printf 'é\\nb,cd\\ne' | { read a; read -d, b; read -n1 c; tac; echo $c$b$a; }": "ed cbé",
+        "printf '%3000s\\nb\\nc' | { mapfile -n2 -t a; echo ${#a} ${a[1]}; cat; }": "3000 b c",
+        """awk 'BEGIN { print "a"; print "b" | "cat"; close("cat"); print "0.1" + "-2.5" }'""": "a b -2.4",
+        "echo a,b,c | cut --complement -d, -f2 >f; cat f; stat --printf='%s\\t' f f": "a,c 4 4",
+        "a=é; echo ${#a} ${a^}; echo é ü | wc -w; echo é | sed 's/./x/'": "1 É 2 x",
+        "echo a=12 | grep -oP '=\\K\\d+'; echo b | egrep 'a|b'": "12 b",
+        "diff <(echo a) <(echo b)": "1c1 < a --- > b",
+        "printf 'a b,c' | xargs -d, printf '[%s]'": "[a b][c]",
+        "printf 'd e\\nf\\n' | xargs -L1 echo x": "x d e x f",
+        "date -ud '2024-02-28 +2 days' +%F; date -ud 2024-01-01T03:00:00+02:00 +%T": "2024-03-01 01:00:00",
+        "seq -f %02g 2 | sort --reverse | split -d -l1; cat x00": "02",
+        """echo '{"a": "xy"}' | jq -r '.a | sub("x"; "z")'""": "zy",
+    },
+}
+
+
+@pytest.fixture
+async def session():
+    async with Node() as node, node.interpreter() as started:
+        yield started
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("subject", COMMANDS)
+async def test_commands_print_what_they_do_on_linux(session, subject):
+    for command, expected in COMMANDS[subject].items():
+        result = await session.commands.run(f"cd $(mktemp -d); {command}")
+        assert result.stdout.split() == expected.split(), (command, result.stderr)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("subject", COMMANDS)
+def test_the_expected_output_is_that_of_native_programs(tmp_path, subject):
+    environment = {"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8", "TMPDIR": str(tmp_path)}
+    for command, expected in COMMANDS[subject].items():
+        if "jq" not in command:  # most machines lack it
+            argv = ["bash", "-c", f"cd $(mktemp -d); {command}"]
+            result = subprocess.run(argv, env=environment, capture_output=True, text=True, check=False)
+            assert result.stdout.split() == expected.split(), command
+
+
+@pytest.mark.slow
+async def test_only_a_well_known_missing_command_gets_a_hint(session):
+    known, unknown = [await session.commands.run(name) for name in ("curl", "cur")]
+    assert known.exit_code == unknown.exit_code == 127
+    assert "hint: this sandbox has no curl: use Python's urllib" in known.stderr
+    assert "hint" not in unknown.stderr
+
+
+@pytest.mark.slow
+async def test_busybox_has_exactly_the_commands_that_are_installed_for_it(session):
+    listed = {name for name, module in shell_commands().items() if module.stem == "busybox"}
+    assert {"busybox", *(await session.commands.run("busybox --list")).stdout.split()} == listed

@@ -1,0 +1,40 @@
+"""In-process nodes with kept sandboxes, whose templates a test can change."""
+
+import asyncio
+import contextlib
+
+from tenant_cluster import TENANT, tenant_cluster
+
+from wetware.errors import LocalError
+
+
+@contextlib.asynccontextmanager
+async def kept_cluster(path, count=1, **entries):
+    async with tenant_cluster(path, count, **(entries or {"ada": TENANT})) as cluster:
+        cluster.templates = {"": {}}
+
+        async def template(_account, name):
+            if name not in cluster.templates:
+                raise LocalError(f"there is no template {name!r}")
+            return cluster.templates[name]
+
+        cluster.kept = [node.guests.features.kept for node in cluster.nodes]
+        for extension in cluster.kept:
+            extension.templates = template
+        yield cluster
+
+
+async def sandboxes_of(cluster, name="ada", number=0):
+    return (await cluster.login(name, number)).node.sandboxes
+
+
+async def new_sandbox(sandboxes, source="", **options):
+    box = sandboxes[(await sandboxes.create(**options)).id]
+    if source:
+        assert (await box.run(source)).ok
+    return box
+
+
+async def until(condition):
+    while not condition():  # noqa: ASYNC110 - there is no event for it
+        await asyncio.sleep(0.01)

@@ -1,0 +1,210 @@
+"""What a node enforces, whatever a gateway sends."""
+
+import asyncio
+import contextlib
+from types import SimpleNamespace
+
+import pytest
+from cluster_of_nodes import until
+
+from wetware import Cluster, Node, Policy, connect
+from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
+from wetware.kv.internal_records import InternalRecords
+from wetware.kv.server import RESERVED_PREFIX
+from wetware.schema.accounts_capnp import Accounts
+from wetware.schema.gateway_capnp import Gateway
+from wetware.tokens import pacing, service
+from wetware.tokens.client import TokenAdmin, TokenClient
+from wetware.tokens.credentials import Credential
+from wetware.tokens.errors import InvalidTokenError, NotFoundError, NotPermittedError
+from wetware.tokens.templates import Template
+
+ENTRIES = {
+    "operator": 'grant = "all"',
+    "gateway": 'grant = ["gateway"]',
+    "ada": 'grant = "tenant"\nlimits = { memory = "128MiB", deadline = 200 }',
+    "bob": 'grant = ["tenant", "store"]',
+}
+SHARED = {"accounts": "all", "isolation": "shared"}
+
+
+@pytest.fixture
+async def world(tmp_path):
+    keys, runtime = {name: ephemeral_key() for name in ENTRIES}, RuntimeDirectory(tmp_path / "run")
+
+    def policy(**changes):
+        tables = [
+            f'[accounts."{keys[n].peer}"]\nname = "{n}"\n{text}' for n, text in (ENTRIES | changes).items()
+        ]
+        return Policy.parse("\n".join(['[login]\npolicy = "only"', *tables]))
+
+    async def login(name):
+        return await (await stack.enter_async_context(connect(key=keys[name], runtime=runtime))).reached()
+
+    async def open_session(text):
+        return await TokenClient.open(gateway.capability("gateway", Gateway), Credential.parse(text))
+
+    async def session_of(name):
+        return await open_session((await admin.create_token(name, name)).secret)
+
+    async with (
+        Node(data=tmp_path / "node", blob_dir=tmp_path / "blobs") as node,
+        Cluster(node, runtime=runtime, policy=policy()) as cluster,
+        contextlib.AsyncExitStack() as stack,
+    ):
+        gateway, admin = await login("gateway"), TokenAdmin(await login("operator"))
+        functions = {each.__name__: each for each in (policy, login, open_session, session_of)}
+        yield SimpleNamespace(node=node, cluster=cluster, gateway=gateway, admin=admin, **functions)
+
+
+async def test_only_hashes_are_stored_where_only_operators_write(world):
+    token = await world.admin.create_token("one", "ada")
+    [item] = [each async for each in InternalRecords(world.node.features.kv.store.service).items("gateway/")]
+    assert token.secret[4:20] not in item.key + item.value.decode()
+    bob = await world.login("bob")
+    with pytest.raises(WetwareError):
+        await bob.store.put(RESERVED_PREFIX + item.key, b"{}")
+    for node in bob, world.gateway:
+        with pytest.raises(LocalError, match="granted no 'gateway:admin'"):
+            TokenAdmin(node)
+    with pytest.raises(LocalError, match="does not admit"):
+        await world.admin.create_token("stranger")
+
+
+async def test_key_of_a_gateway_reaches_nothing_without_a_token(world):
+    token = await world.admin.create_token("one", "ada")
+    assert [extra.name for extra in world.gateway.session.extra] == ["gateway"]
+    assert not world.gateway.session.exec
+    other = Credential.generate()
+    for text in other.text, other.access_token("a").replace(other.token, token.id):
+        with pytest.raises(InvalidTokenError):
+            await world.open_session(text)
+
+
+async def test_request_cannot_carry_a_grant_or_use_the_template_of_another(world):
+    await world.admin.set_template("hers", {"accounts": ["ada"]})
+    ada, bob = await world.session_of("ada"), await world.session_of("bob")
+    assert (await ada.call("templates"), await bob.call("templates")) == (["default", "hers"], ["default"])
+    with pytest.raises(NotFoundError, match="no template 'hers'"):
+        await bob.call("run", source="1", template="hers")
+    with pytest.raises(WetwareError, match="no template 'hers'"):
+        await bob.sandboxes.create("hers")
+    for extra in {"dirs": {"/": "/"}}, {"network": True}, {"isolation": "shared"}, {"seconds": 0}:
+        with pytest.raises(LocalError, match="invalid"):
+            await bob.call("run", source="1", **extra)
+    for method in "spec", "node", "add_token":
+        with pytest.raises(NotPermittedError):
+            await bob.call(method)
+
+
+async def test_template_and_policy_both_limit_a_run(world):
+    ada = await world.session_of("ada")
+    await world.admin.set_template("default", {**SHARED, "env": {"A": "b"}})
+    assert (await ada.call("run", source="import os; print(os.environ['A'])"))["stdout"] == "b\n"
+    await world.admin.set_template("default", {**SHARED, "step_limits": {"deadline": "50ms"}})
+    run = await ada.call("run", source="import time; time.sleep(20)", seconds=100)
+    assert run["limit"] == "deadline"
+    await world.admin.set_template("default", {**SHARED, "limits": {"memory": "200MiB"}})
+    with pytest.raises(LimitError, match="at most 128"):
+        await ada.call("run", source="1")
+    await world.admin.set_template("default", {**SHARED, "network": True})
+    with pytest.raises(LocalError, match="not granted this account network access"):
+        await ada.call("run", source="1")
+
+
+async def test_code_is_isolated_unless_its_template_says_otherwise(world):
+    ada, before = await world.session_of("ada"), len(world.node.ps())
+    assert (await world.node.features.tokens.sandbox_spec(ada.account, ""))["isolation"] == "process"
+    run = asyncio.create_task(ada.call("run", source="import time; time.sleep(1000)"))
+    while len(found := world.node.ps()) == before and not run.done():  # noqa: ASYNC110 - no event
+        await asyncio.sleep(0.05)
+    assert world.node.find(found[-1].pid).isolated
+    run.cancel()
+    await until(lambda: len(world.node.ps()) == before)
+
+
+async def test_node_limits_an_access_token_to_its_sandbox(world):
+    await world.admin.set_template("default", SHARED)
+    token = (await world.admin.create_token("one", "bob")).secret
+    full = await world.open_session(token)
+    first, second = [(await full.sandboxes.create()).id for _ in range(2)]
+    narrow = await world.open_session(Credential.parse(token).access_token(first))
+    assert (await narrow.sandboxes[first].run("1 + 1")).value == 2
+    stranger = await world.session_of("ada")
+    for request in [
+        narrow.sandboxes[second].info,
+        narrow.sandboxes.create,
+        narrow.sandboxes.list,
+        narrow.sandboxes[first].fork,
+        lambda: narrow.call("run", source="1"),
+        stranger.sandboxes[first].info,
+    ]:
+        with pytest.raises(WetwareError):
+            await request()
+
+
+@pytest.mark.parametrize("how", ["revoke", "deny", "purge", "gateway loses its grant"])
+async def test_session_ends_on_the_node(world, how):
+    token = await world.admin.create_token("one", "ada")
+    session = await world.open_session(token.secret)
+    if how == "revoke":
+        await world.admin.revoke(token.id)
+    elif how == "purge":
+        await (await world.login("operator")).session.accounts._as(Accounts).purge(id=token.account)
+    else:
+        world.cluster.use_policy(
+            world.policy(**({"ada": "deny = true"} if how == "deny" else {"gateway": ""}))
+        )
+    for request in lambda: session.call("templates"), session.sandboxes.list:
+        with pytest.raises(BrokenError):
+            await request()
+    with pytest.raises((InvalidTokenError, BrokenError)):
+        await world.open_session(token.secret)
+
+
+async def test_node_that_cannot_read_the_store_ends_its_sessions(world, monkeypatch):
+    assert service.MAX_UNCONFIRMED_SECONDS < 5
+    monkeypatch.setattr(service, "CHECK_INTERVAL_SECONDS", 0.01)
+    session, registry = await world.session_of("ada"), world.node.features.tokens.service().registry
+    answers = [await registry.tokens()]
+
+    async def answer_once(_):
+        return answers.pop() if answers else await asyncio.Event().wait()
+
+    monkeypatch.setattr(service, "MAX_UNCONFIRMED_SECONDS", 0.1)
+    monkeypatch.setattr(registry, "find_tokens", answer_once)
+    with pytest.raises(BrokenError, match="cannot reach the store"):
+        await session.call("ended")
+
+
+async def test_node_stops_checking_a_token_whose_sessions_were_released(world):
+    await (await world.session_of("ada")).call("templates")
+    tokens = world.node.features.tokens.service()
+    await until(tokens._watching.done)
+    assert not tokens._membranes
+
+
+async def test_runs_of_a_burst_take_turns_but_long_ones_hold_up_no_other(monkeypatch):
+    monkeypatch.setattr(pacing, "TURNS", 1)
+    pacer = pacing.Pacer()
+    async with pacer.turn(), pacer.turn():
+        pass
+    async with pacer.turn():
+        assert pacer._turns.locked(), "a turn was released twice"
+
+
+def test_invalid_templates_are_refused():
+    for table, reason in [
+        ({}, "who may use it"),
+        ({"accounts": "ada"}, "list of strings"),
+        ({**SHARED, "http": ["*"]}, "no key 'http'"),
+        ({**SHARED, "network": ["a.test"]}, "true or false"),
+        ({**SHARED, "isolation": "none"}, "invalid isolation"),
+        ({**SHARED, "limits": {"memory": "lots"}}, "memory"),
+        ({**SHARED, "step_limits": {"cpu": 0}}, "limit of 0"),
+        ({**SHARED, "idle": []}, "invalid duration"),
+    ]:
+        with pytest.raises(LocalError, match=reason):
+            Template.parse(table)
