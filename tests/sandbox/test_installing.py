@@ -174,6 +174,22 @@ async def test_interrupted_download_serves_the_next_attempt(monkeypatch):
     assert calls == [["tree"]]
 
 
+async def test_waiting_downloads_hold_no_thread(monkeypatch):
+    threads, done = set(), threading.Event()
+
+    def fetch(*_, **__):
+        threads.add(threading.current_thread())
+        done.wait(60)
+        return []
+
+    monkeypatch.setattr(installer, "fetch_index_wheels", fetch)
+    downloads = asyncio.gather(*(Installer(["tree"]).fetch(["tree"], []) for _ in range(10)))
+    await until(lambda: len(threads) == 2)
+    done.set()
+    assert all(await downloads)
+    assert len(threads) == 2
+
+
 async def test_native_modules_must_already_be_present(monkeypatch):
     wheels = [Wheel("fast", "1", "", {"fast.abi3.so": b"\0asm"})]
     monkeypatch.setattr(installer, "fetch_index_wheels", lambda *_, **__: wheels)

@@ -16,6 +16,7 @@ import logging
 import re
 import threading
 import zipfile
+from collections import deque
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Final
 
@@ -45,6 +46,7 @@ _REQUEST: Final = re.compile(
     rf"(?P<versions>(?:{_VERSION}(?:,{_VERSION}){{0,7}})?)"
 )
 _download_slots: Final = threading.Semaphore(2)
+_waiting: Final[deque[tuple[list[str], Collection[str], Future[bytes | str]]]] = deque()
 
 
 class Installer:
@@ -113,17 +115,29 @@ def _extras(requirement: str) -> set[str]:
 
 def _start_download(requirements: list[str], present: Collection[str]) -> asyncio.Future[bytes | str]:
     outcome: Future[bytes | str] = Future()
-
-    def download() -> None:
-        try:
-            with _download_slots:
-                outcome.set_result(_archive_or_refusal(requirements, present))
-        except BaseException as error:  # noqa: BLE001 - it is for the caller
-            outcome.set_exception(error)
-
-    # A program waits for the threads of a pool when it exits, which takes minutes if the index hangs.
-    threading.Thread(target=download, name="installer", daemon=True).start()
+    _waiting.append((requirements, present, outcome))
+    if _download_slots.acquire(blocking=False):
+        # A program waits for the threads of a pool when it exits, which takes minutes if the index hangs.
+        threading.Thread(target=_download_all, name="installer", daemon=True).start()
     return asyncio.wrap_future(outcome)
+
+
+def _download_all() -> None:
+    """Serve the waiting downloads, and then release the slot that the thread was started with."""
+    while True:
+        try:
+            requirements, present, outcome = _waiting.popleft()
+        except IndexError:
+            _download_slots.release()
+            # A download that arrived just before the release found no slot, and would wait forever.
+            if _waiting and _download_slots.acquire(blocking=False):
+                continue
+            return
+        if outcome.set_running_or_notify_cancel():
+            try:
+                outcome.set_result(_archive_or_refusal(requirements, present))
+            except BaseException as error:  # noqa: BLE001 - it is for the caller
+                outcome.set_exception(error)
 
 
 def _archive_or_refusal(requirements: list[str], present: Collection[str]) -> bytes | str:
