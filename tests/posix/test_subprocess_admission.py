@@ -50,6 +50,16 @@ async def test_subprocess_counts_for_the_account_and_ends_with_its_sandbox(node,
         assert (await child.monitor()).kind == "killed"
 
 
+@pytest.mark.slow
+async def test_program_with_a_data_segment_runs_in_a_worker(node):
+    program = b"""(module (import "wasi_snapshot_preview1" "proc_exit" (func $exit (param i32)))
+        (memory (export "memory") 1) (data (i32.const 1024) "*")
+        (func (export "_start") (call $exit (i32.load8_u (i32.const 1024)))))"""
+    source = "import os, subprocess; os.chmod('tool', 0o755); subprocess.call('./tool')"
+    result = await node.run(source, files={"tool": parse_text_format(program)}, isolation="process")
+    assert result.value == ord("*"), result.stderr
+
+
 async def test_program_is_charged_while_it_loads_and_runs(node, monkeypatch):
     async def load_slowly(self, source, load=CommandLoader.load):
         is_loading.set()

@@ -139,7 +139,7 @@ class Engine(NativeEngine):
         threads: Whether the engine may start threads for compilation.
 
     Attributes:
-        target: The machine that the engine compiles for.
+        target: The machine that the engine compiles for, as text for cache keys.
     """
 
     __slots__ = (
@@ -164,7 +164,7 @@ class Engine(NativeEngine):
         self.memories = memories or Memories()
         self._companions: tuple[Engine, ...] = ()
         self._deferred_stores: deque[Store] = deque()
-        self.target = PORTABLE_TARGET if interpreted else describe_target_machine()
+        self.target = f"{PORTABLE_TARGET} images=0" if interpreted else describe_target_machine()
         python, machine = memories is not None, os.uname().machine
         settings = EngineSettings(
             target=f"{machine}-unknown-linux-gnu" if portable else PORTABLE_TARGET if interpreted else "",
@@ -174,6 +174,7 @@ class Engine(NativeEngine):
             wasm_stack_bytes=PYTHON_STACK_BYTES if python else MAX_WASM_STACK_BYTES,
             stack_bytes=PYTHON_STACK_BYTES + MIB if python else FIBER_STACK_BYTES,
             threads=threads,
+            data_images=not interpreted,
         )
         self._stacks = Stacks(settings.stack_bytes)
         super().__init__(settings, self.memories.new_memory, self._stacks.new_stack)

@@ -63,6 +63,8 @@ class EngineSettings(NamedTuple):
         bounds_checks: Whether compiled code checks every access, instead of using guard pages and signals.
         wasm_stack_bytes, stack_bytes: The size of a guest's part of a stack, and of the whole stack.
         threads: Whether the engine may start threads for compilation.
+        data_images: Whether wasmtime merges a module's data segments into an image. For code that was not
+            loaded from a file, it then creates a memfd, which a confined worker cannot.
     """
 
     target: str
@@ -72,6 +74,7 @@ class EngineSettings(NamedTuple):
     wasm_stack_bytes: int
     stack_bytes: int
     threads: bool
+    data_images: bool
 
 
 class MemoryRequest(NamedTuple):
@@ -245,6 +248,7 @@ class NativeEngine:
             capi.config_signals_based_traps(config, False)
             capi.config_memory_reservation(config, 0)
             capi.config_memory_guard_size(config, 0)
+        capi.config_memory_init_cow(config, settings.data_images)
         capi.config_max_wasm_stack(config, settings.wasm_stack_bytes)
         capi.config_async_stack_size(config, settings.stack_bytes)
         if not settings.threads:
