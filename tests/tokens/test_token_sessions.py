@@ -2,10 +2,12 @@
 
 import asyncio
 import contextlib
+import json
 from types import SimpleNamespace
 
 import pytest
 from cluster_of_nodes import until
+from tiny_wheels import make_wheel
 
 from wetware import Cluster, Node, Policy, connect
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -125,6 +127,51 @@ async def test_code_is_isolated_unless_its_template_says_otherwise(world):
     await until(lambda: len(world.node.ps()) == before)
 
 
+@pytest.fixture
+def extras(tmp_path, monkeypatch):
+    """Replace the installed extras with one that has a tiny pandas, which needs a tiny numpy."""
+    folder = tmp_path / "extras"
+    index = {
+        make_wheel(folder / "wheels", name, files={f"{name}.py": "x = 7"}, requires=needs).name: needs
+        for name, needs in {"numpy": [], "pandas": ["numpy"]}.items()
+    }
+    (folder / "index").mkdir()
+    (folder / "index" / "tiny.json").write_text(json.dumps(index))
+    found = SimpleNamespace(submodule_search_locations=[folder])
+    monkeypatch.setattr("wetware.wasm.python.data_package.find_spec", lambda _: found)
+
+
+@pytest.mark.usefixtures("extras")
+async def test_e2b_interpreter_has_the_extras_unless_the_operator_decides_otherwise(world):
+    account, tokens = (await world.session_of("ada")).account, world.node.features.tokens
+
+    async def listed(template="code-interpreter-v1", key="packages"):
+        return (await tokens.sandbox_spec(account, template)).get(key)
+
+    assert [await listed(), await listed("base"), await listed("")] == [["numpy", "pandas"], None, None]
+    for allowed, expected in ("pandas", None), ("numpy", ["numpy"]):
+        world.cluster.use_policy(world.policy(ada=f'grant = "tenant"\npackages = ["{allowed}"]'))
+        assert await listed() == expected
+    await world.admin.set_template("default", SHARED)
+    assert await listed() is None
+    await world.admin.set_template("base", {**SHARED, "installable": ["NumPy>1", "other"]})
+    assert await listed("base", "installable") == ["NumPy>1"]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("extras")
+async def test_packages_of_a_template_reach_runs_and_survive_sleep(world):
+    await world.admin.set_template("data", {**SHARED, "packages": ["pandas"], "imports": ["pandas"]})
+    ada = await world.session_of("ada")
+    assert (await ada.call("run", source="import pandas; print(pandas.x)", template="data"))[
+        "stdout"
+    ] == "7\n"
+    sandbox = ada.sandboxes[(await ada.sandboxes.create("data")).id]
+    await sandbox.run("import pandas")
+    await sandbox.pause()
+    assert (await sandbox.run("import numpy; numpy.x + pandas.x")).value == 14
+
+
 async def test_node_limits_an_access_token_to_its_sandbox(world):
     await world.admin.set_template("default", SHARED)
     token = (await world.admin.create_token("one", "bob")).secret
@@ -204,6 +251,8 @@ def test_invalid_templates_are_refused():
         ({**SHARED, "isolation": "none"}, "invalid isolation"),
         ({**SHARED, "limits": {"memory": "lots"}}, "memory"),
         ({**SHARED, "step_limits": {"cpu": 0}}, "limit of 0"),
+        ({**SHARED, "packages": ["/etc"]}, "invalid requirement"),
+        ({**SHARED, "installable": ["a b"]}, "invalid requirement"),
         ({**SHARED, "idle": []}, "invalid duration"),
     ]:
         with pytest.raises(LocalError, match=reason):

@@ -6,6 +6,7 @@ import contextlib
 from functools import partial
 from typing import TYPE_CHECKING
 
+from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, RemoteError
 from wetware.host.extension import Extension
 from wetware.tokens import ADMIN_GRANT, GATEWAY_GRANT
@@ -15,7 +16,6 @@ if TYPE_CHECKING:
 
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Grant, Policy
-    from wetware.cluster.keys.identity import PeerId
     from wetware.host.extension import ClusterContext
     from wetware.kv.extension import KvExtension
     from wetware.tokens.service import TokenService
@@ -81,7 +81,8 @@ class TokensExtension(Extension):
 
     async def sandbox_spec(self, account: str, template: str) -> Mapping[str, object]:
         """Return the stored arguments of a sandbox. Raises `NotFoundError` unless they are permitted."""
-        return (await self.service().registry.template(account, template)).sandbox_spec
+        found = await self.service().registry.template(account, template)
+        return found.sandbox_spec_for(self._policy.decide(PeerId.parse(account)).packages)
 
     async def purge(self, account: PeerId) -> None:
         """Revoke all tokens of an account."""

@@ -12,8 +12,8 @@ from wetware.errors import LocalError
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.kv.internal_records import InternalRecords
 from wetware.tokens.credentials import TokenRecord
-from wetware.tokens.errors import NotFoundError
-from wetware.tokens.templates import BUILT_IN_TEMPLATE, DEFAULT_TEMPLATE, Template
+from wetware.tokens.errors import NO_TEMPLATE, NotFoundError
+from wetware.tokens.templates import BUILT_IN_TEMPLATE, DEFAULT_TEMPLATE, E2B_TEMPLATES, Template
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -65,12 +65,12 @@ class Registry:
         _check_name(name)
         Template.parse(table)
         await self._records.put(_TEMPLATES + name, plain_data.encode(table))
-        self._templates.pop(name, None)
+        self._templates.clear()
 
     async def remove_template(self, name: str) -> bool:
         """Remove a template, and return whether it existed."""
         existed = await self._remove(_TEMPLATES + name)
-        self._templates.pop(name, None)
+        self._templates.clear()
         return existed
 
     async def _remove(self, key: str) -> bool:
@@ -98,15 +98,18 @@ class Registry:
         if expires <= now and (template := await self._read_template(name)) is not None:
             self._templates[name] = now + TEMPLATE_CACHE_SECONDS, template
         if template is None or not template.permits(account, self._policy):
-            raise NotFoundError(
-                f"this account has no template {name!r:.80}: the operator can add it with `ww template set`"
-            )
+            raise NotFoundError(f"{NO_TEMPLATE}{name!r:.80}: the operator can add it with `ww template set`")
         return template
 
     async def _read_template(self, name: str) -> Template | None:
-        if _NAME.fullmatch(name) and (found := await self._records.get_all([_TEMPLATES + name])):
-            return Template.parse(plain_data.decode(found[0].value))
-        return Template.parse(BUILT_IN_TEMPLATE) if name == DEFAULT_TEMPLATE else None
+        # E2B's names must not offer a way around a `default` that the operator has restricted.
+        names = (name, DEFAULT_TEMPLATE) if name in E2B_TEMPLATES else (name,)
+        for each in filter(_NAME.fullmatch, names):
+            if found := await self._records.get_all([_TEMPLATES + each]):
+                return Template.parse(plain_data.decode(found[0].value))
+        if DEFAULT_TEMPLATE not in names:
+            return None
+        return Template.parse(BUILT_IN_TEMPLATE).with_extras(E2B_TEMPLATES.get(name, ()))
 
 
 def _check_name(name: str) -> None:

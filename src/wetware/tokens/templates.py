@@ -2,24 +2,31 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.errors import LocalError
 from wetware.sandbox.step_limits import checked_step_limits
+from wetware.wasm.python.data_package import package_name_of, resolve_to_installed_wheels
+from wetware.wasm.python.index_wheels import check_requirements
 from wetware.work.job_types import JobSpec
 from wetware.work.stored_spec import check_stored_values, duration_to_seconds, stored_spec
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Collection, Mapping
 
     from wetware.cluster.core.policy import Policy
 
-__all__ = ["BUILT_IN_TEMPLATE", "DEFAULT_TEMPLATE", "Template"]
+__all__ = ["BUILT_IN_TEMPLATE", "DEFAULT_TEMPLATE", "E2B_TEMPLATES", "Template"]
 
 DEFAULT_TEMPLATE: Final = "default"
 BUILT_IN_TEMPLATE: Final[Mapping[str, object]] = {"accounts": "all"}
 """The default template, until the operator replaces it: the standard library, and no grant."""
+E2B_TEMPLATES: Final[Mapping[str, tuple[str, ...]]] = {
+    "base": (),
+    "code-interpreter-v1": ("numpy", "pandas", "matplotlib", "pillow", "seaborn"),
+}
+"""The names that E2B's clients use by default, and the packages that their programs expect."""
 DEFAULT_STEP_SECONDS: Final = 300.0
 
 _JOB_KEYS: Final = (
@@ -37,11 +44,13 @@ class Template:
         accounts: the peer ids and names of the accounts that may use it; None for all.
         sandbox_spec: the arguments of a sandbox, in stored form (`work/stored_spec.py`).
         run_spec: those of a single run or a job, whose limits are the lower of `limits` and `step_limits`.
+        extras: the packages that a sandbox gets if this node's extras have them, each with its dependencies.
     """
 
     accounts: frozenset[str] | None
     sandbox_spec: Mapping[str, object]
     run_spec: Mapping[str, object]
+    extras: tuple[tuple[str, frozenset[str]], ...] = ()
 
     @classmethod
     def parse(cls, given: Mapping[str, object]) -> Template:
@@ -57,6 +66,8 @@ class Template:
         common = {key: given[key] for key in _JOB_KEYS if key in given}
         spec: dict[str, object] = stored_spec({"isolation": "process", **common}, JobSpec, "template")
         check_stored_values(spec)
+        for key in given.keys() & {"packages", "installable"}:
+            check_requirements(_strings(given, key))
 
         step = checked_step_limits(cast("Mapping[str, object] | None", given.get("step_limits")))
         if 0 in (step.deadline, step.cpu, step.output):
@@ -72,6 +83,25 @@ class Template:
         if "idle" in given:
             sandbox["idle"] = duration_to_seconds(cast("float | str", given["idle"]))
         return cls(accounts, sandbox, {**spec, "limits": limits | lower})
+
+    def with_extras(self, packages: Collection[str]) -> Template:
+        """Return a copy that offers those of the packages that need no download."""
+        extras = [
+            (name, frozenset(package_name_of(each.name.partition("-")[0]) for each in wheels))
+            for name in packages
+            if (wheels := resolve_to_installed_wheels([name]))
+        ]
+        return replace(self, extras=tuple(extras))
+
+    def sandbox_spec_for(self, allowed: Collection[str] | None) -> Mapping[str, object]:
+        """Return `sandbox_spec` for an account whose policy allows these packages; None allows all."""
+        spec = dict(self.sandbox_spec)
+        if extras := [name for name, needed in self.extras if allowed is None or needed.issubset(allowed)]:
+            spec["packages"] = extras
+        if allowed is not None:
+            listed = cast("list[str]", spec.get("installable", []))
+            spec["installable"] = [each for each in listed if package_name_of(each) in allowed]
+        return spec
 
     def permits(self, account: str, policy: Policy) -> bool:
         """Return whether an account may use this template."""

@@ -7,9 +7,9 @@ import contextlib
 import json
 import posixpath
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, TypeVar
 
-from pydantic import ConfigDict, TypeAdapter, ValidationError
+from pydantic import ConfigDict, Field, TypeAdapter, ValidationError
 from pydantic.alias_generators import to_camel
 from starlette.responses import Response
 
@@ -28,7 +28,9 @@ if TYPE_CHECKING:
 __all__ = [
     "CAMEL_CASE",
     "HOME",
+    "KEEP_ALIVE_SECONDS",
     "Stream",
+    "Strings",
     "absolute",
     "addressed",
     "answer",
@@ -38,8 +40,12 @@ __all__ = [
 ]
 
 _T = TypeVar("_T")
+Strings: TypeAlias = Annotated[dict[str, str], Field(fail_fast=True)]
+"""Describing every invalid value of a large body would hold up all requests for seconds."""
 
 HOME: Final = "/home/user"
+KEEP_ALIVE_SECONDS: Final = 25.0
+"""How often a stream sends an empty event. Proxies close a silent connection, which would cancel its run."""
 CAMEL_CASE: Final = ConfigDict(alias_generator=to_camel)
 _PORTS: Final = (0, 49983, 49999)
 """None given, that of files and commands, and that of code."""

@@ -4,18 +4,20 @@ from __future__ import annotations
 
 import json
 import time
-from datetime import datetime
 from typing import TYPE_CHECKING, Final, Literal, TypeVar
 from urllib.parse import parse_qsl, unquote
 
 from fastapi import APIRouter, Request
-from pydantic import Field, TypeAdapter
+from pydantic import AwareDatetime, Field, TypeAdapter
 from pydantic.dataclasses import dataclass
 from starlette.responses import Response
 
+from wetware.capnp.rpc.exceptions import FailedError
 from wetware.gateway.caller import caller_of
-from wetware.gateway.e2b.common import CAMEL_CASE, HOME, answer, parse, timestamp, unsupported
+from wetware.gateway.e2b.common import CAMEL_CASE, HOME, Strings, answer, parse, timestamp, unsupported
 from wetware.gateway.errors import HttpError
+from wetware.tokens.errors import NO_TEMPLATE
+from wetware.tokens.templates import DEFAULT_TEMPLATE
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -31,7 +33,6 @@ router = APIRouter(include_in_schema=False)
 
 _PROTOCOL_VERSION: Final = "0.5.7"
 """Clients choose their features by it. A later one would promise metadata on files."""
-_DEFAULT_TEMPLATES: Final = ("base", "code-interpreter-v1")
 _DEFAULT_SECONDS: Final = 300
 _PAGE: Final = 100
 _HARMLESS: Final[dict[str, tuple[object, ...]]] = {
@@ -51,8 +52,8 @@ class _NewSandbox:
     timeout: float = _DEFAULT_SECONDS
     auto_pause: bool = False
     internet: bool | None = Field(default=None, alias="allow_internet_access")
-    metadata: dict[str, str] | None = None
-    env_vars: dict[str, str] | None = None
+    metadata: Strings | None = None
+    env_vars: Strings | None = None
 
 
 @dataclass
@@ -64,7 +65,7 @@ class _Timeout:
 class _Query:
     metadata: str = ""
     template: str | None = None
-    started_after: datetime | None = None
+    started_after: AwareDatetime | None = None
     order: Literal["asc", "desc"] = "desc"
     next_token: str = Field(default="", pattern=r"^([0-9.]{18}[a-z0-9]{20})?$")
     limit: int = Field(default=_PAGE, ge=1)
@@ -91,7 +92,7 @@ def _sandbox(request: Request, sandbox_id: str) -> KeptSandbox:
 
 
 def _template(name: str) -> str:
-    return "default" if not name or name in _DEFAULT_TEMPLATES else name
+    return name or DEFAULT_TEMPLATE
 
 
 def _state(info: SandboxInfo) -> str:
@@ -144,14 +145,19 @@ async def _create(request: Request) -> Response:
     session, template = caller_of(request).session, _template(given.template)
     if given.internet is False and await session.call("has_network", template=template):
         raise unsupported(f"withdrawing the network or the objects that the template {template!r:.60} grants")
-    info = await session.sandboxes.create(
-        template,
-        key=request.headers.get("idempotency-key", ""),
-        env={"HOME": HOME, **(given.env_vars or {}), "PWD": HOME},
-        metadata=given.metadata,
-        timeout=given.timeout,
-        on_timeout="pause" if given.auto_pause else "kill",
-    )
+    try:
+        info = await session.sandboxes.create(
+            template,
+            key=request.headers.get("idempotency-key", ""),
+            env={"HOME": HOME, **(given.env_vars or {}), "PWD": HOME},
+            metadata=given.metadata,
+            timeout=given.timeout,
+            on_timeout="pause" if given.auto_pause else "kill",
+        )
+    except FailedError as error:
+        if error.reason.startswith(NO_TEMPLATE):
+            raise HttpError(404, error.reason) from None
+        raise
     return _with_access(request, info, 201)
 
 
