@@ -4,9 +4,12 @@ import asyncio
 import gzip
 import json
 
-from gateways import running_gateway
+import pytest
+from gateways import routes_of, running_gateway
+from pydantic import TypeAdapter, ValidationError
 
-from wetware.gateway.e2b import code, commands, files, lifecycle
+from wetware.gateway.e2b import code
+from wetware.gateway.e2b.common import Strings
 from wetware.gateway.e2b.connect import frame
 
 
@@ -46,6 +49,8 @@ async def test_variables_of_one_execution_end_with_it(gateway):
     source = "import os; [os.getenv('A'), os.getenv('B'), os.getcwd()]"
     async with gateway.client() as http:
         _, access = await create(http, envVars={"A": "1"})
+        await execute(http, access, "7")
+        assert (await execute(http, access, "_", env_vars={"A": "3"}))[0]["text"] == "7"
         (during,) = await execute(http, access, source, env_vars={"A": "2", "B": "'"})
         (after,) = await execute(http, access, source)
     assert (during["json"], after["json"]) == (["2", "'", "/home/user"], ["1", None, "/home/user"])
@@ -92,11 +97,11 @@ async def test_compressed_upload_is_bounded_and_checked(tmp_path):
     async with running_gateway(tmp_path, max_upload=1 << 20) as gateway, gateway.client() as http:
         _, access = await create(http)
         headers, fitting = {**access, "content-encoding": "gzip"}, gzip.compress(bytes(1 << 20))
-        bodies = gzip.compress(bytes(2 << 20)), fitting[:-4], fitting + b"more", b"plain", fitting
+        bodies = fitting, fitting[:-4], fitting + b"more", b"plain", gzip.compress(b"x" * (2 << 20))
         statuses = [
             (await http.post("/files?path=a", content=each, headers=headers)).status_code for each in bodies
         ]
-        assert statuses == [413, 400, 400, 400, 200]
+        assert statuses == [200, 400, 400, 400, 413]
         assert (await http.get("/files?path=~/a", headers=access)).content == bytes(1 << 20)
 
 
@@ -116,16 +121,11 @@ async def test_no_e2b_route_reaches_the_sandbox_of_another_account(gateway):
     async with gateway.client() as own, gateway.client(await gateway.new_token()) as other:
         sandbox, access = await create(own)
         await own.post("/files?path=a", content=b"mine", headers=access)
-        managing = [each for each in lifecycle.router.routes if "{sandbox_id}" in each.path]
+        managing = [each for each in routes_of(gateway.server.api) if "{sandbox_id}" in each.path]
         for route in managing:
             response = await other.request(min(route.methods), route.path.format(sandbox_id=sandbox))
             assert response.status_code == 404, route.path
-        using = [
-            each
-            for module in (code, commands, files)
-            for each in module.router.routes
-            if "{" not in each.path
-        ]
+        using = [each for each in routes_of(gateway.server.ports) if "{method}" not in each.path]
         for route in using:
             is_stream = route.path.endswith(("/Start", "/Connect"))
             kind, body = ("connect+json", frame(fields)) if is_stream else ("json", json.dumps(fields))
@@ -137,3 +137,67 @@ async def test_no_e2b_route_reaches_the_sandbox_of_another_account(gateway):
         assert (len(managing), len(using)) == (7, 15)
         assert (await other.get("/v2/sandboxes")).json() == []
         assert (await own.get("/files?path=a", headers={"host": f"49983-{sandbox}.localhost"})).text == "mine"
+
+
+async def test_form_is_written_only_if_it_is_complete_and_needs_no_disk(gateway, monkeypatch):
+    content = bytes(2 << 20)
+    part = b'--b\r\ncontent-disposition: form-data; name="file"; filename="a"\r\n\r\n' + content
+    monkeypatch.delattr("tempfile.SpooledTemporaryFile.rollover")
+    async with gateway.client() as http:
+        _, access = await create(http)
+        headers = {**access, "content-type": "multipart/form-data; boundary=b"}
+        for body, status in (part + b"\r\n--b--", 200), (part + b"\r\n" + part, 400), (b"nonsense", 400):
+            assert (await http.post("/files", content=body, headers=headers)).status_code == status
+        assert (await http.get("/files?path=a", headers=access)).content == content
+
+
+async def test_link_is_described_by_its_target_but_not_entered(gateway):
+    source = "import os; os.mkdir('d'); os.symlink('..', 'd/up'); os.symlink('/none', 'broken')"
+    async with gateway.client() as http:
+        _, access = await create(http)
+        assert await execute(http, access, source) == []
+
+        async def call(method, **fields):
+            return (await http.post(f"/filesystem.Filesystem/{method}", json=fields, headers=access)).json()
+
+        listed = (await call("ListDir", depth=9))["entries"]
+        assert [(each["name"], each["type"], each["size"], each.get("symlinkTarget")) for each in listed] == [
+            ("broken", "FILE_TYPE_SYMLINK", "0", "/none"),
+            ("d", "FILE_TYPE_DIRECTORY", "4096", None),
+            ("up", "FILE_TYPE_DIRECTORY", "4096", "/home/user"),
+        ]
+        assert [(await call("Stat", path=each["path"]))["entry"] for each in listed] == listed
+        assert (await call("Move", source="broken", destination="b"))["entry"]["symlinkTarget"] == "/none"
+
+
+async def test_silent_code_keeps_its_connection_alive(gateway, monkeypatch):
+    for name in "_HEADERS_SECONDS", "KEEP_ALIVE_SECONDS":
+        monkeypatch.setattr(code, name, 0.01)
+    async with gateway.client() as http:
+        _, access = await create(http)
+        body = {"code": "import time; time.sleep(100)"}
+        async with http.stream("POST", "/execute", json=body, headers=access) as response:
+            lines = response.aiter_lines()
+            assert json.loads(await anext(lines)) == {"type": "keepalive"}
+
+
+async def test_displayed_json_is_decoded_if_every_client_can_parse_it(gateway):
+    source = "for each in [1], [float('nan')]: display({'application/json': each}, raw=True)"
+    async with gateway.client() as http:
+        shown = await execute(http, (await create(http))[1], source)
+    assert [each["json"] for each in shown if "json" in each] == [[1]]
+
+
+async def test_template_of_another_account_is_not_found(gateway):
+    await gateway.admin.set_template("default", {"accounts": []})
+    async with gateway.client() as http:
+        for name in "unknown", "default", "base", "code-interpreter-v1":
+            assert (await http.post("/sandboxes", json={"templateID": name})).status_code == 404
+
+
+async def test_validation_of_a_large_body_stops_at_its_first_problem(gateway):
+    fields = dict.fromkeys(map(str, range(200)), 0)
+    with pytest.raises(ValidationError, match=r"^1 validation error"):
+        TypeAdapter(Strings).validate_json(json.dumps(fields))
+    async with gateway.client() as http:
+        assert "too many fields" in (await http.post("/v1/answers", json=fields)).text

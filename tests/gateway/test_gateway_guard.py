@@ -9,7 +9,7 @@ import httpx2
 import pytest
 from certificates import make_certificate
 from cluster_of_nodes import until
-from gateways import running_gateway
+from gateways import routes_of, running_gateway
 from starlette.responses import JSONResponse, StreamingResponse
 
 from wetware.errors import LocalError
@@ -62,14 +62,33 @@ def head(gateway, *lines, path="/probe"):
 
 
 async def test_every_route_but_the_health_check_needs_a_valid_token(gateway):
-    described = [re.sub(r"{.*?}", "x", path) for path in gateway.server.api.openapi()["paths"]]
+    apps = (gateway.server.api, {}), (gateway.server.ports, {"e2b-sandbox-id": "a"})
+    routes = [(route, headers) for app, headers in apps for route in routes_of(app)]
+    assert {"/run_code", "/openapi.json", "/v1/answers", "/health"} < {route.path for route, _ in routes}
     for token in "", "nonsense", Credential.generate().text:
         async with gateway.client(token) as http:
             assert (await http.get("/health")).json() == {"status": "ok"}
-            assert (await http.get("/health", headers={"e2b-sandbox-id": "a"})).status_code == 401
-            for path in "/run_code", "/sandboxes", "/mcp", "/openapi.json", "/health/", *described:
-                for method in "GET", "POST":
-                    assert (await http.request(method, path)).status_code == 401, path
+            assert (await http.get("/health/")).status_code == 401
+            for route, headers in routes:
+                method, path = min(route.methods or ["POST"]), re.sub(r"{.*?}", "x", route.path)
+                assert (await http.request(method, path, headers=headers)).status_code == 401, path
+
+
+async def test_node_that_refuses_the_gateway_is_not_the_fault_of_a_request(gateway, monkeypatch, caplog):
+    async def refuse(*_):
+        raise LocalError("node7 is too old")
+
+    monkeypatch.setattr("wetware.tokens.client.TokenClient.open", refuse)
+    async with gateway.client() as http:
+        answers = [await http.get("/v2/sandboxes") for _ in range(2)]
+    assert [(each.status_code, "node7" in each.text) for each in answers] == [(503, False)] * 2
+    assert caplog.text.count("node7") == 1
+
+
+def test_names_that_no_request_could_match_are_refused():
+    for names in {"domain": "https://a.test"}, {"allow_host": ("*",)}, {"allow_origin": ("https://a.test/",)}:
+        with pytest.raises(LocalError, match="use the form"):
+            Settings(**names)
 
 
 async def test_each_form_of_a_token_acts_as_its_account(gateway):

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from gateways import client_environment
+from gateways import client_environment, routes_of
 
 from wetware.accounts.work_session import WorkSession
 
@@ -47,6 +47,12 @@ async def test_token_reaches_only_the_work_and_the_approvals_of_its_account(gate
     await owner.functions.start("async def f(): await approve('ada', 'for nobody here')", name="ada")
     start, jobs = {"function": "order", "arguments": [gateway.account]}, {"jobs": {"a": 1}}
     async with gateway.client() as own, gateway.client(await gateway.new_token()) as other:
+        tried = []
+
+        async def record(request):
+            tried.append(request)
+
+        other.event_hooks["request"].append(record)
         await own.post("/v1/queues/q/jobs", json=jobs)
         sandbox = (await own.post("/sandboxes")).json()["sandboxID"]
         assert [(await own.put("/v1/functions/o", json=start)).status_code for _ in "12"] == [204, 204]
@@ -72,6 +78,11 @@ async def test_token_reaches_only_the_work_and_the_approvals_of_its_account(gate
         assert (await other.post("/v1/approvals", json=decision)).status_code == 404
         assert (await own.post("/v1/approvals", json=decision)).status_code == 204
         assert (await field(own, "/v1/functions/o", "result"))["value"] == ["L", True]
+    for route in routes_of(gateway.server.api):
+        if route.path.startswith("/v1/"):
+            assert any(
+                each.method in route.methods and route.path_regex.match(each.url.path) for each in tried
+            )
 
 
 @pytest.mark.slow

@@ -15,6 +15,7 @@ from types import SimpleNamespace
 
 import httpx2
 import pytest
+from fastapi.routing import iter_route_contexts
 from node_fleet import START, WAIT_SECONDS, until
 
 from wetware import Cluster, Node
@@ -67,6 +68,11 @@ async def run_client(environment, *command, cwd=None):
     )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
+
+
+def routes_of(app):
+    """Return all routes of an application, including those of its routers."""
+    return list(iter_route_contexts(app.routes))
 
 
 class RunningGateway:

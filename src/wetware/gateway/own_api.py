@@ -8,7 +8,7 @@ from typing import Annotated, Final, Literal
 
 from fastapi import APIRouter, Request, Security
 from fastapi.security import HTTPBearer
-from pydantic import ConfigDict, Field
+from pydantic import ConfigDict, Field, model_validator
 from pydantic.dataclasses import dataclass
 
 from wetware.agents.answers import printable
@@ -17,6 +17,17 @@ from wetware.gateway.caller import caller_of
 __all__ = ["router"]
 
 _NO_OTHER_FIELDS: Final = ConfigDict(extra="forbid")
+_MAX_FIELDS: Final = 100
+
+
+class _Body:
+    @model_validator(mode="before")
+    @classmethod
+    def _count_fields(cls, given: object) -> object:
+        """Refuse a large object at once. Describing each unknown field would hold up all requests."""
+        if isinstance(given, dict) and len(given) > _MAX_FIELDS:
+            raise ValueError("too many fields: see /openapi.json")
+        return given
 
 
 @dataclass
@@ -28,7 +39,7 @@ class Error:
 
 
 @dataclass(config=_NO_OTHER_FIELDS)
-class NewFork:
+class NewFork(_Body):
     """`key` is any text that tells this fork from the sandbox's others."""
 
     key: Annotated[str, Field(min_length=1)]
@@ -42,7 +53,7 @@ class Fork:
 
 
 @dataclass(config=_NO_OTHER_FIELDS)
-class NewJobs:
+class NewJobs(_Body):
     """`jobs` maps each job's key to its item. `delay` is in seconds."""
 
     jobs: Annotated[dict[str, object], Field(max_length=10_000)]
@@ -81,7 +92,7 @@ class Job:
 
 
 @dataclass(config=_NO_OTHER_FIELDS)
-class NewFunction:
+class NewFunction(_Body):
     """`function` is the name under which the code was registered."""
 
     function: str
@@ -109,7 +120,7 @@ class Function:
 
 
 @dataclass(config=_NO_OTHER_FIELDS)
-class Answer:
+class Answer(_Body):
     """An answer for the question with this address."""
 
     address: str
@@ -136,7 +147,7 @@ class Approvals:
 
 
 @dataclass(config=_NO_OTHER_FIELDS)
-class Decision:
+class Decision(_Body):
     """An answer for the request with this id. A decision takes true or false."""
 
     id: str

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
 from wetware.capnp.client import hook_of
@@ -11,6 +12,7 @@ from wetware.gateway.errors import HttpError
 from wetware.schema.gateway_capnp import Gateway
 from wetware.tokens import GATEWAY_GRANT
 from wetware.tokens.client import TokenClient
+from wetware.tokens.errors import InvalidTokenError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -22,6 +24,8 @@ if TYPE_CHECKING:
 __all__ = ["Backend", "ClusterBackend", "EmbeddedBackend", "OpenSession", "Sessions"]
 
 T = TypeVar("T")
+
+log: Final = logging.getLogger("wetware.gateway")
 
 MAX_CACHED_SESSIONS: Final = 1024
 MAX_PENDING_CHECKS: Final = 512
@@ -85,6 +89,7 @@ class Sessions:
         self._backend = backend
         self._open: dict[Credential, OpenSession] = {}
         self._pending = 0
+        self._problem = ""
 
     async def get(self, credential: Credential) -> OpenSession:
         """Return a credential's session. Add to its `requests` before awaiting, or its end may be missed."""
@@ -94,8 +99,18 @@ class Sessions:
             self._pending += 1
             try:
                 client = await self._backend.ask(lambda gateway: TokenClient.open(gateway, credential))
+            except InvalidTokenError:
+                raise
+            except WetwareError as error:  # the request is not at fault, and its sender may be a stranger
+                if self._problem != str(error):
+                    self._problem = str(error)
+                    log.warning("cannot check tokens: %s", error)
+                raise HttpError(
+                    503, "no node can check the token: retry later, or see the gateway's log"
+                ) from None
             finally:
                 self._pending -= 1
+            self._problem = ""
             if credential not in self._open:  # a concurrent request may have been faster
                 self._add(credential, OpenSession(client))
         session = self._open[credential]

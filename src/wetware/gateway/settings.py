@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from pathlib import Path
 
 __all__ = ["Settings"]
+
+_HOST: Final = r"(?:[\w.-]+|\[[0-9A-Fa-f:.]+\])(?::[0-9]{1,5})?"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,6 +50,17 @@ class Settings:
     rate: float = 2000.0
     head_seconds: float = 10.0
     body_seconds: float = 120.0
+
+    def __post_init__(self) -> None:
+        """Refuse names that no request could match."""
+        for option, values, pattern, example in (
+            ("--domain", [self.domain] if self.domain else [], _HOST, "sandboxes.example.com"),
+            ("--allow-host", self.allow_host, _HOST, "gateway.example.com"),
+            ("--allow-origin", self.allow_origin, f"[a-z-]+://{_HOST}", "https://app.example.com"),
+        ):
+            for value in values:
+                if not re.fullmatch(pattern, value):
+                    raise LocalError(f"invalid {option} {value!r:.100}: use the form {example}")
 
     @property
     def max_buffered(self) -> int:

@@ -80,6 +80,10 @@ class Files:
         """Describe a file or directory. A link is followed."""
         return _entries(await self._call("stat", path))[0]
 
+    async def readlink(self, path: _Path) -> str:
+        """Return the target of a symbolic link, like `os.readlink`."""
+        return text_of((await self._call("readlink", path)).content)
+
     async def list(self, path: _Path = ".") -> Sequence[FileInfo]:
         """Describe the entries of a directory, sorted by name. Links among them are not followed."""
         found: list[FileInfo] = []

@@ -28,7 +28,9 @@ CHUNK_BYTES: Final = 256 << 10
 PAGE_ENTRIES: Final = 500
 """The maximum number of directory entries in one message."""
 
-FileOperation: TypeAlias = Literal["read", "create", "write", "stat", "list", "mkdir", "remove", "rename"]
+FileOperation: TypeAlias = Literal[
+    "read", "create", "write", "stat", "readlink", "list", "mkdir", "remove", "rename"
+]
 
 
 def text_of(name: bytes | memoryview) -> str:
@@ -67,7 +69,7 @@ class FileRequest(NamedTuple):
 
     - "read" returns `CHUNK_BYTES` from `offset`, or fewer at the end of the file.
     - "create" creates or truncates the file, and writes `content`; "write" writes it at `offset`.
-    - "stat" returns one entry, and follows links.
+    - "stat" returns one entry, and follows links; "readlink" returns the target of a link as the content.
     - "list" returns at most `PAGE_ENTRIES` entries from `offset` on. If more may follow, the content is the
       next offset, in 8 little-endian bytes.
     - "mkdir" creates one directory; "remove" removes a file, a link or an empty directory.

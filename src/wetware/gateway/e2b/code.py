@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
+import secrets
 from typing import TYPE_CHECKING, Final
 
 from fastapi import APIRouter, Request
@@ -14,7 +15,7 @@ from starlette.responses import Response
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import WetwareError
-from wetware.gateway.e2b.common import Stream, addressed, parse, unsupported
+from wetware.gateway.e2b.common import KEEP_ALIVE_SECONDS, Stream, Strings, addressed, parse, unsupported
 from wetware.gateway.e2b.events import Event, Events, error_event, text_event
 from wetware.gateway.errors import HttpError
 from wetware.kept.records import SandboxOptions
@@ -32,11 +33,12 @@ router = APIRouter(include_in_schema=False)
 _HEADERS_SECONDS: Final = 1.0
 """When a silent snippet's response begins. Clients have a shorter timeout for that than for the code."""
 _PREFIXES: Final = {"python": "", "bash": "%%bash\n"}
-_SET_VARIABLES: Final = """\
-(lambda env, new: [env.pop(name, None) for name in new]
-    + [env.update({name: value for name, value in new.items() if value is not None})]
-)(__import__("os").environ, globals().pop("__variables__"))"""
-"""Sets or removes environment variables. Its value begins with their former values."""
+_SWAP_VARIABLES: Final = """\
+SLOT = (lambda env, new: (
+    {name: env.pop(name, None) for name in new},
+    env.update({name: value for name, value in new.items() if value is not None}),
+)[0])(__import__("os").environ, globals().get("SLOT", {}))"""
+"""Exchanges environment variables with those in a dictionary. It has no value, which would replace `_`."""
 
 
 @dataclass
@@ -44,7 +46,7 @@ class _Execution:
     code: str
     language: str | None = None
     context_id: str | None = None
-    env_vars: dict[str, str] | None = None
+    env_vars: Strings | None = None
 
 
 _EXECUTION: Final = TypeAdapter(_Execution)
@@ -69,11 +71,14 @@ async def _execute(request: Request) -> Response:
         SandboxOptions(env=given.env_vars).checked()
 
     async def produce(stream: Stream) -> None:
-        async def begin() -> None:
+        async def keep_alive() -> None:
             await asyncio.sleep(_HEADERS_SECONDS)
             await stream.write(b"")
+            while True:
+                await asyncio.sleep(KEEP_ALIVE_SECONDS)
+                await _send(stream, [{"type": "keepalive"}])
 
-        beginning = asyncio.create_task(begin())
+        keeping = asyncio.create_task(keep_alive())
         try:
             with addressed(request) as sandbox:
                 await _run_with_variables(sandbox, stream, prefix + given.code, given.env_vars or {})
@@ -82,7 +87,7 @@ async def _execute(request: Request) -> Response:
                 raise
             await _send(stream, [error_event("SandboxError", str(error))])
         finally:
-            beginning.cancel()
+            keeping.cancel()
 
     return Stream(produce, "application/x-ndjson")
 
@@ -96,23 +101,24 @@ async def _run_with_variables(
             await _send(stream, [text_event("stderr", f"ww: {sandbox.notice}\n")])
         return result
 
-    async def set_variables() -> None:
-        result = await run(_SET_VARIABLES, __variables__=variables)
-        if not isinstance(result.value, list):
+    async def set_variables(stack: contextlib.AsyncExitStack) -> None:
+        slot = f"__variables_{secrets.token_hex(8)}__"
+        swap = _SWAP_VARIABLES.replace("SLOT", slot)
+        result = await run(swap, None, **{slot: variables})
+        if not result.ok:
             raise HttpError(400, f"the variables could not be set: {result.stderr[-500:] or result.reason}")
-        former.update(zip(variables, result.value, strict=False))
+        stack.push_async_callback(restore_variables, f"{swap}; del {slot}")
+
+    async def restore_variables(source: str) -> None:
+        with contextlib.suppress(LookupError):  # the sandbox was killed
+            await uninterrupted(run(source))
 
     events = Events()
-    former: dict[str, object] = {}
-    try:
+    async with contextlib.AsyncExitStack() as stack:
         if variables:
-            await uninterrupted(set_variables())  # or they could stay set
+            await uninterrupted(set_variables(stack))  # or they could stay set
         result = await run(code, lambda name, content: _send(stream, events.of_output(name, content)))
         await _send(stream, events.of_result(result))
-    finally:
-        if former:
-            with contextlib.suppress(LookupError):  # the sandbox was killed
-                await uninterrupted(run(_SET_VARIABLES, __variables__=former))
 
 
 async def _send(stream: Stream, events: Iterable[Event]) -> None:

@@ -14,7 +14,7 @@ from pydantic.dataclasses import dataclass
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, WetwareError
-from wetware.gateway.e2b.common import absolute, unsupported
+from wetware.gateway.e2b.common import KEEP_ALIVE_SECONDS, Strings, absolute, unsupported
 from wetware.gateway.e2b.connect import Service, frame
 from wetware.gateway.errors import HttpError
 
@@ -27,7 +27,6 @@ __all__ = ["router"]
 
 router = APIRouter(include_in_schema=False)
 
-_KEEP_ALIVE_SECONDS: Final = 25.0
 _MAX_CLIENT_LEAD_SECONDS: Final = 2.0
 """A client's timer starts before ours, so it hangs up shortly before its timeout ends here."""
 
@@ -36,7 +35,7 @@ _MAX_CLIENT_LEAD_SECONDS: Final = 2.0
 class _Program:
     cmd: str
     args: list[str] = Field(default_factory=list, fail_fast=True)
-    envs: dict[str, str] = Field(default_factory=dict)
+    envs: Strings = Field(default_factory=dict)
     cwd: str = ""
 
 
@@ -108,9 +107,9 @@ async def _follow(command: Command, stream: Stream, seconds: float | None, notic
             if content:
                 await send("data", **{name: base64.b64encode(content).decode()})
 
-    async def keep_alive() -> None:  # proxies close a silent connection
+    async def keep_alive() -> None:
         while True:
-            await asyncio.sleep(_KEEP_ALIVE_SECONDS)
+            await asyncio.sleep(KEEP_ALIVE_SECONDS)
             await send("keepalive")
 
     await send("start", pid=command.pid)

@@ -108,8 +108,12 @@ def _results(result: Result) -> list[Event]:
         events[-1].update(text=text, is_main_result=True)
         if isinstance(result.value, dict | list):
             with contextlib.suppress(ValueError, TypeError, RecursionError):  # the text remains
-                events[-1]["json"] = json.loads(json.dumps(result.value, allow_nan=False))
+                events[-1]["json"] = _strict_json(result.value)
     return events
+
+
+def _strict_json(value: object) -> object:
+    return json.loads(json.dumps(value, allow_nan=False))
 
 
 def _display_event(shown: Mapping[str, str | bytes]) -> Event:
@@ -117,5 +121,8 @@ def _display_event(shown: Mapping[str, str | bytes]) -> Event:
         kind: each if isinstance(each, str) else base64.b64encode(each).decode()
         for kind, each in shown.items()
     }
-    known = {name: texts.pop(kind) for kind, name in _FORMATS.items() if kind in texts}
+    known: Event = {name: texts.pop(kind) for kind, name in _FORMATS.items() if kind in texts}
+    with contextlib.suppress(KeyError, ValueError, RecursionError):  # the text remains among the extras
+        known["json"] = _strict_json(json.loads(texts["application/json"]))
+        del texts["application/json"]
     return {"type": "result", "is_main_result": False, **known, "extra": texts}

@@ -6,7 +6,6 @@ import contextlib
 import errno
 import posixpath
 import stat
-import zlib
 from typing import TYPE_CHECKING, Final
 
 from fastapi import APIRouter, Request, Response
@@ -16,15 +15,14 @@ from pydantic.dataclasses import dataclass
 from wetware.gateway.caller import caller_of
 from wetware.gateway.e2b.common import Stream, absolute, addressed, answer, timestamp, unsupported
 from wetware.gateway.e2b.connect import Service
+from wetware.gateway.e2b.uploads import decompressed, form_files
 from wetware.gateway.errors import HttpError
-from wetware.gateway.exchange import check_body_size
-from wetware.wasm.sandbox_access import CHUNK_BYTES
+from wetware.wasm.sandbox_access import FileInfo
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
     from wetware.kept.client import KeptSandbox
-    from wetware.wasm.sandbox_access import FileInfo
 
 __all__ = ["router"]
 
@@ -32,6 +30,9 @@ router = APIRouter(include_in_schema=False)
 
 MAX_LISTING_CHARACTERS: Final = 8 << 20
 _ENTRY_CHARACTERS: Final = 200
+_DIRECTORY_BYTES: Final = 4096
+"""What Linux reports for a small directory. One in memory has no size."""
+_BROKEN_LINK: Final = FileInfo("", stat.S_IFLNK | 0o777, 0, 0.0)
 _TYPES: Final = {stat.S_IFDIR: "FILE_TYPE_DIRECTORY", stat.S_IFLNK: "FILE_TYPE_SYMLINK"}
 
 
@@ -64,32 +65,16 @@ async def _upload(request: Request, path: str = "") -> Response:
     if encoding and (encoding != "gzip" or is_form):
         raise unsupported(f"the encoding {encoding!r:.40} for this upload")
     with addressed(request) as sandbox:
+        body, limit = await request.body(), caller_of(request).settings.max_upload
         if not is_form:
-            body, limit = await request.body(), caller_of(request).settings.max_upload
-            return answer([await _write(sandbox, path, _decompress(body, limit) if encoding else body)])
-        async with request.form() as form:
-            parts = [each for each in form.getlist("file") if not isinstance(each, str)]
-            if not parts or (path and len(parts) > 1):
-                raise HttpError(
-                    400, "invalid upload: send files in the field `file`, and with `path` only one"
-                )
-            return answer([await _write(sandbox, path or each.filename, await each.read()) for each in parts])
+            return answer([await _write(sandbox, path, decompressed(body, limit) if encoding else body)])
+        parts = await form_files(request.headers, body)
+        if not parts or (path and len(parts) > 1):
+            raise HttpError(400, "invalid upload: send files in the field `file`, and with `path` only one")
+        return answer([await _write(sandbox, path or name, content) for name, content in parts])
 
 
-async def _decompress(body: bytes, limit: int) -> AsyncIterator[bytes]:
-    inflater, size = zlib.decompressobj(16 + zlib.MAX_WBITS), 0
-    with contextlib.suppress(zlib.error):
-        for start in range(0, len(body), CHUNK_BYTES):
-            rest = body[start : start + CHUNK_BYTES]
-            while not inflater.unused_data and (chunk := inflater.decompress(rest, CHUNK_BYTES)):
-                check_body_size(size := size + len(chunk), limit)
-                rest = inflater.unconsumed_tail
-                yield chunk
-    if not inflater.eof or inflater.unused_data:
-        raise HttpError(400, "the upload is not one complete gzip stream: send it again")
-
-
-async def _write(sandbox: KeptSandbox, path: str | None, content: bytes | AsyncIterator[bytes]) -> object:
+async def _write(sandbox: KeptSandbox, path: str, content: bytes | AsyncIterator[bytes]) -> object:
     if not path:
         raise HttpError(400, "the upload has no path: add the parameter `path`")
     path = absolute(path)
@@ -104,39 +89,53 @@ async def _write(sandbox: KeptSandbox, path: str | None, content: bytes | AsyncI
     return {"name": posixpath.basename(path), "path": path, "type": "file"}
 
 
-def _entry(path: str, info: FileInfo) -> object:
+def _entry(path: str, info: FileInfo, target: str = "") -> object:
     return {
         "name": posixpath.basename(path),
         "path": path,
         "type": _TYPES.get(stat.S_IFMT(info.mode), "FILE_TYPE_FILE"),
-        "size": str(info.size),
+        "size": str(info.size or (_DIRECTORY_BYTES if info.is_dir else 0)),
         "mode": stat.S_IMODE(info.mode),
         "permissions": stat.filemode(info.mode),
         "owner": "user",
         "group": "user",
         "modifiedTime": timestamp(info.modified),
+        **({"symlinkTarget": target} if target else {}),
     }
+
+
+async def _inspect(sandbox: KeptSandbox, path: str) -> tuple[FileInfo, str]:
+    """Describe a file. As in E2B, a link is described by its target, whose path is the second result."""
+    try:
+        target = posixpath.join(posixpath.dirname(path), await sandbox.files.readlink(path))
+    except OSError:
+        return await sandbox.files.stat(path), ""
+    info = _BROKEN_LINK
+    with contextlib.suppress(OSError):
+        info = await sandbox.files.stat(path)
+    return info, posixpath.normpath(target)
 
 
 async def _stat(sandbox: KeptSandbox, given: _Path) -> object:
     path = absolute(given.path)
-    return {"entry": _entry(path, await sandbox.files.stat(path))}
+    return {"entry": _entry(path, *await _inspect(sandbox, path))}
 
 
 async def _list(sandbox: KeptSandbox, given: _Path) -> object:
-    found: dict[str, FileInfo] = {}
+    found: dict[str, tuple[FileInfo, str]] = {}
     folders, size = [(absolute(given.path), 1)], 0
     for folder, depth in folders:  # the list grows
         for info in await sandbox.files.list(folder):
-            found[path := posixpath.join(folder, info.name)] = info
-            if (size := size + len(path) + _ENTRY_CHARACTERS) > MAX_LISTING_CHARACTERS:
+            path = posixpath.join(folder, info.name)
+            found[path] = _, target = await _inspect(sandbox, path) if stat.S_ISLNK(info.mode) else (info, "")
+            if (size := size + len(path) + len(target) + _ENTRY_CHARACTERS) > MAX_LISTING_CHARACTERS:
                 raise HttpError(
                     400, f"the listing has more than {len(found)} entries: lower `depth`, or use `find`"
                 )
             if info.is_dir and depth < given.depth:
                 folders.append((path, depth + 1))
     return {
-        "entries": [_entry(path, found[path]) for path in sorted(found, key=lambda path: path.split("/"))]
+        "entries": [_entry(path, *found[path]) for path in sorted(found, key=lambda path: path.split("/"))]
     }
 
 
@@ -151,13 +150,17 @@ async def _make_directory(sandbox: KeptSandbox, given: _Path) -> object:
 
 async def _move(sandbox: KeptSandbox, given: _Move) -> object:
     source, target = absolute(given.source), absolute(given.destination)
-    info = await sandbox.files.stat(source)
+    info, link = await _inspect(sandbox, source)
     await sandbox.files.mkdir(posixpath.dirname(target))
     try:
         await sandbox.files.rename(source, target)
     except OSError as error:
-        if error.errno != errno.EXDEV or info.is_dir:
+        if error.errno != errno.EXDEV:
             raise
+        if link or info.is_dir:
+            raise unsupported(
+                "moving a directory or a link to another file system, except with `mv`,"
+            ) from None
         # Programs for E2B expect /tmp to be on the same file system as all else.
         await sandbox.files.write(target, sandbox.files.read_chunks(source))
         await sandbox.files.remove(source)

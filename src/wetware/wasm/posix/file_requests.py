@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE, ProcessFiles
 from wetware.wasm.posix.sandbox import LINUX_ERRNO
-from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, FileInfo, FileReply, text_of
+from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, FileInfo, FileReply, bytes_of, text_of
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import entries
 from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError
@@ -55,6 +55,8 @@ def _perform(files: ProcessFiles, request: FileRequest) -> FileReply:
                 _write_all(file, content, offset)
         case "stat":
             return FileReply(entries=(_info(posixpath.basename(path.rstrip("/")), files.stat(path)),))
+        case "readlink":
+            return FileReply(content=bytes_of(files.readlink(path)))
         case "list":
             with files.open(path, DIRECTORY) as folder:
                 return _list(folder, offset)
