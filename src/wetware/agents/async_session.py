@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.interpreter import Interpreter
     from wetware.sandbox.result import Result
 
-__all__ = ["DEFAULT_IDLE_SECONDS", "AsyncSession", "Step", "StepInput", "run_single_step"]
+__all__ = ["DEFAULT_IDLE_SECONDS", "AsyncSession", "Step", "StepInput", "installer_source", "run_single_step"]
 
 _T = TypeVar("_T")
 _log = logging.getLogger(__name__)
@@ -174,8 +174,8 @@ class AsyncSession:
 
         async def step(python: Interpreter) -> Result:
             refusals = b""
-            if self._spec.get("installable") and "pip" in command:  # a subprocess has no installer
-                installed = await python.run(_INSTALL_AHEAD.format(command, str(given.get("cwd") or "/")))
+            if source := installer_source(self._spec, command, str(given.get("cwd") or "/")):
+                installed = await python.run(source)
                 if not python.alive:
                     return installed
                 refusals = installed.stderr_bytes
@@ -277,6 +277,11 @@ class AsyncSession:
             if python is not None:
                 await python.close()
         await self.wait_until_idle()
+
+
+def installer_source(spec: SessionSpec, command: str, cwd: str) -> str:
+    """Return the snippet that must precede a command, if any, because a subprocess has no installer."""
+    return _INSTALL_AHEAD.format(command, cwd) if spec.get("installable") and "pip" in command else ""
 
 
 def _with_inline_figures(spec: SessionSpec) -> SessionSpec:

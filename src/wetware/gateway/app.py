@@ -11,7 +11,7 @@ from starlette.middleware.errors import ServerErrorMiddleware
 from starlette.routing import Match
 
 from wetware import __version__
-from wetware.gateway import own_api, sandbox_fusion
+from wetware.gateway import mcp_route, own_api, sandbox_fusion
 from wetware.gateway.e2b import code, commands, files, lifecycle
 from wetware.gateway.errors import HttpError, error_response
 
@@ -27,6 +27,7 @@ def create_api() -> FastAPI:
     """Return the application for requests with a token."""
     app = _Application("/openapi.json", unknown_route=404)
     app.include_router(sandbox_fusion.router)
+    app.include_router(mcp_route.router)
     app.include_router(own_api.router)
     app.include_router(lifecycle.router)  # last, because it refuses whole groups of paths
     return app

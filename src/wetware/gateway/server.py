@@ -87,7 +87,8 @@ class HttpGateway:
         if domain and (self._tls is not None or self._settings.behind_proxy):
             url, places = f"https://api.{domain}", {"E2B_DOMAIN": domain}
         endpoint = url.replace("://", f"://token:{token}@")
-        return {"E2B_API_KEY": token, **places, "SANDBOX_FUSION_ENDPOINT": endpoint}
+        mcp = {"WW_MCP_URL": f"{url}/mcp", "WW_MCP_AUTHORIZATION": f"Bearer {token}"}
+        return {"E2B_API_KEY": token, **places, **mcp, "SANDBOX_FUSION_ENDPOINT": endpoint}
 
     def metrics(self) -> list[Metric]:
         """Return the metrics of a gateway that is serving."""

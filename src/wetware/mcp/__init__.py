@@ -1,1 +1,1 @@
-"""The Model Context Protocol server that `ww mcp` runs. `server.py` requires the `mcp` extra."""
+"""The Model Context Protocol tools of `ww mcp` and `ww gateway`. The modules require the `mcp` extra."""

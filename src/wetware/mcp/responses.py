@@ -4,7 +4,7 @@ Invariants:
 
 1. The first block is a JSON object. Text is cut inside its fields.
 2. A response is bounded. Files and pictures that do not fit become resources, which the response names.
-3. Resources take at most `MAX_RESOURCE_BYTES`; the oldest are dropped first.
+3. Resources in memory take at most `MAX_RESOURCE_BYTES`; the oldest are dropped first.
 """
 
 from __future__ import annotations
@@ -13,10 +13,9 @@ import base64
 import json
 import secrets
 from collections import OrderedDict
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from mcp.server.lowlevel.helper_types import ReadResourceContents
-from mcp.server.mcpserver.exceptions import ResourceNotFoundError
 from mcp.types import (
     CallToolResult,
     ContentBlock,
@@ -28,11 +27,14 @@ from mcp.types import (
 )
 
 from wetware.agents.answers import Attachment, attachments_of, fit_texts, format_value
+from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from wetware.agents.async_session import Step
 
-__all__ = ["RESOURCE_PREFIX", "Resources", "response"]
+__all__ = ["RESOURCE_PREFIX", "ResourceStore", "Resources", "resource_contents", "response"]
 
 RESOURCE_PREFIX: Final = "wetware://files/"
 MAX_RESOURCE_BYTES: Final = 128 << 20
@@ -45,28 +47,43 @@ _MAX_LINKS: Final = 20
 _BITMAP_TYPES: Final = ("image/png", "image/jpeg", "image/gif", "image/webp")
 
 
-class Resources:
+class ResourceStore(Protocol):
     """The files and pictures that recent responses have linked to."""
 
+    async def add(self, attachments: Sequence[Attachment]) -> list[str]:
+        """Store attachments, and return their keys. Raises `WetwareError`."""
+
+    async def find(self, key: str) -> Attachment | None:
+        """Return an attachment, unless it has expired."""
+
+
+class Resources:
+    """A `ResourceStore` in memory."""
+
     def __init__(self) -> None:
-        self._by_uri: OrderedDict[str, Attachment] = OrderedDict()
+        self._by_key: OrderedDict[str, Attachment] = OrderedDict()
         self._size = 0
 
-    def add(self, attachment: Attachment) -> str:
-        """Keep an attachment, and return its URI."""
-        uri = RESOURCE_PREFIX + secrets.token_hex(12)  # a counter would reuse URIs after a restart
-        self._by_uri[uri] = attachment
-        self._size += _charged_bytes(attachment)
+    async def add(self, attachments: Sequence[Attachment]) -> list[str]:
+        """See `ResourceStore.add`."""
+        # A counter would reuse keys after a restart.
+        added = {secrets.token_hex(12): each for each in attachments}
+        self._by_key.update(added)
+        self._size += sum(map(_charged_bytes, attachments))
         while self._size > MAX_RESOURCE_BYTES:
-            self._size -= _charged_bytes(self._by_uri.popitem(last=False)[1])
-        return uri
+            self._size -= _charged_bytes(self._by_key.popitem(last=False)[1])
+        return list(added)
 
-    def read(self, uri: str) -> ReadResourceContents:
-        """Return the content of a resource. Raises `ResourceNotFoundError`."""
-        if (found := self._by_uri.get(uri)) is None:
-            raise ResourceNotFoundError(f"the resource {uri[:100]!r} has expired: write the file again")
-        content = found.content if _is_binary_file(found) else _text_if_possible(found.content)
-        return ReadResourceContents(content, found.media_type)
+    async def find(self, key: str) -> Attachment | None:
+        """See `ResourceStore.find`."""
+        return self._by_key.get(key)
+
+
+def resource_contents(attachment: Attachment) -> ReadResourceContents:
+    """Return an attachment as text, or as bytes if it is binary."""
+    content = _text_if_possible(attachment.content)
+    is_binary = _is_binary_file(attachment, content)
+    return ReadResourceContents(attachment.content if is_binary else content, attachment.media_type)
 
 
 def _charged_bytes(attachment: Attachment) -> int:
@@ -80,9 +97,8 @@ def _text_if_possible(content: bytes) -> str | bytes:
         return content
 
 
-def _is_binary_file(attachment: Attachment) -> bool:
-    content = attachment.content
-    return not attachment.is_displayed and (b"\0" in content or isinstance(_text_if_possible(content), bytes))
+def _is_binary_file(attachment: Attachment, decoded: str | bytes) -> bool:
+    return not attachment.is_displayed and (isinstance(decoded, bytes) or "\0" in decoded)
 
 
 class _Attached:
@@ -93,11 +109,15 @@ class _Attached:
         self.files_base64: dict[str, str] = {}
         self.pictures: list[ContentBlock] = []
         self._room = _MAX_INLINE_CHARACTERS
-        self.left_over = [
-            each
-            for each in sorted(attachments, key=_is_binary_file)  # text comes first: a model can read it
-            if not (self._add_picture if each.is_displayed else self._add_file)(each)
-        ]
+        self.left_over: list[Attachment] = []
+        binary = []  # text comes first: a model can read it
+        for each in attachments:
+            content = each.content if each.is_displayed else _text_if_possible(each.content)
+            if _is_binary_file(each, content):
+                binary.append((each, content))
+            elif not (self._add_picture(each) if each.is_displayed else self._add_file(each, content)):
+                self.left_over.append(each)
+        self.left_over += [each for each, content in binary if not self._add_file(each, content)]
 
     def _take_room(self, name: str, text: str) -> bool:
         size = len(json.dumps({name: text}, ensure_ascii=False))
@@ -106,10 +126,10 @@ class _Attached:
         self._room -= size
         return True
 
-    def _add_file(self, file: Attachment) -> bool:
+    def _add_file(self, file: Attachment, content: str | bytes) -> bool:
         if len(file.content) > self._room:
             return False
-        content, field = _text_if_possible(file.content), self.files
+        field = self.files
         if isinstance(content, bytes):
             content, field = base64.b64encode(content).decode(), self.files_base64
         if fits := self._take_room(file.name, content):
@@ -130,27 +150,41 @@ class _Attached:
         return fits
 
 
-def response(step: Step, resources: Resources) -> CallToolResult:
+async def _link(
+    attachments: list[Attachment], resources: ResourceStore
+) -> tuple[list[ResourceLink], dict[str, object]]:
+    """Store attachments. Return links to the first ones, and the fields that name all of them."""
+    uris = [RESOURCE_PREFIX + key for key in await resources.add(attachments)] if attachments else []
+    stored = list(zip(attachments, uris, strict=True))
+    links = [
+        ResourceLink(uri=uri, name=each.name, mime_type=each.media_type, size=len(each.content))
+        for each, uri in stored[:_MAX_LINKS]
+    ]
+    entries = [(each.name, {"uri": uri, "size": len(each.content)}) for each, uri in stored]
+    fields: dict[str, object] = {"resources": dict(entries[:_MAX_LINKS])}
+    if more := dict(entries[_MAX_LINKS:]):
+        (key,) = await resources.add(
+            [Attachment("index.json", "application/json", json.dumps(more).encode())]
+        )
+        fields["more_resources"] = {"count": len(more), "uri": RESOURCE_PREFIX + key}
+    return links, fields
+
+
+async def response(step: Step, resources: ResourceStore) -> CallToolResult:
     """Build the response to a step, and add to `resources` what does not fit into it."""
     result = step.result
     attached = _Attached(attachments_of(result))
-    links = [
-        ResourceLink(
-            uri=resources.add(each), name=each.name, mime_type=each.media_type, size=len(each.content)
-        )
-        for each in attached.left_over[:_MAX_LINKS]
-    ]
+    try:
+        links, linked = await _link(attached.left_over, resources)
+    except WetwareError as error:  # the code has run, so the model still needs its output
+        links, linked = [], {"lost_resources": {"count": len(attached.left_over), "reason": str(error)}}
     texts = fit_texts(str(result.reason), result.stdout, result.stderr, format_value(result), step.notice)
     fields: dict[str, object] = {
         **dict(zip(("end", "stdout", "stderr", "value", "session"), texts, strict=True)),
         "files": attached.files,
         "files_base64": attached.files_base64,
-        "resources": {link.name: {"uri": link.uri, "size": link.size} for link in links},
+        **linked,
     }
-    if more := attached.left_over[_MAX_LINKS:]:
-        index = {each.name: {"uri": resources.add(each), "size": len(each.content)} for each in more}
-        uri = resources.add(Attachment("index.json", "application/json", json.dumps(index).encode()))
-        fields["more_resources"] = {"count": len(more), "uri": uri}
     described = {name: what for name, what in fields.items() if what}
     return CallToolResult(
         content=[TextContent(text=json.dumps(described, ensure_ascii=False)), *attached.pictures, *links],

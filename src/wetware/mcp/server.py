@@ -1,4 +1,4 @@
-"""The Model Context Protocol tools `run_python` and `run_shell`, which `ww mcp` serves to agents.
+"""The server of `ww mcp`, which has one client, and holds its sessions and resources itself.
 
 Invariants:
 
@@ -12,31 +12,23 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-import base64
 from collections import OrderedDict
 from contextlib import AsyncExitStack, asynccontextmanager
-from typing import TYPE_CHECKING, Annotated, Final, Unpack
-
-from mcp.server.mcpserver import MCPServer
-from mcp.server.mcpserver.exceptions import ToolError
-from mcp.types import CallToolResult  # noqa: TC002 - `mcp` evaluates the tool's annotations
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final, Unpack
 
 from wetware import __version__
-from wetware.agents.answers import join_texts
 from wetware.agents.async_session import AsyncSession, run_single_step
 from wetware.agents.options import describe_sandbox
 from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import format_duration
-from wetware.errors import LocalError, WetwareError
-from wetware.mcp.responses import RESOURCE_PREFIX, Resources, response
+from wetware.mcp.responses import Resources
+from wetware.mcp.tools import ToolServer
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 
-    from mcp.server.lowlevel.helper_types import ReadResourceContents
-    from mcp.server.mcpserver import Context
-    from mcp.types import InputRequiredResult
-    from pydantic import AnyUrl
+    from mcp.server.mcpserver import MCPServer
 
     from wetware.agents.async_session import Step, StepInput
     from wetware.agents.options import SessionSpec
@@ -50,31 +42,6 @@ IDLE_TIMEOUT_SECONDS: Final = 1800.0
 """A session is closed after this long without a snippet."""
 _MAX_CLOSED_SESSIONS: Final = 1000
 """The maximum number of closed sessions to remember."""
-
-_TOOL_DESCRIPTION: Final = """Run Python code. Returns its output, its last expression's value and new files.
-
-Args:
-    source: the code; `await` is allowed at the top level.
-    session: an optional name. Variables and files persist between calls with the same name. Without
-        it, the code runs in a new interpreter.
-    stdin: the code's standard input.
-    files: text files to create, by name ("a.csv" or "/mnt/data/a.csv").
-    files_base64: binary files to create, by name, in base64.
-
-The result has small new text files in `files`, and small binary ones in `files_base64`. It includes images,
-as in a notebook (`display(value)`, or the value of the last expression). Larger files and HTML charts are
-named in `resources`.
-"""
-_SHELL_DESCRIPTION: Final = """Run a bash command. Returns its output and its exit code.
-
-It has GNU bash, grep and sed, jq, busybox's file and text tools, and `python`. There is no git or compiler.
-
-Args:
-    command: the command. Each call starts a new shell, so `cd` and variables do not persist.
-    session: files persist between calls with the same name, and `run_python` sees them under that name.
-    stdin: the command's standard input.
-    cwd: its working directory.
-"""
 
 
 class _Sessions:
@@ -148,17 +115,27 @@ class _Sessions:
                 stack.push_async_callback(self._open.popitem()[1].close)
 
 
-class _Server(MCPServer[None]):
-    """Serves the files that responses link to. A resource template would give them all one media type."""
+@dataclass(frozen=True)
+class _LocalWorkspace:
+    node: Node | RemoteNode
+    spec: SessionSpec
+    sessions: _Sessions
+    python_description: str
+    shell_description: str
+    resources: Resources = field(default_factory=Resources)
 
-    linked: Resources
+    def describe(self, *, for_shell: bool) -> str:
+        return self.shell_description if for_shell else self.python_description
 
-    async def read_resource(
-        self, uri: AnyUrl | str, context: Context[None, object] | None = None
-    ) -> Iterable[ReadResourceContents] | InputRequiredResult:
-        if str(uri).startswith(RESOURCE_PREFIX):
-            return [self.linked.read(str(uri))]
-        return await super().read_resource(uri, context)
+    async def run_python(
+        self, session: str, source: str, stdin: str, files: Mapping[str, str | bytes]
+    ) -> Step:
+        if session:
+            return await self.sessions.run(session, source, stdin=stdin, files=files)
+        return await run_single_step(self.node, source, self.spec, stdin=stdin, files=files)
+
+    async def run_shell(self, session: str, command: str, stdin: str, cwd: str) -> Step:
+        return await self.sessions.step(session, lambda it: it.run_command(command, stdin=stdin, cwd=cwd))
 
 
 def server(
@@ -192,53 +169,12 @@ def server(
         finally:
             await sessions.close()
 
-    made = _Server(
+    made = ToolServer(
         "wetware", instructions=granted, version=__version__, lifespan=lifespan, log_level="WARNING"
     )
-    made.linked = Resources()
-
-    @made.tool(description=f"{_TOOL_DESCRIPTION}\n{lifetime}\n\n{granted}")
-    async def run_python(
-        source: str,
-        session: str = "",
-        stdin: str = "",
-        files: dict[str, str] | None = None,
-        files_base64: dict[str, str] | None = None,
-    ) -> Annotated[CallToolResult, dict[str, object]]:
-        try:
-            uploads = _uploads(files or {}, files_base64 or {})
-            if session:
-                step = await sessions.run(session, source, stdin=stdin, files=uploads)
-            else:
-                step = await run_single_step(node, source, spec, stdin=stdin, files=uploads)
-        except WetwareError as error:  # `mcp` hides other exceptions' messages from the model
-            raise ToolError(join_texts(str(error))) from error
-        return response(step, made.linked)
-
-    async def run_shell(
-        command: str, session: str = "default", stdin: str = "", cwd: str = "/"
-    ) -> Annotated[CallToolResult, dict[str, object]]:
-        try:
-            step = await sessions.step(
-                session or "default", lambda it: it.run_command(command, stdin=stdin, cwd=cwd)
-            )
-        except WetwareError as error:
-            raise ToolError(join_texts(str(error))) from error
-        return response(step, made.linked)
-
-    if shell_tool:
-        reachable = describe_sandbox({**spec, "capabilities": None, "values": None}, network=network)
-        made.tool(description=f"{_SHELL_DESCRIPTION}\n{lifetime}\n\n{reachable}")(run_shell)
+    reachable = describe_sandbox({**spec, "capabilities": None, "values": None}, network=network)
+    workspace = _LocalWorkspace(
+        node, spec, sessions, f"{lifetime}\n\n{granted}", f"{lifetime}\n\n{reachable}"
+    )
+    made.add_sandbox_tools(lambda: workspace, shell_tool=shell_tool)
     return made
-
-
-def _uploads(texts: Mapping[str, str], encoded: Mapping[str, str]) -> dict[str, str | bytes]:
-    files: dict[str, str | bytes] = {**texts}
-    for name, content in encoded.items():
-        if name in files:
-            raise LocalError(f"the file {name!r} is in both `files` and `files_base64`: send it once")
-        try:
-            files[name] = base64.b64decode("".join(content.split()), validate=True)
-        except ValueError as error:
-            raise LocalError(f"the file {name!r} is not base64 ({error}): send text in `files`") from None
-    return files

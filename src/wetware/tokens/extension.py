@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.host.extension import ClusterContext
     from wetware.kv.extension import KvExtension
+    from wetware.services.blobs.server import NodeBlobs
     from wetware.tokens.service import TokenService
     from wetware.work.extension import WorkExtension
 
@@ -31,11 +32,16 @@ class TokensExtension(Extension):
     _policy: Policy
 
     def __init__(
-        self, kv: KvExtension, work: WorkExtension, sandboxes: Callable[[PeerId, str], Server]
+        self,
+        kv: KvExtension,
+        work: WorkExtension,
+        sandboxes: Callable[[PeerId, str], Server],
+        blobs: NodeBlobs[PeerId],
     ) -> None:
         self._kv = kv
         self._work = work
         self._sandboxes = sandboxes
+        self._blobs = blobs
         self._service: TokenService | None = None
         self._is_member = False
 
@@ -59,7 +65,9 @@ class TokensExtension(Extension):
         if self._service is None:
             from wetware.tokens.service import TokenService
 
-            self._service = TokenService(self._kv.store, self._policy, self._work.accounts, self._sandboxes)
+            self._service = TokenService(
+                self._kv.store, self._policy, self._work.accounts, self._sandboxes, self._blobs
+            )
         return self._service
 
     def _service_for(self, account: PeerId | None, name: str) -> TokenService:

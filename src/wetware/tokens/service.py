@@ -24,6 +24,7 @@ from wetware.accounts.work_session import WorkSession
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.tokens.agent_methods import AgentMethods
 from wetware.tokens.credentials import Credential, TokenRecord
 from wetware.tokens.errors import REVOKED
 from wetware.tokens.methods import MethodServer
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import Policy
     from wetware.kv.cluster_store import ClusterStore
     from wetware.schema.gateway_capnp import Gateway_OpenResults_Fields
+    from wetware.services.blobs.server import NodeBlobs
     from wetware.tokens.methods import Methods
     from wetware.work.node.names import Accounts
 
@@ -66,6 +68,7 @@ class TokenService:
         policy: the login policy.
         accounts: the rights of accounts on this node.
         sandboxes: returns the capability for an account's sandboxes, or for only the one with the given id.
+        blobs: the node's blobs.
     """
 
     def __init__(
@@ -74,11 +77,13 @@ class TokenService:
         policy: Policy,
         accounts: Accounts,
         sandboxes: Callable[[PeerId, str], Server],
+        blobs: NodeBlobs[PeerId],
     ) -> None:
         self.registry = Registry(store, policy)
         self._policy = policy
         self._accounts = accounts
         self._sandboxes = sandboxes
+        self._blobs = blobs
         self._membranes: dict[_Use, Membrane] = {}
         self._sessions: dict[PeerId, tuple[int, WorkSession]] = {}
         self._reports: dict[str, tuple[float, Mapping[str, object]]] = {}
@@ -105,7 +110,12 @@ class TokenService:
             node = partial(self._session_of, account)
             # Not `has_name`: without a policy file, each token could then answer every person's requests.
             work = TokenWork(node, partial(self._policy.has_own_name, account))
-            methods = {**TokenSession(account, node, self.registry).methods(), **work.methods()}
+            agent = AgentMethods(account, self.registry, self._sandboxes(account, ""), self._blobs)
+            methods = {
+                **TokenSession(account, node, self.registry).methods(),
+                **work.methods(),
+                **agent.methods(),
+            }
         membrane = self._membranes.setdefault(_Use(gateway, credential.token, account), Membrane())
         if self._watching is None or self._watching.done():
             self._watching = asyncio.create_task(self._watch(confirmed), name="tokens")

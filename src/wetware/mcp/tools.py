@@ -1,0 +1,150 @@
+"""The tools `run_python` and `run_shell`, for any transport and any place where their code runs.
+
+The client sends only source code, input and files. The grants are those of a `Workspace`.
+"""
+
+from __future__ import annotations
+
+import base64
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Annotated, Final, Protocol
+
+from mcp.server.mcpserver import MCPServer
+from mcp.server.mcpserver.exceptions import ResourceError, ResourceNotFoundError, ToolError
+from mcp.types import CallToolResult  # noqa: TC002 - `mcp` evaluates the tool's annotations
+
+from wetware.agents.answers import join_texts
+from wetware.errors import LocalError, WetwareError
+from wetware.mcp.responses import RESOURCE_PREFIX, resource_contents, response
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Mapping
+
+    from mcp.server.lowlevel.helper_types import ReadResourceContents
+    from mcp.server.mcpserver import Context
+    from mcp.types import InputRequiredResult, Tool
+    from pydantic import AnyUrl
+
+    from wetware.agents.async_session import Step
+    from wetware.mcp.responses import ResourceStore
+
+__all__ = ["ToolServer", "Workspace"]
+
+_TOOL_DESCRIPTION: Final = """Run Python code. Returns its output, its last expression's value and new files.
+
+Args:
+    source: the code; `await` is allowed at the top level.
+    session: an optional name. Variables and files persist between calls with the same name. Without
+        it, the code runs in a new interpreter.
+    stdin: the code's standard input.
+    files: text files to create, by name ("a.csv" or "/mnt/data/a.csv").
+    files_base64: binary files to create, by name, in base64.
+
+The result has small new text files in `files`, and small binary ones in `files_base64`. It includes images,
+as in a notebook (`display(value)`, or the value of the last expression). Larger files and HTML charts are
+named in `resources`.
+"""
+_SHELL_DESCRIPTION: Final = """Run a bash command. Returns its output and its exit code.
+
+It has GNU bash, grep and sed, jq, busybox's file and text tools, and `python`. There is no git or compiler.
+
+Args:
+    command: the command. Each call starts a new shell, so `cd` and variables do not persist.
+    session: files persist between calls with the same name, and `run_python` sees them under that name.
+    stdin: the command's standard input.
+    cwd: its working directory.
+"""
+
+
+class Workspace(Protocol):
+    """The sessions and resources of a client."""
+
+    @property
+    def resources(self) -> ResourceStore:
+        """Stores what does not fit into a response."""
+
+    def describe(self, *, for_shell: bool) -> str:
+        """Tell a model how long sessions last, and what code or commands can use; empty to hide the tool."""
+
+    async def run_python(
+        self, session: str, source: str, stdin: str, files: Mapping[str, str | bytes]
+    ) -> Step:
+        """Run code in a session, or in a new interpreter if the name is empty."""
+
+    async def run_shell(self, session: str, command: str, stdin: str, cwd: str) -> Step:
+        """Run a command in a session."""
+
+
+class ToolServer(MCPServer[None]):
+    """Serves the tools, and the files that their responses link to."""
+
+    _workspace: Callable[[], Workspace]
+
+    def add_sandbox_tools(self, workspace: Callable[[], Workspace], *, shell_tool: bool) -> None:
+        """Add the tools. `workspace` returns that of the current request."""
+        self._workspace = workspace
+
+        async def run_python(
+            source: str,
+            session: str = "",
+            stdin: str = "",
+            files: dict[str, str] | None = None,
+            files_base64: dict[str, str] | None = None,
+        ) -> Annotated[CallToolResult, dict[str, object]]:
+            with _reported_as(ToolError):
+                uploads = _uploads(files or {}, files_base64 or {})
+                step = await workspace().run_python(session, source, stdin, uploads)
+            return await response(step, workspace().resources)
+
+        async def run_shell(
+            command: str, session: str = "default", stdin: str = "", cwd: str = "/"
+        ) -> Annotated[CallToolResult, dict[str, object]]:
+            with _reported_as(ToolError):
+                step = await workspace().run_shell(session or "default", command, stdin, cwd)
+            return await response(step, workspace().resources)
+
+        self.add_tool(run_python, description=_TOOL_DESCRIPTION)
+        if shell_tool:
+            self.add_tool(run_shell, description=_SHELL_DESCRIPTION)
+
+    async def list_tools(self) -> list[Tool]:
+        """List the tools, with the grants of the current workspace."""
+        tools = []
+        for tool in await super().list_tools():
+            if tool.description not in (_TOOL_DESCRIPTION, _SHELL_DESCRIPTION):  # added by the program
+                tools.append(tool)
+            elif granted := self._workspace().describe(for_shell=tool.name == "run_shell"):
+                tools.append(tool.model_copy(update={"description": f"{tool.description}\n{granted}"}))
+        return tools
+
+    async def read_resource(
+        self, uri: AnyUrl | str, context: Context[None, object] | None = None
+    ) -> Iterable[ReadResourceContents] | InputRequiredResult:
+        """Read a linked file. A resource template would give them all one media type."""
+        if not str(uri).startswith(RESOURCE_PREFIX):
+            return await super().read_resource(uri, context)
+        with _reported_as(ResourceError):
+            found = await self._workspace().resources.find(str(uri).removeprefix(RESOURCE_PREFIX))
+        if found is None:
+            raise ResourceNotFoundError(f"the resource {str(uri)[:120]!r} has expired: write the file again")
+        return [resource_contents(found)]
+
+
+@contextmanager
+def _reported_as(kind: type[Exception]) -> Iterator[None]:
+    try:
+        yield
+    except WetwareError as error:  # `mcp` hides other exceptions' messages from the model
+        raise kind(join_texts(str(error))) from error
+
+
+def _uploads(texts: Mapping[str, str], encoded: Mapping[str, str]) -> dict[str, str | bytes]:
+    files: dict[str, str | bytes] = {**texts}
+    for name, content in encoded.items():
+        if name in files:
+            raise LocalError(f"the file {name!r} is in both `files` and `files_base64`: send it once")
+        try:
+            files[name] = base64.b64decode("".join(content.split()), validate=True)
+        except ValueError as error:
+            raise LocalError(f"the file {name!r} is not base64 ({error}): send text in `files`") from None
+    return files

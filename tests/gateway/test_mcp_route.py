@@ -1,0 +1,226 @@
+"""The Model Context Protocol over Streamable HTTP."""
+
+import asyncio
+import base64
+import contextlib
+import json
+import re
+
+import httpx2
+import pytest
+from cluster_of_nodes import all_see_all, until
+from gateways import node_project
+from mcp import Client, MCPError
+from mcp.client.streamable_http import streamable_http_client
+
+from wetware import Cluster, Node
+from wetware.cluster.keys.identity import PeerId
+from wetware.errors import LimitError
+from wetware.gateway.headers import read_headers
+from wetware.gateway.server import HttpGateway
+from wetware.gateway.sessions import EmbeddedBackend
+from wetware.gateway.settings import Settings
+from wetware.services.blobs.client import Blobs
+from wetware.tokens.agent_methods import AgentMethods
+from wetware.wasm.python.command_files import shell_commands
+
+needs_shell = pytest.mark.skipif(not shell_commands(), reason="needs the extra `shell`")
+LARGE_FILE = "x = open('a.csv', 'w').write('x' * 30_000)"
+SLEEP = "import time; time.sleep(1000)"
+LEGACY, MODERN = "2025-11-25", "2026-07-28"
+
+
+@contextlib.asynccontextmanager
+async def connected(gateway, token=None, path="/mcp", **options):
+    async with (
+        gateway.client(token) as http,
+        Client(streamable_http_client(gateway.url + path, http_client=http), **options) as client,
+    ):
+        yield client
+
+
+async def run(client, source, **arguments):
+    answer = await client.call_tool("run_python", {"source": source, **arguments})
+    assert answer.structured_content, answer.content
+    return answer.structured_content
+
+
+async def read(client, uri):
+    return (await client.read_resource(uri)).contents[0]
+
+
+def post(http, version, tool, path="/mcp", **arguments):
+    """Start a call without the SDK, which would hide the status and the connection."""
+    headers = {"accept": "application/json, text/event-stream", "mcp-protocol-version": version}
+    params = {"name": tool, "arguments": arguments}
+    if version == MODERN:
+        headers |= {"mcp-method": "tools/call", "mcp-name": tool}
+        meta = {"protocolVersion": version, "clientCapabilities": {}}
+        params["_meta"] = {f"io.modelcontextprotocol/{name}": each for name, each in meta.items()}
+    message = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params}
+    return asyncio.create_task(http.post(path, headers=headers, json=message))
+
+
+def awake(gateway):
+    return list(gateway.node.features.kept.keeper().awake.values())
+
+
+@pytest.mark.parametrize("mode", ["auto", "legacy"])
+async def test_only_a_named_session_keeps_its_state_and_reports_its_loss(gateway, mode):
+    async with connected(gateway, mode=mode) as client, gateway.client() as http:
+        single = await run(client, "x = input() + open('a').read(); x", stdin="é", files={"a": "b"})
+        assert (single["value"], "session" in single) == ("'éb'", False)
+        await until(lambda: not awake(gateway))
+        assert "new session" in (await run(client, "x = 1", session="s"))["session"]
+        (listed,) = (await http.get("/v2/sandboxes")).json()
+        assert listed["metadata"]["wetware.mcp.session"] == "s"
+        again = await run(client, "x", session="s")
+        assert (again["value"], "session" in again) == ("1", False)
+        assert "restarted" in (await run(client, "import os; os._exit(1)", session="s"))["session"]
+        await http.delete(f"/sandboxes/{listed['sandboxID']}")
+        assert "new session" in (await run(client, "x", session="s"))["session"]
+        refused = await client.call_tool("run_python", {"source": "1", "session": "s" * 300})
+        assert (refused.is_error, "invalid session" in refused.content[0].text) == (True, True)
+
+
+async def test_tools_describe_their_template_without_its_private_values(gateway):
+    table = {"accounts": "all", "limits": {"memory": "99MiB"}, "step_limits": {"deadline": 7}}
+    table |= {"packages": ["jinja2"], "installable": ["six"], "network": True, "env": {"A": "hidden"}}
+    table |= {"dirs": {"/data": "hidden"}, "capabilities": {"shop": "hidden"}}
+    await gateway.admin.set_template("rich", table)
+    async with connected(gateway, path="/templates/rich/mcp") as rich, connected(gateway) as plain:
+        tool, *others = (await rich.list_tools()).tools
+        assert "no network access" in (await plain.list_tools()).tools[0].description
+    assert [each.name for each in others] == ["run_shell"] * bool(shell_commands())
+    for part in (
+        "jinja2",
+        "only six",
+        "network connections",
+        "directory /data",
+        "capability shop",
+        "99",
+        "7.0 s",
+    ):
+        assert part in tool.description
+    assert "hidden" not in tool.description
+
+
+async def test_mcp_reaches_only_the_sessions_resources_and_templates_of_its_account(gateway):
+    token = await gateway.new_token()
+    await gateway.admin.set_template("own", {"accounts": [gateway.account], "isolation": "shared"})
+    async with connected(gateway) as own, connected(gateway, token) as other, gateway.client(token) as http:
+        uri = (await run(own, LARGE_FILE, session="s"))["resources"]["a.csv"]["uri"]
+        assert (await read(own, uri)).text == "x" * 30_000
+        assert "NameError" in (await run(other, "x", session="s"))["stderr"]
+        assert (await post(http, LEGACY, "run_python", "/templates/own/mcp", source="1")).status_code == 404
+
+        blobs = Blobs(gateway.node.guests.blobs.create_handle(PeerId.parse(gateway.account)))
+        padding = b" " * len(f"wetware attachments of {gateway.account}\n")
+        unrelated = f"wetware://files/{await blobs.put(padding + b'0a/b' + bytes([10]) + b'c')}/0-6"
+        for client, tried in (other, uri), (own, unrelated), (own, uri + "0"), (own, "wetware://files/a/0-1"):
+            with pytest.raises(MCPError, match="has expired"):
+                await read(client, tried)
+
+
+async def test_output_is_returned_if_its_resources_cannot_be_stored(gateway, monkeypatch):
+    async def refuse(_self, content):
+        raise LimitError("the disk is full", limit="blobs")
+
+    monkeypatch.setattr(AgentMethods, "store_attachments", refuse)
+    async with connected(gateway) as client:
+        answer = await run(client, f"{LARGE_FILE}; x")
+    assert answer["value"] == "30000"
+    assert "the disk is full" in answer["lost_resources"]["reason"]
+
+
+@pytest.mark.slow
+async def test_sessions_and_resources_are_reached_through_another_gateway_and_node(gateway, tmp_path):
+    source = "for x in range(22): open(f'{x:02}.bin', 'wb').write(bytes([x, 255]) * 15_000)"
+    async with contextlib.AsyncExitStack() as stack:
+        enter = stack.enter_async_context
+        answer = await run(await enter(connected(gateway)), source, session="s")
+        node = await enter(Node(data=tmp_path / "second", blob_dir=tmp_path / "second-blobs"))
+        await all_see_all([gateway.cluster, await enter(Cluster(node, runtime=gateway.runtime))])
+        server = stack.enter_context(contextlib.closing(HttpGateway(Settings(listen="127.0.0.1:0"))))
+        await enter(server.serving(EmbeddedBackend(node)))
+        await node.features.tokens.service().registry.tokens()  # waits until it has joined the store
+        gateway.url = server.url
+        client = await enter(connected(gateway))
+        assert (await run(client, "x", session="s"))["value"] == "21"
+        name, entry = json.loads((await read(client, answer["more_resources"]["uri"])).text).popitem()
+        content = base64.b64decode((await read(client, entry["uri"])).blob)
+        assert content == bytes([int(name[:2]), 255]) * 15_000
+
+
+@pytest.mark.parametrize("version", [LEGACY, MODERN])
+async def test_disconnecting_stops_the_code_and_keeps_only_a_named_session(gateway, version, caplog):
+    async with gateway.client() as http:
+        request = post(http, version, "run_python", source=SLEEP)
+        await until(lambda: any(box.uses for box in awake(gateway)))
+        request.cancel()
+        await until(lambda: not awake(gateway))
+
+        await post(http, version, "run_python", source="x = 'ke'", session="s")
+        request = post(http, version, "run_python", source=SLEEP, session="s")
+        await until(lambda: awake(gateway)[0].uses)
+        request.cancel()
+        assert "kept" in (await post(http, version, "run_python", source="x + 'pt'", session="s")).text
+    assert not caplog.records
+
+
+@pytest.mark.parametrize(
+    ("version", "tool"), [(MODERN, "run_python"), pytest.param(LEGACY, "run_shell", marks=needs_shell)]
+)
+async def test_revoking_a_token_ends_its_mcp_call_and_its_code(gateway, version, tool):
+    async with gateway.client() as http:
+        request = post(http, version, tool, source=SLEEP, command="sleep 1000", session="s")
+        await until(lambda: any(box.commands if tool == "run_shell" else box.uses for box in awake(gateway)))
+        await gateway.admin.revoke(gateway.token_id)
+        with contextlib.suppress(httpx2.RemoteProtocolError):  # the guard cuts a stream that is slow to end
+            assert "revoked" in (await request).text
+        await until(lambda: not any(box.uses for box in awake(gateway)))
+        assert (await post(http, version, tool)).status_code == 401
+
+
+@needs_shell
+@pytest.mark.slow
+async def test_shell_shares_files_with_python_and_has_the_deadline_of_its_template(gateway):
+    await gateway.admin.set_template("short", {"accounts": "all", "step_limits": {"deadline": 0.1}})
+    async with connected(gateway, path="/templates/isolated/mcp") as client:
+        answer = await client.call_tool(
+            "run_shell", {"command": "read a; echo $a > a; exit 3", "stdin": "b\n"}
+        )
+        assert (answer.is_error, "3" in answer.structured_content["end"]) == (True, True)
+        assert (await run(client, "open('a').read()", session="default"))["value"] == repr("b\n")
+    async with connected(gateway, path="/templates/short/mcp") as client:
+        answer = await client.call_tool("run_shell", {"command": "sleep 1000"})
+        assert "deadline" in answer.structured_content["end"]
+
+
+# The other scenarios need the tools, prompts and resources of the protocol's example server, or optional
+# features that the gateway does not announce.
+SCENARIOS = (
+    "server-initialize",
+    "ping",
+    "tools-list",
+    "resources-list",
+    "prompts-list",
+    "dns-rebinding-protection",
+)
+
+
+@pytest.mark.slow
+async def test_official_conformance_tool_passes(gateway, tmp_path, monkeypatch):
+    def with_token(pairs):  # the tool has no option for a header
+        return read_headers(
+            [*pairs, (b"authorization", gateway.environment["WW_MCP_AUTHORIZATION"].encode())]
+        )
+
+    monkeypatch.setattr("wetware.gateway.guard.read_headers", with_token)
+    project = await asyncio.to_thread(
+        node_project, "mcp-conformance", "@modelcontextprotocol/conformance@0.1.16"
+    )
+    command = project / "node_modules/.bin/conformance", "server", "--url", gateway.environment["WW_MCP_URL"]
+    # One run of all scenarios is faster than a process for each. Its exit code counts the others too.
+    output = await gateway.run_client("sh", "-c", '"$@" || true', "sh", *command, cwd=tmp_path)
+    assert set(re.findall(r"(\S+): [1-9]\d* passed, 0 failed", output)) >= set(SCENARIOS), output
