@@ -29,7 +29,8 @@ class _McpResponse(Response):
     _serve: ASGIApp | None = None
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        serve = _McpResponse._serve = _McpResponse._serve or await asyncio.to_thread(_load)
+        serve = _McpResponse._serve or await asyncio.to_thread(_load)
+        _McpResponse._serve = serve
         await serve(scope, receive, send)
 
 
