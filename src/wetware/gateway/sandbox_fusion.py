@@ -51,7 +51,8 @@ async def run_code(request: Request) -> JSONResponse:
         raise HttpError(400, "fetch_files names a file in two ways: use one")
     answer = await caller_of(request).session.call(
         "run",
-        source=f"{given.code}\n\npass",  # or a large last expression would exceed the limit on results
+        # A large last value would exceed the limit on results. `None` compiles faster than `pass`.
+        source=f"{given.code}\n\nNone",
         template=request.path_params.get("template", ""),
         stdin=given.stdin or "",
         files={
