@@ -64,6 +64,11 @@ def test_growable_table_gets_a_sixteenth_of_the_memory_limit():
     assert (budget.table_elements, budget.memory_bytes) == (5, 64 * MB - 40)
 
 
+def test_growable_tables_divide_what_a_small_table_leaves():
+    tables = [TableType("funcref", 1), TableType("funcref", 1, 100), TableType("funcref", 1)]
+    assert memory_budget([], tables, 16 * MB).table_elements == (MB // TABLE_ELEMENT_BYTES - 100) // 2
+
+
 def test_empty_module_needs_no_budget():
     budget = memory_budget([], [], 0)
     assert (budget.memory_bytes, budget.table_elements) == (0, 0)

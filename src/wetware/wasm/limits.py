@@ -152,7 +152,9 @@ class Limits:
 
     @property
     def own(self) -> Limits:
-        """A copy without the `total_` limits, for a child process that already shares its parent's budget."""
+        """The limits without the `total_` ones, for a child that already shares its parent's budget."""
+        if self.total_processes is self.total_memory is self.total_cpu is None:
+            return self
         from dataclasses import replace  # slow to import, and not needed by `ww run`
 
         return replace(self, total_processes=None, total_memory=None, total_cpu=None)

@@ -27,7 +27,7 @@ from wetware.base.units import format_size
 from wetware.errors import LimitError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
     from wetware.wasm.loading.module import ModuleInfo
     from wetware.wasm.loading.types import MemoryType, TableType
@@ -102,24 +102,19 @@ def memory_budget(
     instances = max(0, instances - FREE_INSTANCE_BYTES)
     if (needed := at_first + table_total(low) + instances) > limit:
         raise _limit_error(needed, limit)
-    high = max((t.maximum_elements for t in tables), default=0)
     for_tables = max(table_total(low), min(limit // _TABLE_BUDGET_DIVISOR, limit - at_first) - instances)
-    cap = _largest_cap_within_budget(table_total, low, high, for_tables)
+    cap = _largest_cap_within_budget(tables, for_tables // TABLE_ELEMENT_BYTES)
     return MemoryBudget(limit - table_total(cap) - instances, cap, at_first, table_total(cap), instances)
 
 
-def _largest_cap_within_budget(total: Callable[[int], int], low: int, high: int, allowed: int) -> int:
-    """Return the largest cap between `low` and `high` for which `total(cap)` is at most `allowed`.
-
-    `low` itself must satisfy that condition.
-    """
-    while low < high:
-        middle = (low + high + 1) // 2
-        if total(middle) <= allowed:
-            low = middle
-        else:
-            high = middle - 1
-    return low
+def _largest_cap_within_budget(tables: Sequence[TableType], elements: int) -> int:
+    """Return the largest useful cap under which the tables have at most `elements` together."""
+    maxima = sorted(max(t.minimum, t.maximum_elements) for t in tables)
+    for index, maximum in enumerate(maxima):
+        if (share := elements // (len(maxima) - index)) < maximum:
+            return share
+        elements -= maximum  # the larger tables divide what this one leaves
+    return max(maxima, default=0)
 
 
 def _limit_error(needed: int, limit: int) -> MemoryLimitError:

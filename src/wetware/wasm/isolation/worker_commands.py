@@ -16,7 +16,7 @@ from wetware.errors import LocalError
 from wetware.wasm import posix
 from wetware.wasm.engine import Engine, Module
 from wetware.wasm.posix.command_program import CommandEngine, CommandProgram, CommandRecipe
-from wetware.wasm.python.command_files import shell_commands
+from wetware.wasm.python.command_files import COMMAND_FOLDER, shell_commands
 from wetware.wasm.unsafe.engine import RejectedCodeError
 
 if TYPE_CHECKING:
@@ -33,6 +33,7 @@ class WorkerCommands:
             if not module.name.endswith(".command_loader"):  # the node's side
                 importlib.import_module(module.name)
         shell_commands()
+        COMMAND_FOLDER.content.read()
         self._native = CommandEngine(engine)
         self._interpreter = Engine(interpreted=True, threads=False)
         self._interpreted = CommandEngine(self._interpreter)
