@@ -61,6 +61,7 @@ from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory_maps import MEMORY_MAP_BUDGET, memory_map_count
 from wetware.wasm.node_memory import NODE_MEMORY_LIMIT_NAME, NodeMemory, default_node_memory_limit
+from wetware.wasm.posix.launcher import python_handlers
 from wetware.wasm.scheduler import Scheduler
 from wetware.wasm.signal_mask import check_recursion_headroom
 from wetware.wasm.streams.inputs import Input
@@ -123,6 +124,7 @@ class Executor:
         self.table = ProcessTable(max_processes=max_processes or default_max_processes())
         self.memory = NodeMemory(default_node_memory_limit() if max_memory is None else max_memory)
         self._scheduler = Scheduler(engine, self._on_end, self.memory, runners)
+        self._scheduler.subprocess_handlers = python_handlers
         self._scheduler.launcher_for = self._launcher_for
         self._loop = asyncio.get_running_loop()
         self.loader: Loader | None = None

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
     from wetware.process.reasons import ExitReason
     from wetware.wasm.buffered_output import BufferedGuestOutput
+    from wetware.wasm.component.hostcall import Handler
     from wetware.wasm.image_memory import ImageMemory
     from wetware.wasm.limits import Limits
     from wetware.wasm.posix.process import SandboxProcess
@@ -144,6 +145,9 @@ class Caller(Waker, Protocol):
 
     def charge_memory(self, more: int) -> bool:
         """Account for `more` bytes of memory (negative to release). Return False if a limit refuses them."""
+
+    def subprocess_handler(self, name: str) -> Handler:
+        """Return a handler for `wasi2/processes.py`."""
 
     def is_stream(self, descriptor: int) -> bool:
         """Return whether a descriptor is a stream, rather than a file or directory."""

@@ -34,10 +34,12 @@ from wetware.wasm.wasi.descriptor_router import ROUTED_FUNCTIONS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from types import ModuleType
 
     from wetware.base.deadline import Deadline
     from wetware.process.budget import Budgets
     from wetware.wasm.caller import IdleCallback
+    from wetware.wasm.component.hostcall import Handler
     from wetware.wasm.image_memory import ImageMemory
     from wetware.wasm.posix.launcher import Launcher
     from wetware.wasm.posix.process import SandboxProcess
@@ -87,6 +89,9 @@ class FiberScheduler(Protocol):
 
     def charge_memory_growth(self, fiber: Fiber) -> Limit | None:
         """Charge a fiber's memory growth to its node. Return the limit that would be exceeded, if any."""
+
+    def subprocess_handlers(self) -> ModuleType:
+        """Return the handlers of a Python process's calls about subprocesses."""
 
     def launcher_for(self, fiber: Fiber, /) -> Launcher:
         """Return a launcher for a fiber's subprocesses. Raises `LocalError` if it cannot have any."""
@@ -260,6 +265,11 @@ class Fiber(FiberStreams):
     def wake(self) -> None:
         """Make the fiber runnable if it is waiting. Thread-safe."""
         self._scheduler.wake(self)
+
+    def subprocess_handler(self, name: str) -> Handler:
+        """Return a handler for `wasi2/processes.py`."""
+        found: Handler = getattr(self._scheduler.subprocess_handlers(), name)
+        return found
 
     def new_launcher(self) -> Launcher:
         """Return a launcher for the process's subprocesses. Raises `LocalError` if it cannot have any."""

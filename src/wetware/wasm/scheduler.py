@@ -42,6 +42,8 @@ from wetware.wasm.signal_mask import SignalMask
 from wetware.wasm.thread_hop import LoopThreadThresholds, measure_thread_switches, median_thread_switch_ns
 
 if TYPE_CHECKING:
+    from types import ModuleType
+
     from wetware.wasm.posix.launcher import Launcher
 
 __all__ = ["Scheduler"]
@@ -63,6 +65,8 @@ class Scheduler:
             released.
     """
 
+    subprocess_handlers: Callable[[], ModuleType]
+    """See `FiberScheduler`. Set by the executor."""
     launcher_for: Callable[[Fiber], Launcher]
     """Returns a launcher for a fiber's subprocesses. Set by the executor."""
 

@@ -34,6 +34,7 @@ from wetware.wasm.isolation.messages import U64
 from wetware.wasm.isolation.node_network import NodeNetwork, socket_from_descriptor
 from wetware.wasm.isolation.streams import FileOutput, Link, RelayedInput, RelayedOutput
 from wetware.wasm.loading.cid import Cid
+from wetware.wasm.posix.launcher import python_handlers
 from wetware.wasm.program import CoreModuleProgram
 from wetware.wasm.streams.channel import Channel
 from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
@@ -86,6 +87,8 @@ class SingleFiberScheduler:
 
     def charge_memory_growth(self, _fiber: Fiber) -> None:
         """Do nothing, because the node enforces the guest's memory limits."""
+
+    subprocess_handlers = staticmethod(python_handlers)
 
     def launcher_for(self, fiber: Fiber) -> WorkerSandbox:
         from wetware.wasm.isolation.worker_sandbox import WorkerSandbox  # `Engines.commands` has loaded it

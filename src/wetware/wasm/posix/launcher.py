@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from functools import cache
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from types import ModuleType
 
     from wetware.errors import WetwareError
     from wetware.process.reasons import ExitReason
@@ -14,7 +16,7 @@ if TYPE_CHECKING:
     from wetware.wasm.posix.process import Launch
     from wetware.wasm.program import Program
 
-__all__ = ["Launcher"]
+__all__ = ["Launcher", "python_handlers"]
 
 
 class Launcher(Protocol):
@@ -38,3 +40,11 @@ class Launcher(Protocol):
 
     def close(self) -> None:
         """Abandon the loads and timers, because the root has ended."""
+
+
+@cache
+def python_handlers() -> ModuleType:
+    """Load the handlers for `wasi2/processes.py`, which most processes never need."""
+    from wetware.wasm.posix.python import calls
+
+    return calls

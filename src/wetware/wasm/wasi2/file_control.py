@@ -23,7 +23,6 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2 import processes
 from wetware.wasm.wasi2.descriptors import Descriptor
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
@@ -78,7 +77,7 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
         case ["mkfifo", mode]:
             files.make_named_pipe(number, path or ".", _parse_hex_number(mode, 0o7777))
         case ["pass" | "offer" | "seek" as name, *numbers]:
-            return str(processes.handler("send")(caller, at, name, _parse_numbers(numbers)))
+            return str(caller.subprocess_handler("send")(caller, at, name, _parse_numbers(numbers)))
         case ["flock", kind]:
             files.lock_file(number, _parse_hex_number(kind, UNLOCKED))
         case ["lock" | "test" as name, kind, start, length]:
@@ -127,7 +126,9 @@ def open_descriptor_by_command(caller: Caller, at: Descriptor, request: str) -> 
     tree: FileTree = caller.handles.tree
     match request.removeprefix(COMMAND_PREFIX).split(" ", 3):
         case ["inherit" | "take" | "copy" | "exit" as name, *numbers]:
-            return cast("Descriptor", processes.handler("receive")(caller, name, _parse_numbers(numbers)))
+            return cast(
+                "Descriptor", caller.subprocess_handler("receive")(caller, name, _parse_numbers(numbers))
+            )
         case ["pipe"]:
             return Descriptor(tree, tree.open_pipe(), frozenset({"read"}))
         case ["write-end"] if isinstance(at.files, FileTree):

@@ -1,9 +1,7 @@
-"""The functions of `ww:guest/host` for subprocesses. Their handlers are loaded on first use."""
+"""The functions of `ww:guest/host` for subprocesses. The node or worker supplies their handlers."""
 
 from __future__ import annotations
 
-from functools import cache
-from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.component.hostcall import ComponentFunction
@@ -12,18 +10,11 @@ from wetware.wasm.wasi2.file_types import EINTR
 if TYPE_CHECKING:
     from wetware.wasm.component.hostcall import Handler
 
-__all__ = ["PROCESS_FUNCTIONS", "handler"]
-
-
-@cache
-def handler(name: str) -> Handler:
-    """Return a function of `posix/python/calls.py`, which most processes never need."""
-    found: Handler = getattr(import_module("wetware.wasm.posix.python.calls"), name)
-    return found
+__all__ = ["PROCESS_FUNCTIONS"]
 
 
 def _lazy(name: str) -> Handler:
-    return lambda *arguments: handler(name)(*arguments)  # noqa: PLW0108 - it delays the import
+    return lambda caller, *arguments: caller.subprocess_handler(name)(caller, *arguments)
 
 
 PROCESS_FUNCTIONS: Final = {
