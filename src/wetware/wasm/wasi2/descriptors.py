@@ -127,7 +127,8 @@ class Descriptor:
         if "write" not in self.flags:
             raise FileError(abi.EBADF)
         cursor = None if offset is None else self._cursor_at(offset)
-        return OutputStream(_FileOutput(self.add_reference(), cursor), owned=True)
+        kind = OutputStream if self.cursor is None else _PythonFileStream
+        return kind(_FileOutput(self.add_reference(), cursor), owned=True)
 
     def _cursor_at(self, offset: int) -> Cursor:
         cursor = self.cursor or Cursor()
@@ -210,6 +211,13 @@ class _FileInput:
 
     def close(self) -> None:
         self._descriptor.drop()
+
+
+class _PythonFileStream(OutputStream):
+    """Stays open after an error, as a file does on Linux. libc would report each later write as EPIPE."""
+
+    __slots__ = ()
+    closes_on_error = False
 
 
 class _FileOutput:

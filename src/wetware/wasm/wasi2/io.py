@@ -220,6 +220,7 @@ class OutputStream:
     """
 
     __slots__ = ("_failed", "_memory", "_output", "_owned", "_pending")
+    closes_on_error = True
 
     def __init__(self, output: Output | None, *, owned: bool = False) -> None:
         self._output = output
@@ -271,7 +272,7 @@ class OutputStream:
         try:
             taken = write(text)
         except OSError:
-            self._failed = True
+            self._failed = self.closes_on_error
             raise
         if taken < decoded_byte_count(text):
             self._pending = bytes_of(text)[taken:]
@@ -294,7 +295,7 @@ class OutputStream:
                     return False
                 self._pending = self._pending[taken:]
         except OSError:
-            self._failed = True
+            self._failed = self.closes_on_error
             self._discard_pending()
             raise
         if self._memory is not None:
@@ -319,7 +320,7 @@ class OutputStream:
         try:
             return WRITE_PERMIT_BYTES if self._output.writable(caller) else 0
         except OSError:
-            self._failed = True
+            self._failed = self.closes_on_error
             raise
 
 
