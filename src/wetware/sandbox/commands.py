@@ -3,7 +3,8 @@
 Invariants:
 
 1. A session is not idle while one of its commands runs.
-2. `run` kills its command at a limit and on cancellation. The session survives that.
+2. `run` kills its command at a limit and on cancellation. The session survives that, unless its worker
+   cannot be interrupted; the result then has the session's exit reason.
 """
 
 from __future__ import annotations
@@ -12,8 +13,9 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Sequence
+from functools import partial
 from signal import SIGKILL
-from typing import TYPE_CHECKING, NamedTuple, Self, TypedDict, TypeVar, Unpack
+from typing import TYPE_CHECKING, Final, NamedTuple, Self, TypedDict, TypeVar, Unpack
 
 from wetware.base.keyword_arguments import check_names
 from wetware.base.uninterrupted import uninterrupted
@@ -39,6 +41,8 @@ if TYPE_CHECKING:
 __all__ = ["Command", "CommandInput", "CommandOptions", "Commands", "Output"]
 
 _T = TypeVar("_T")
+_KILL_CHECK_SECONDS: Final = 1.0
+_MAX_KILL_CHECKS: Final = 60
 
 
 class CommandOptions(TypedDict, total=False):
@@ -211,36 +215,31 @@ class Commands:
         check_names(given, CommandInput, "a command")
         stdin, timeout = as_bytes(given.get("stdin", b"")), given.get("timeout")
         seconds = None if timeout is None else duration_in_seconds("timeout", timeout)
-        began = time.monotonic()
-        async with self._connect():
+        began, has_ended = time.monotonic(), False
+        async with self._connect() as connection:
             limits = self._step_limits()
             collected = _CollectedOutput(limits.output or 0, given.get("on_output"))
             cpu, memory = before = await self._measure()
-            started = await self.start(
+            starting = self.start(
                 command,
                 cwd=given.get("cwd"),
                 env=given.get("env"),
                 merge_stderr=given.get("merge_stderr", False),
             )
-            feeding = _start_task(_feed(started, stdin))
+            allowed = (limits.deadline or 0) if seconds is None else seconds
             try:
-                allowed = (limits.deadline or 0) if seconds is None else seconds
-                reason = await self._supervise(started, collected, allowed, limits.cpu, cpu)
+                reason = await self._supervise(starting, stdin, collected, allowed, limits.cpu, cpu)
+                if isinstance(reason, Limit) or collected.is_over_limit:
+                    await self._confirm_kill(connection)
             except SandboxEndedError as error:
-                reason = error.reason
-            except BaseException:
-                with contextlib.suppress(WetwareError):  # it would hide the first error
-                    await uninterrupted(started.kill())
-                raise
-            finally:
-                feeding.cancel()
+                reason, has_ended = error.reason, True
             with contextlib.suppress(WetwareError):  # the node is lost
                 cpu, memory = await self._measure()
-        reason = collected.finish(reason)
+        with_output_limit = collected.finish(reason)
         return Result(
             stdout_bytes=bytes(collected.output),
             stderr_bytes=bytes(collected.errors),
-            reason=reason,
+            reason=reason if has_ended else with_output_limit,
             cpu=max(0.0, cpu - before[0]),
             memory=memory,
             seconds=time.monotonic() - began,
@@ -248,30 +247,51 @@ class Commands:
 
     async def _supervise(
         self,
-        command: Command,
+        starting: Awaitable[Command],
+        stdin: bytes,
         collected: _CollectedOutput,
         seconds: float,
         max_cpu: float | None,
         used: float,
     ) -> ExitReason:
-        watch = None
+        command, watch, limit = None, None, None
         try:
-            async with timeout_excluding_approval_waits(seconds, self._granted) as limit:
-                if max_cpu is not None:
-                    watch = CpuWatch(self._measure, used, max_cpu, lambda why: expire(limit, why))
-                if not await collected.read_from(command):
-                    await command.kill()
-                return Exited(await command.wait())
-        except TimeoutError:
-            if not limit.expired():
+            with contextlib.ExitStack() as tasks:
+                async with timeout_excluding_approval_waits(seconds, self._granted) as limit:
+                    command = await starting
+                    tasks.callback(_start_task(_feed(command, stdin)).cancel)
+                    if max_cpu is not None:
+                        watch = CpuWatch(self._measure, used, max_cpu, partial(expire, limit))
+                        tasks.callback(watch.task.cancel)
+                    if not await collected.read_from(command):
+                        await command.kill()
+                    return Exited(await command.wait())
+        except BaseException as error:
+            is_due = isinstance(error, TimeoutError) and limit is not None and limit.expired()
+            if command is not None:
+                with contextlib.suppress(WetwareError):  # it would hide the first error
+                    await uninterrupted(command.kill())
+            if not is_due:
                 raise
-        finally:
-            if watch is not None:
-                watch.task.cancel()
-        await command.kill()
-        with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(collected.read_from(command), STOP_GRACE_SECONDS)
+        if command is not None:
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(collected.read_from(command), STOP_GRACE_SECONDS)
         return (watch and watch.exceeded) or Limit("deadline", seconds, seconds)
+
+    async def _confirm_kill(self, connection: Connection) -> None:
+        """Wait while a worker computes instead of handling a kill. Raises `SandboxEndedError`."""
+        answered = _start_task(connection.wait(connection.sandbox.file(operation="stat", path=b"/")))
+        try:
+            cpu = -1.0
+            for _ in range(_MAX_KILL_CHECKS):
+                if (await asyncio.wait([answered], timeout=_KILL_CHECK_SECONDS))[0]:
+                    answered.result()
+                    return
+                before, (cpu, _memory) = cpu, await self._measure()
+                if cpu == before:  # it is paused
+                    return
+        finally:
+            answered.cancel()
 
 
 class _CollectedOutput:
@@ -282,12 +302,16 @@ class _CollectedOutput:
             [] if on_output is None else [(OutputForwarder(on_output), each) for each in streams]
         )
 
+    @property
+    def is_over_limit(self) -> bool:
+        return len(self.output) + len(self.errors) > self._limit
+
     async def read_from(self, command: Command) -> bool:
         """Read to the end of the output. Return False if it exceeds the limit first."""
         async for stdout, stderr in command:
             self.output += stdout
             self.errors += stderr
-            if len(self.output) + len(self.errors) > self._limit:
+            if self.is_over_limit:
                 return False
             for forwarder, stream in self._forwarders:
                 forwarder.forward_new_text(stream)

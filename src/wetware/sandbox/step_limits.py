@@ -42,9 +42,12 @@ def checked_step_limits(given: Limits | Mapping[str, object] | None) -> Limits:
 def duration_in_seconds(name: str, given: float | str) -> float:
     """Convert the duration argument `name` to seconds. Raises `LocalError` if it is invalid."""
     try:
-        return parse_duration(given) if isinstance(given, str) else float(given)
-    except ValueError as error:
+        seconds = parse_duration(given) if isinstance(given, str) else float(given)
+    except (ValueError, TypeError, OverflowError) as error:
         raise LocalError(f"{name}: {error}") from None
+    if not seconds >= 0:  # also refuses NaN
+        raise LocalError(f"{name}: {given!r} is not a duration; use 0 or more seconds")
+    return seconds
 
 
 async def expire(limit: asyncio.Timeout, _why: Limit) -> None:

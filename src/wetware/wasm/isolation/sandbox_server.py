@@ -66,6 +66,9 @@ MAX_UNREAD_BYTES: Final = 128 << 20
 MAX_OPEN_REQUESTS: Final = 16
 KILL_GRACE_SECONDS: Final = 5.0
 """The CPU time that a worker may use before it confirms a kill."""
+_UNKILLABLE: Final = (
+    "a subprocess could not be killed during a long call into native code, so its sandbox has ended"
+)
 _BACKLOG_BYTES: Final = 1 << 20
 """While more than this is unsent, the worker's messages wait."""
 _TURN_NS: Final = 1_000_000
@@ -271,7 +274,7 @@ class SandboxServer:
         if self._root.cpu_ns - since_ns < KILL_GRACE_SECONDS * 1e9:
             self._kill_timer = self._loop.call_later(KILL_GRACE_SECONDS / 10, self._watch_kills, since_ns)
         else:
-            self._root.end(Trapped("a subprocess could not be killed during a long call into native code"))
+            self._root.end(Trapped(_UNKILLABLE))
 
     # --- the socket ---
     def _send(self, kind: ToWorker, number: int, value: object) -> None:
