@@ -244,6 +244,14 @@ async def test_function_whose_state_cannot_be_saved_keeps_running_and_can_still_
     assert result.attempts[-1].error.startswith("killed")
 
 
+@pytest.mark.slow
+async def test_function_with_a_subprocess_names_it_as_the_reason_for_running(node):
+    start = "    import subprocess; subprocess.Popen(['python', '-c', 'import time; time.sleep(600)'])\n"
+    await node.functions.start(CLEANUP.replace("    try:", start + "    try:"), name="f")
+    state = await _state(node.functions, "f", lambda state: "python -c" in str(state.stays))
+    assert state.stays[0].startswith("its state to be saved ("), state.stays
+
+
 async def test_refused_function_reports_the_reason_and_can_be_cancelled(node):
     await node.functions.start("def f(): pass", name="f", dirs={"/data": "missing"})
     state = await _state(node.functions, "f", lambda state: state.stays)

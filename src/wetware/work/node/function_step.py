@@ -383,7 +383,7 @@ class FunctionExecutionStep:
                 if not attempt:
                     _log.warning("%s keeps its process, since it cannot be saved: %s", self._place, error)
                     if not await self._store_why_cannot_suspend(
-                        replace(report, stays=[f"space for its state ({error})"])
+                        replace(report, stays=[f"its state to be saved ({error})"])
                     ):
                         return True
             else:
