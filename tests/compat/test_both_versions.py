@@ -8,6 +8,7 @@ import contextlib
 import json
 import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -15,9 +16,10 @@ from node_fleet import SLEEP
 from store_voters import until_three_vote
 from versions import LATEST_FIRST, ROOT, TIMEOUT_SECONDS, NodeProcess, checkout_or_skip, environment, ww
 
-from wetware import connect
+from wetware import RemoteNode, connect
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import LocalError
 from wetware.kv import store_of
 from wetware.raft.node import RaftClient
 from wetware.schema.raft_capnp import Raft, Role
@@ -164,6 +166,18 @@ def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path)
                     f"{number}/{name}" for number in versions for name in ("before", "today")
                 ]
                 assert sorted(item["version"] for item in items) == list(range(1, 7))
+
+
+async def test_old_node_refuses_commands_and_files_with_a_remedy(trees, tmp_path):
+    env = environment(trees["before"], tmp_path)
+    with NodeProcess(env, "--listen", "127.0.0.1:0", "--no-multicast") as old:
+        async with connect([old.address], runtime=RuntimeDirectory(tmp_path / "run")) as client:
+            there = RemoteNode(client.session)
+            async with there.interpreter() as session:
+                for call in (session.commands.run, session.files.read, partial(there.run, shell=True)):
+                    with pytest.raises(LocalError, match=r"too old to run commands.*upgrade it"):
+                        await call("true")
+                assert (await session.run("1 + 1")).value == 2
 
 
 async def all_vote(folder, address):

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from isolated_node import BOTH_WAYS
 
-from wetware import Limits, Node, Tcp, Usage, leash
+from wetware import Dir, Limits, Node, Tcp, Usage, leash
 from wetware.errors import LocalError
 from wetware.wasm.python.command_files import shell_commands
 
@@ -163,6 +163,46 @@ async def test_runaway_command_ends_at_a_limit_while_others_go_on(node, isolatio
             assert (await other.run("1 + 1")).value == 2
     assert message in f"{runaway.result().reason} {runaway.result().stderr}"
     await until(lambda: not node.ps())
+
+
+@needs_shell
+async def test_every_write_to_a_full_disk_gives_enospc(node, isolation):
+    async with node.interpreter(limits={"files": 100_000}, isolation=isolation) as session:
+        for code in ("while True: print(1000 * str(1))", "print(200000 * str(1))"):
+            result = await session.commands.run(f"python -c '{code}' > file")
+            assert "No space left" in result.stderr
+            assert "BrokenPipe" not in result.stderr
+        await session.run("import os; file = os.open('file', os.O_WRONLY | os.O_TRUNC)")
+        for _ in range(2):
+            assert "No space left" in (await session.run("os.write(file, bytes(200000))")).stderr
+        assert (await session.run("os.remove('file'); os.write(file, b'fits')")).value == 4
+
+
+@needs_shell
+async def test_commands_start_when_tmp_is_full(node, isolation):
+    async with node.interpreter(limits={"memory": "80MiB"}, isolation=isolation) as session:
+        await session.commands.run("true")
+        with pytest.raises(OSError, match="No space left"):
+            await session.files.write("/tmp/full", bytes(80 << 20))
+        result = await session.commands.run("ls /tmp | cat; rm /tmp/full; ls /tmp")
+        assert (result.stdout, result.stderr) == ("full\n", "")
+
+
+@needs_shell
+async def test_only_commands_list_mount_points(node, isolation, tmp_path):
+    (tmp_path / "file").touch()
+    dirs = [Dir(tmp_path, path) for path in ("/data", "/a/b", "/mnt/in")]
+    async with node.interpreter(dirs=dirs, files={"own": ""}, isolation=isolation) as session:
+        assert (await session.run("import os; os.listdir('/')")).value == ["own"]
+        for command, expected in {
+            "ls /": "a bin data dev mnt own tmp",
+            "find / -name file | sort": "/a/b/file /data/file /mnt/in/file",
+            "ls -l / | grep -o 'bin.*'": "bin -> usr/bin",
+            "ls /bin /bin/ | grep -x sh; cd /bin; echo bas[h]": "sh sh bash",
+            "mkdir bin; touch bin/x a/y; echo [ab]* a/* bin/*": "a bin a/b a/y bin/x",
+        }.items():
+            result = await session.commands.run(command)
+            assert (result.stdout.split(), result.stderr) == (expected.split(), "")
 
 
 @needs_shell

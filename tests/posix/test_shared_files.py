@@ -9,7 +9,9 @@ import pytest
 from shared_files import FakeProcess, sandbox_process
 
 from wetware.wasm.posix.calls import descriptors, paths
+from wetware.wasm.posix.commands import search_path
 from wetware.wasm.posix.component_files import description_of, descriptor_of, share_files
+from wetware.wasm.posix.descriptions import Description
 from wetware.wasm.posix.file_requests import perform
 from wetware.wasm.posix.mounts import Mounts
 from wetware.wasm.posix.process_files import CREATE
@@ -273,6 +275,32 @@ def test_listing_for_the_host_resolves_its_path_once(files, folder):
         ("link", 0o120777, 4),
     ]
     assert locate.call_count == 1
+
+
+@pytest.mark.parametrize("folder", ["/tmp/new", "/a/rw/new"])
+def test_listing_for_the_host_reads_its_folder_once(files, folder, monkeypatch):
+    monkeypatch.setattr("wetware.wasm.posix.paged_listings.PAGE_ENTRIES", 3)
+    monkeypatch.setattr("wetware.wasm.host_memory.FREE_BYTES", 0)
+    for name in "abcdefgh":
+        write_file(files, f"{folder}/{name}", b"")
+    names, cookie, root = [], 0, files.sandbox.root
+    before = root.charged
+    with mock.patch.object(Description, "entries", autospec=True, side_effect=Description.entries) as read:
+        while cookie or not names:
+            reply = perform(files.sandbox, FileRequest("list", folder, cookie))
+            names += [each.name for each in reply.entries]
+            cookie = int.from_bytes(reply.content, "little")
+            assert (root.charged > before) == bool(cookie)
+    assert ("".join(sorted(names)), read.call_count) == ("abcdefgh", 1)
+
+
+def test_search_of_path_is_bounded_in_total(files):
+    write_file(files, "/tmp/tool", b"")
+    files.chmod("/tmp/tool", 0o755)
+    files.symlink("./" * 2000, "/long")
+    assert search_path(files, "tool", [b"PATH=" + b"/a/b/c:/ro/bin:" * 100 + b"/tmp"]) == "/tmp/tool"
+    with fails(abi.ENAMETOOLONG):
+        search_path(files, "tool", [b"PATH=" + b"/long:" * 10 + b"/tmp"])
 
 
 def test_time_before_1970_is_reported_as_zero(files, tmp_path):

@@ -8,6 +8,8 @@ import signal
 import stat
 import subprocess
 import sys
+import threading
+import time
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -21,9 +23,13 @@ from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, RemoteError, WetwareError
 from wetware.process.reasons import Killed
 from wetware.schema.sandbox_capnp import Sandbox
+from wetware.wasm.engine import parse_text_format
+from wetware.wasm.isolation.sandbox_messages import ToWorker
+from wetware.wasm.isolation.sandbox_server import SandboxServer
+from wetware.wasm.posix.command_loader import CommandLoader
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.python.wheels import read_wheel
-from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES
+from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, FileReply
 from wetware.wasm.wasi.setup import Directory
 
 pytestmark = PYTHON_GUESTS
@@ -252,6 +258,46 @@ async def test_node_bounds_requests_and_commands(node, monkeypatch):
         await second.kill()
 
 
+async def test_file_requests_leave_the_event_loop_and_count_as_cpu_time(node, monkeypatch):
+    def perform(*_):
+        spent[threading.get_ident()] = 1000 * 10**9
+        return FileReply()
+
+    spent, clock = {}, time.thread_time_ns
+    monkeypatch.setattr("wetware.host.sandbox_access.perform", perform)
+    monkeypatch.setattr(time, "thread_time_ns", lambda: clock() + spent.get(threading.get_ident(), 0))
+    async with node.interpreter(limits={"cpu": 100}, isolation="shared") as session:
+        with pytest.raises(ClosedError, match=r"(?i)cpu"):
+            await session.files.list()
+    assert threading.get_ident() not in spent
+
+
+async def test_timeout_is_checked_and_includes_the_start(node, monkeypatch):
+    monkeypatch.setattr(CommandLoader, "load", lambda *_: asyncio.Future())
+    async with node.interpreter(isolation="shared") as session:
+        for run in (session.run, session.commands.run):
+            for timeout in (-1, float("nan"), []):
+                with pytest.raises(LocalError, match="timeout: "):
+                    await run("1", timeout=timeout)
+        await session.run("import os; os.chmod('spin', 0o755)", files={"spin": parse_text_format(SPIN)})
+        assert (await session.commands.run(["./spin"], timeout=0.02)).reason.which == "deadline"
+
+
+@pytest.mark.slow
+async def test_kill_that_ends_an_isolated_sandbox_is_reported(node, monkeypatch):
+    def send_unless_stuck(server, kind, *rest, send=SandboxServer._send):
+        # Whether a real call into native code can be preempted depends on what the cache holds.
+        if kind not in (ToWorker.SIGNAL, ToWorker.CONFIRM, ToWorker.FILE):
+            send(server, kind, *rest)
+
+    monkeypatch.setattr(SandboxServer, "_send", send_unless_stuck)
+    monkeypatch.setattr("wetware.wasm.isolation.sandbox_server.KILL_GRACE_SECONDS", 0.5)
+    async with node.interpreter(isolation="process", step_limits={"cpu": 0.2, "deadline": 200}) as session:
+        result = await session.commands.run(["python", "-c", "while True: pass"])
+        assert "its sandbox has ended" in str(result.reason)
+        assert not session.alive
+
+
 async def test_only_the_spawning_account_gets_a_sandbox():
     async with Cluster() as cluster:
         remote = (await cluster.client()).node
@@ -300,12 +346,14 @@ def test_ww_run_shell_passes_on_input_output_and_exit_code(tmp_path, isolation):
         "--dir",
         f"{tmp_path}:/d:rw",
         "--shell",
-        "tee /d/copy > /tmp/a; rev /tmp/a; touch lost || exit 3",
+        "tee /d/copy > /tmp/a; rev /tmp/a; echo /*; touch lost || exit 3",
     ]
     done = subprocess.run(words, input="abc\n", capture_output=True, text=True, check=False)
-    assert (done.stdout, done.returncode, (tmp_path / "copy").read_text()) == ("cba\n", 3, "abc\n"), (
-        done.stderr
-    )
+    assert (done.stdout, done.returncode, (tmp_path / "copy").read_text()) == (
+        "cba\n/bin /d /dev /tmp\n",
+        3,
+        "abc\n",
+    ), done.stderr
 
 
 @needs_bash

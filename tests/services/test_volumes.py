@@ -5,6 +5,7 @@ import contextlib
 
 import pytest
 from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all
+from isolated_node import BOTH_WAYS
 from memory_cluster import SLEEP
 
 from wetware import Node, RemoteNode, connect
@@ -13,6 +14,7 @@ from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.schema.core_capnp import Volume
+from wetware.wasm.python.command_files import shell_commands
 
 
 class World:
@@ -71,6 +73,23 @@ async def inner(volume, *names):
     for name in names:
         volume = (await volume.directory(name=name)).volume
     return volume
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shell_commands(), reason="needs `make.py data shell`")
+@pytest.mark.parametrize("isolation", BOTH_WAYS)
+async def test_subprocesses_use_a_volume_with_its_rights(tmp_path, isolation):
+    async with World(tmp_path) as world:
+        there = await world.client()
+        volume = there.volume("kept")
+        dirs = {"/data": await inner(volume, "rw"), "/view": (await inner(volume, "ro")).read_only().volume}
+        (world.kept / "ro").mkdir()
+        (world.kept / "ro/a").write_text("abc\n")
+        async with there.interpreter(dirs=dirs, isolation=isolation) as session:
+            command = """rev /view/a > a; python -c 'open("a", "a").write("d")'; cat a; rm -f /view/a"""
+            result = await session.commands.run(command, cwd="/data")
+        assert (result.stdout, result.exit_code) == ("cba\nd", 1), result.stderr
+        assert (world.kept / "rw/a").read_text() == "cba\nd"
 
 
 async def test_files_persist_between_programs(world, files):

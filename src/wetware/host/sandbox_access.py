@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import TYPE_CHECKING
 
+from wetware.base.uninterrupted import uninterrupted
 from wetware.host.subprocesses import sandbox_of, start_command
 from wetware.wasm.posix.file_requests import perform
 
@@ -26,9 +28,19 @@ __all__ = ["access_to"]
 class _SharedAccess:
     def __init__(self, process: Process) -> None:
         self._process = process
+        self._one_thread = asyncio.Lock()
 
     async def file(self, request: FileRequest) -> FileReply:
-        return perform((await sandbox_of(self._process)).files, request)
+        def charged() -> FileReply:
+            with sandbox.charging_cpu():
+                return perform(sandbox.files, request)
+
+        async with self._one_thread:  # a cancelled request keeps its turn, so it cannot take more threads
+            sandbox = await sandbox_of(self._process)
+            reply = await uninterrupted(asyncio.to_thread(charged))
+        if sandbox.is_closed or sandbox.root_fiber.ending is not None:  # or its end would look like EIO
+            await self._process.wait()
+        return reply
 
     async def start(
         self, request: CommandRequest, stdin: Input, stdout: Output, stderr: Output

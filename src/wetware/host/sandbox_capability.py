@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import errno
 import os
+from functools import cached_property
 from typing import TYPE_CHECKING, Final, cast, get_args
 
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
@@ -74,7 +75,7 @@ class SandboxFacade(Sandbox_Server):
         is_bounded = len(content) <= CHUNK_BYTES and offset <= _MAX_OFFSET
         if operation not in get_args(FileOperation) or not is_bounded or 0 in bytes(path) + bytes(target):
             return {"errno": errno.EINVAL}
-        reply = await self._access().file(
+        reply = await self._access.file(
             FileRequest(
                 cast("FileOperation", operation), text_of(path), offset, bytes(content), text_of(target)
             )
@@ -105,7 +106,7 @@ class SandboxFacade(Sandbox_Server):
             request = CommandRequest(_arguments(argv), variables, *_arguments([cwd]))
             if not request.argv:
                 raise LocalError("the command is empty: name a program")
-            started = await self._access().start(request, streams.stdin, streams.stdout, streams.stderr)
+            started = await self._access.start(request, streams.stdin, streams.stdout, streams.stderr)
         except BaseException as error:
             self.free(streams)
             if not isinstance(error, OSError):
@@ -116,6 +117,7 @@ class SandboxFacade(Sandbox_Server):
             return {"errno": error.errno or errno.EIO, "problem": problem}
         return {"command": _CommandFacade(self, started, streams), "pid": started.pid}
 
+    @cached_property
     def _access(self) -> SandboxAccess:
         from wetware.host.sandbox_access import access_to  # slow to import, and many sessions never need it
 

@@ -5,10 +5,11 @@ from __future__ import annotations
 from typing import Final
 
 from wetware.errors import LocalError
+from wetware.wasm.python.bundle import SHELL_SOURCE_PREFIX
 
 __all__ = ["shell_source"]
 
-_PROGRAM: Final = "from wetware.guest.processes.spawning import run_shell; run_shell({command!r}, {cwd!r})"
+_PROGRAM: Final = SHELL_SOURCE_PREFIX + "{command!r}, {cwd!r})"
 
 
 def shell_source(command: object, cwd: object = None) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+from itertools import islice
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from wetware.wasm.python.command_files import PYTHON_COMMANDS, command_in, shell_commands
@@ -10,17 +11,27 @@ from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import MAX_TRANSFER_BYTES, FileError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from wetware.wasm.posix.descriptions import Description
     from wetware.wasm.posix.process_files import ProcessFiles
 
-__all__ = ["DEFAULT_PATH", "ENOEXEC", "MAX_PROGRAM_BYTES", "Executable", "hint_for", "resolve", "search_path"]
+__all__ = [
+    "DEFAULT_PATH",
+    "ENOEXEC",
+    "MAX_PROGRAM_BYTES",
+    "Executable",
+    "bounded_search",
+    "hint_for",
+    "resolve",
+    "search_path",
+]
 
 ENOEXEC: Final = 45
 DEFAULT_PATH: Final = "/usr/bin:/bin"
 MAX_PROGRAM_BYTES: Final = 64 << 20
 MAX_PATH_ENTRIES: Final = 256
+MAX_SEARCH_STEPS: Final = 16384
 MAX_NESTED_SCRIPTS: Final = 4
 _FIRST_LINE_BYTES: Final = 256
 _OTHER_COMMAND_FOLDERS: Final = ("/bin", "/usr/local/bin")
@@ -52,14 +63,24 @@ def hint_for(path: str) -> str:
     return f"the sandbox has no command {name[:100]!r}; {advice}"
 
 
+def bounded_search(files: ProcessFiles, paths: Iterable[str]) -> Iterator[str]:
+    """Yield the paths that one call may try. Raises `FileError` once resolving them has cost too much."""
+    mounts = files.sandbox.mounts
+    allowed = mounts.steps_taken + MAX_SEARCH_STEPS
+    for path in islice(paths, MAX_PATH_ENTRIES):
+        if mounts.steps_taken > allowed:
+            raise FileError(abi.ENAMETOOLONG)
+        yield path
+
+
 def search_path(files: ProcessFiles, name: str, env: Sequence[bytes]) -> str:
     """Return the path of a command, as `execvp` finds it. Raises `FileError`."""
     if "/" in name:
         return name
     folders = next((_text(each[5:]) for each in env if each.startswith(b"PATH=")), DEFAULT_PATH)
     errno = abi.ENOENT
-    for folder in folders.split(":", MAX_PATH_ENTRIES)[:MAX_PATH_ENTRIES] if name else ():
-        path = posixpath.join(folder, name)
+    paths = (posixpath.join(folder, name) for folder in folders.split(":", MAX_PATH_ENTRIES) if name)
+    for path in bounded_search(files, paths):
         try:
             _open(files, path).release()
         except FileError as error:

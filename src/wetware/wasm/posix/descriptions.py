@@ -169,7 +169,7 @@ class Description:
         with self._files.lock:
             self._files.set_size(self._number, _checked_offset(size))
 
-    def entries(self, cookie: int) -> tuple[bytes, bool]:
+    def entries(self, cookie: int, mount_points: dict[bytes, Stat] | None = None) -> tuple[bytes, bool]:
         """Return a folder's entries from a cookie on (`wasi/listing.py`), and whether they are the last."""
         if self.filetype != abi.FILETYPE_DIRECTORY:
             raise FileError(abi.ENOTDIR)
@@ -183,6 +183,14 @@ class Description:
                 for number, (name, node) in enumerate(dots, 1)
             )
             raw += self._files.entries(self._number, len(dots))[0]
+            if mount_points:
+                own = {raw[begin:end] for _, _, begin, end in entries(raw)}
+                numbered = enumerate(mount_points.items(), len(dots) + len(opened.node.content) + 1)
+                raw += b"".join(
+                    DIRENT_HEADER.pack(number, found.number, len(name), found.filetype) + name
+                    for number, (name, found) in numbered
+                    if name not in own
+                )
         start = cookie and next((end for number, _, _, end in entries(raw) if number == cookie), len(raw))
         return raw[start:], True
 

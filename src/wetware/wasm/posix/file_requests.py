@@ -6,14 +6,12 @@ import contextlib
 import errno
 import posixpath
 import stat
-from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE, ProcessFiles
 from wetware.wasm.posix.sandbox import LINUX_ERRNO
-from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, FileInfo, FileReply, bytes_of, text_of
+from wetware.wasm.sandbox_access import CHUNK_BYTES, FileInfo, FileReply, bytes_of, text_of
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import entries
 from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError
 
 if TYPE_CHECKING:
@@ -59,7 +57,7 @@ def _perform(files: ProcessFiles, request: FileRequest) -> FileReply:
             return FileReply(content=bytes_of(files.readlink(path)))
         case "list":
             with files.open(path, DIRECTORY) as folder:
-                return _list(folder, offset)
+                return _list(folder, *files.sandbox.listings.page(folder, offset))
         case "mkdir":
             files.mkdir(path)
         case "remove":
@@ -87,17 +85,16 @@ def _write_all(file: Description, content: bytes, offset: int) -> None:
         content, offset = content[count:], offset + count
 
 
-def _list(folder: Description, cookie: int) -> FileReply:
-    raw, complete = folder.entries(cookie)
-    page, found = list(islice(entries(raw), PAGE_ENTRIES)), []
-    for _, _, begin, end in page:
-        if (name := text_of(raw[begin:end])) not in (".", ".."):
+def _list(folder: Description, names: list[bytes], cookie: int | None) -> FileReply:
+    found = []
+    for name in map(text_of, names):
+        if name not in (".", ".."):
             try:
                 found.append(_info(name, folder.stat_entry(name)))
-            except FileError:  # the entry still has a name, as in `ls`
-                found.append(FileInfo(name, 0, 0, 0.0))
-    is_last = not page or (complete and len(page) < PAGE_ENTRIES)
-    return FileReply(0, b"" if is_last else page[-1][0].to_bytes(8, "little"), tuple(found))
+            except FileError as error:
+                if error.number != abi.ENOENT:  # the entry still has a name, as in `ls`
+                    found.append(FileInfo(name, 0, 0, 0.0))
+    return FileReply(0, b"" if cookie is None else cookie.to_bytes(8, "little"), tuple(found))
 
 
 def _info(name: str, found: Stat) -> FileInfo:

@@ -5,6 +5,7 @@ Invariants:
 1. This only selects a store and a path in it. The store confines that path, as it does a guest's.
 2. The deepest grant wins. What a granted directory lacks is looked up at the same path in the tree.
 3. A symbolic link in the tree can lead into a granted directory, but no link leads out of one.
+4. Until the sandbox creates a `/bin` of its own, lookups find a link to `/usr/bin` there.
 """
 
 from __future__ import annotations
@@ -36,8 +37,14 @@ __all__ = ["Mounts", "Place", "check_path", "check_permission"]
 
 _DESCRIPTOR_FOLDER: Final[Node] = DEVICES.content["fd"]
 _FIRST_PARENT_INODE: Final = 1 << 39
+_BIN_LINK: Final = Node(
+    SYSTEM_FILES_SPACE, _FIRST_PARENT_INODE - 1, abi.FILETYPE_SYMBOLIC_LINK, "usr/bin", PROGRAM_MTIME_NS
+)
+_LISTED_SYSTEM_PATHS: Final = ("/bin", "/dev", "/tmp")  # noqa: S108 - in memory
+"""Commands start in `/`, so with `/usr` among these, `find .` would print every time zone."""
 _MAX_DISK_LOOKUPS: Final = 512
 """The most components that one path may look up on disk. The sandbox's lock is held meanwhile."""
+_STEPS_PER_DISK_LOOKUP: Final = 64
 _MAX_LINK_BYTES: Final = 2 * MAX_PATH_BYTES
 """The total length of the links that one path may follow. A search of PATH resolves hundreds of paths."""
 
@@ -93,12 +100,14 @@ class Mounts:
 
     Attributes:
         grants: The store's descriptor for each granted path, which is "" for the root.
+        steps_taken: The cost of all lookups so far, in components of a path in memory.
     """
 
-    __slots__ = ("_parents", "_store", "_tree", "grants")
+    __slots__ = ("_bin_folder", "_parents", "_store", "_tree", "grants", "steps_taken")
 
     def __init__(self, tree: FileTree, store: FileStore | None, directories: Sequence[OpenDirectory]) -> None:
         self._tree, self._store = tree, store
+        self.steps_taken = self._bin_folder = 0
         paths = (posixpath.normpath(f"/{each.guest.lstrip('/')}").rstrip("/") for each in directories)
         self.grants = {} if store is None else dict(zip(paths, store.roots, strict=True))
         # The folders above grants, each with the descriptor of its empty stand-in once that is needed.
@@ -120,13 +129,19 @@ class Mounts:
         physical = physical or ".." in pending
         name, slash, links, link_bytes, lookups = "", "/" * path.endswith("/"), 0, 0, 0
         while pending:
+            self.steps_taken += 1
             if (name := pending.pop()) in (".", ".."):
                 del steps[max(1, len(steps) - (name == "..")) :]
                 continue
             if steps[-1].grant is None:
                 check_permission(steps[-1].node, stat.S_IXUSR)
             step, kind = self._enter(steps[-1], name, physical=physical)
-            if kind is None and step.path == "/bin" and pending and is_command(top, pending[-1]):
+            if (
+                kind is None
+                and step.path == "/bin"
+                and pending
+                and (pending[-1] in (".", "..") or is_command(top, pending[-1]))
+            ):
                 pending += ("bin", "usr")
                 continue
             lookups += steps[-1].grant is not None and kind != abi.FILETYPE_UNKNOWN
@@ -150,6 +165,24 @@ class Mounts:
         if steps[-1].grant is not None:
             return place
         return Place(*place[:4], steps[-1].node, steps[-2:][0].node, _descriptor_named(steps))
+
+    def existing(self, place: Place, *, follow: bool) -> Place:
+        """Return the place to use for a call that creates nothing. See invariant 4."""
+        if place.absolute != "/bin" or place.folder is None or place.node or "/bin" in self._parents:
+            return place
+        if follow:
+            return self.locate("/usr/bin", follow=True)
+        self._bin_folder = self._bin_folder or self._stand_in(_BIN_LINK.inode - 1, {"bin": _BIN_LINK})
+        return Place(self._tree, self._bin_folder, "bin", place.absolute)
+
+    def points_in(self, folder: str) -> list[str]:
+        """Return the paths of a folder's mount points, and of its folders that lead to a grant."""
+        paths = {*_LISTED_SYSTEM_PATHS, *self.grants, *self._parents}
+        return sorted(path for path in paths if path and posixpath.dirname(path) == folder)
+
+    def _stand_in(self, inode: int, content: dict[str, Node]) -> int:
+        folder = Node(SYSTEM_FILES_SPACE, inode, abi.FILETYPE_DIRECTORY, content, PROGRAM_MTIME_NS)
+        return self._tree.add_open_file(OpenFile(folder, []))
 
     def _enter(self, folder: _Step, name: str, *, physical: bool) -> tuple[_Step, int | None]:
         """Return a folder's entry and its type: None if it is missing, unknown if it was not looked up."""
@@ -184,13 +217,13 @@ class Mounts:
     def _place(self, step: _Step, suffix: str = "") -> Place:
         tree, path = self._tree, step.path
         if step.grant is not None and self._store is not None:
+            self.steps_taken += _STEPS_PER_DISK_LOOKUP
             inside = path[len(step.grant) + 1 :] or "."
             return Place(self._store, self.grants[step.grant], inside + suffix, path or "/")
         if step.node is None and path in self._parents:
             if not self._parents[path]:
                 inode = _FIRST_PARENT_INODE + list(self._parents).index(path)
-                empty = Node(SYSTEM_FILES_SPACE, inode, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS)
-                self._parents[path] = tree.add_open_file(OpenFile(empty, []))
+                self._parents[path] = self._stand_in(inode, {})
             return Place(tree, self._parents[path], ".", path)
         return Place(tree, tree.roots[0], (path[1:] or ".") + suffix, path or "/")
 

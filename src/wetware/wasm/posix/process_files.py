@@ -8,6 +8,8 @@ The owner's permission bits apply. They are not a boundary, because every proces
 
 from __future__ import annotations
 
+import contextlib
+import posixpath
 import stat
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, TypedDict, Unpack
@@ -88,6 +90,12 @@ class ProcessFiles(DescriptorTable):
         place.files.user = self.user
         return place
 
+    def _find(self, path: str, at: int | None, *, follow: bool, physical: bool = False) -> Place:
+        """Like `_locate`, for a call that creates nothing."""
+        return self.sandbox.mounts.existing(
+            self._locate(path, at, follow=follow, physical=physical), follow=follow
+        )
+
     def _prepare_creation(self, place: Place) -> None:
         check_permission(place.folder, stat.S_IWUSR)
         if place.folder is None and place.files is self.sandbox.tree:  # it exists only as a grant's parent
@@ -120,7 +128,8 @@ class ProcessFiles(DescriptorTable):
         exclusive = oflags & CREATE and oflags & EXCLUSIVE
         follow = not oflags & CREATE if path.endswith("/") else follow and not exclusive
         with self.sandbox.lock:
-            files, directory, inside, absolute, node, _, named = place = self._locate(path, at, follow=follow)
+            place = (self._locate if oflags & CREATE else self._find)(path, at, follow=follow)
+            files, directory, inside, absolute, node, _, named = place
             if named is not None:
                 if oflags & DIRECTORY and self._named_description(named).filetype != abi.FILETYPE_DIRECTORY:
                     raise FileError(abi.ENOTDIR)
@@ -174,7 +183,7 @@ class ProcessFiles(DescriptorTable):
     def stat(self, path: str, *, at: int | None = None, follow: bool = True) -> Stat:
         follow = follow or path.endswith("/")
         with self.sandbox.lock:
-            place = self._locate(path, at, follow=follow)
+            place = self._find(path, at, follow=follow)
             if place.descriptor is not None:
                 return self._named_description(place.descriptor).stat()
             return place.files.stat_at(place.directory, follow, place.path)
@@ -200,13 +209,13 @@ class ProcessFiles(DescriptorTable):
 
     def readlink(self, path: str, *, at: int | None = None) -> str:
         with self.sandbox.lock:
-            place = self._locate(path, at, follow=path.endswith("/"))
+            place = self._find(path, at, follow=path.endswith("/"))
             return place.files.read_link(place.directory, place.path)
 
     def realpath(self, path: str, *, at: int | None = None) -> str:
         """Return the absolute path without links. Its last component need not exist."""
         with self.sandbox.lock:
-            return self._locate(path, at, follow=True, physical=True).absolute
+            return self._find(path, at, follow=True, physical=True).absolute
 
     def chdir(self, path: str, *, at: int | None = None) -> None:
         with self.sandbox.lock:
@@ -215,6 +224,14 @@ class ProcessFiles(DescriptorTable):
             self.cwd = self.realpath(path, at=at)
 
     # --- names
+    def mount_points(self, folder: Description) -> dict[bytes, Stat]:
+        """Return the entries that commands see in an in-memory folder, in addition to its own."""
+        found = {}
+        for path in self.sandbox.mounts.points_in(folder.path) if folder.node is not None else ():
+            with contextlib.suppress(FileError):
+                found[posixpath.basename(path).encode(errors="replace")] = self.stat(path, follow=False)
+        return found
+
     def list_folder(self, path: str) -> Iterator[tuple[str, int]]:
         """Yield the name and type of each entry of a folder. Links among them are not followed."""
         with self.open(path, DIRECTORY) as folder:

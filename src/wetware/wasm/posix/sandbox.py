@@ -10,8 +10,10 @@ Invariants:
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
+import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
@@ -29,7 +31,7 @@ from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import FileError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
     from typing import Literal
 
     from wetware.wasm.caller import Caller
@@ -90,6 +92,7 @@ class Sandbox:
         self.files = SandboxFiles(root_fiber)
         self.lock = self.files.lock
         self.usage = TreeUsage(root_fiber)
+        self.files.tree.limit_growth(self.usage.has_room_for_files)
         self.child_limits = replace(root_fiber.limits.own, deadline=None, cpu=None, output=None)
         self.tree = ProcessTree()
         self.tree.set_dispositions(self.tree.root, signal_set(SIGPIPE), 0)  # as Python does
@@ -109,6 +112,16 @@ class Sandbox:
             others = (each for each in self._processes.values() if each is not self.root)
             return [str(each) for each in others if not each.member.killed_by]
 
+    @contextlib.contextmanager
+    def charging_cpu(self) -> Iterator[None]:
+        """Count what this thread does for a request of the host as the sandbox's CPU time."""
+        begun = time.thread_time_ns()
+        try:
+            yield
+        finally:
+            if (over := self.usage.charge_cpu(time.thread_time_ns() - begun)) is not None:
+                self.launcher.end(self.root_fiber, over)
+
     def start_command(
         self,
         argv: Sequence[str],
@@ -122,7 +135,7 @@ class Sandbox:
         number.
         """
         wasi, (stdin, stdout, stderr) = self.root_fiber.wasi, streams
-        with self.lock:
+        with self.charging_cpu(), self.lock:
             files = ProcessFiles(self.files)
             files.put(0, self.files.stream(stdin, None, owned=True))
             files.put(1, self.files.stream(None, stdout, owned=True, counted=False))

@@ -9,10 +9,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from wetware.errors import LocalError
+from wetware.wasm.host_memory import HostMemory
 from wetware.wasm.posix.component_view import ComponentView
 from wetware.wasm.posix.descriptions import access_flags
 from wetware.wasm.posix.host_streams import HostStream, Waiters
 from wetware.wasm.posix.mounts import Mounts
+from wetware.wasm.posix.paged_listings import PagedListings
 from wetware.wasm.wasi2.descriptors import Descriptor, granted_directories, tree_of
 
 if TYPE_CHECKING:
@@ -34,7 +36,7 @@ class SandboxFiles:
         grants: Their absolute paths.
     """
 
-    __slots__ = ("_waiters", "directories", "grants", "lock", "mounts", "root", "store", "tree")
+    __slots__ = ("_waiters", "directories", "grants", "listings", "lock", "mounts", "root", "store", "tree")
 
     def __init__(self, root: Caller) -> None:
         if (tree := tree_of(root)) is None:
@@ -44,6 +46,7 @@ class SandboxFiles:
         self.directories = granted_directories(root)
         self.mounts = Mounts(tree, self.store, self.directories)
         self.grants = [path or "/" for path in self.mounts.grants]
+        self.listings = PagedListings(HostMemory(root))
         self._waiters = Waiters(root)
         root.handles.shared = ComponentView(tree, self.mounts, self.directories, is_root=True)
 

@@ -20,6 +20,9 @@ if TYPE_CHECKING:
 
 __all__ = ["TreeUsage"]
 
+_COMMAND_RESERVE_BYTES: Final = 16 << 20
+"""The memory that files leave for a shell and a few tools."""
+
 
 class _Share:
     """A subprocess's charge: its tables and instances, and at least the memory with which it starts."""
@@ -52,6 +55,10 @@ class TreeUsage:
     def free_bytes(self) -> int:
         """The memory that the sandbox may still take."""
         return self._root.max_memory - self._root.memory_bytes - self.subprocess_bytes
+
+    def has_room_for_files(self, used: int, more: int) -> bool:
+        """Return whether files may grow. Small ones leave less, because removing them would not help."""
+        return self.free_bytes - more >= min(_COMMAND_RESERVE_BYTES, used + more)
 
     def refusal(self, size: int) -> LimitError:
         """Return the error for a new process that needs `size` bytes, which do not fit."""

@@ -39,6 +39,7 @@ __all__ = [
     "MAIN_FILE_NAME",
     "MAX_BUNDLE_BYTES",
     "MAX_FILES",
+    "SHELL_SOURCE_PREFIX",
     "BundleError",
     "bundle",
     "check_name",
@@ -48,6 +49,8 @@ __all__ = [
     "unbundle",
 ]
 
+SHELL_SOURCE_PREFIX: Final = "from wetware.guest.processes.spawning import run_shell; run_shell("
+"""The start of a main file that only runs a shell command."""
 MAIN_FILE_NAME: Final = "__main__.py"
 MAX_FILES: Final = 20_000
 MAX_BUNDLE_BYTES: Final = 192 * 1024 * 1024

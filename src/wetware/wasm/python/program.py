@@ -31,7 +31,7 @@ from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm.component.program import ComponentProgramBase
 from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES, MemoryCopy, idle_memory_of
 from wetware.wasm.memory_maps import MAPS_PER_MEMORY
-from wetware.wasm.python.bundle import MAIN_FILE_NAME
+from wetware.wasm.python.bundle import MAIN_FILE_NAME, SHELL_SOURCE_PREFIX
 from wetware.wasm.python.command_files import COMMAND_FOLDER
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.traps import UNCAUGHT_EXCEPTION
@@ -219,14 +219,14 @@ class PythonProgram(ComponentProgramBase):
             files = ((name.decode(), packed) for name, packed in self.encoded if name != _IMPORTS_FILE_NAME)
             self._own_files = folder_of(files)
         own, name = self._own_files, self.traceback_name(caller)
-        sends_files = _is_snippet_runner(own.content[MAIN_FILE_NAME].decoded_content())
+        sends_files = _is_snippet_runner(main := own.content[MAIN_FILE_NAME].decoded_content())
         tree = FileTree(
             StorageSpace(caller.limits.file_bytes) if sends_files else PROGRAM_FILES_SPACE,
             caller.charge_memory,
         )
         if len(own.content) > 1:
             tree.mount(name, own)
-        elif not sends_files:
+        elif not sends_files and not main.startswith(SHELL_SOURCE_PREFIX.encode()):
             tree.mount(name, own.content[MAIN_FILE_NAME])
         tree.mount("dev", DEVICES)
         tree.mount("usr/share/zoneinfo", time_zones())

@@ -106,7 +106,8 @@ def capture_files_and_clock(fiber: Guest) -> tuple[Sequence[SavedFile], int]:
     """Return a process's in-memory files, and the current time of its monotonic clock in nanoseconds."""
     tree, program = fiber.handles.tree, fiber.program
     if tree is not None:
-        files: Sequence[SavedFile] = tree.saved_files()
+        with tree.lock:  # the host may be writing a file
+            files: Sequence[SavedFile] = tree.saved_files()
     else:  # it has not accessed any since it started
         files = program.state.files if isinstance(program, ResumedProgram) else ()
     return files, time.monotonic_ns() - fiber.clock_base

@@ -96,6 +96,10 @@ class FileTree(TreeLocks):
         self._open[_ROOT_FD] = OpenFile(self._top, [])
 
     # --- the whole tree
+    def limit_growth(self, has_room: Callable[[int, int], bool]) -> None:
+        """Set `TreeStorage.has_room`."""
+        self._storage.has_room = has_room
+
     def new_folder(self, space: StorageSpace) -> Node:
         """Create an empty folder that belongs to the given `StorageSpace`, to be passed to `mount`."""
         folder = self._storage.new_node(space, abi.FILETYPE_DIRECTORY)
@@ -539,7 +543,7 @@ class FileTree(TreeLocks):
         self._open.clear()
         self._ranges.clear()
         self.pipes.release()
-        self._top.content, self._mnt = {}, None
+        self._top.content, self._mnt, self._storage.has_room = {}, None, None
 
 
 def _ancestor_bytes(opened: OpenFile) -> int:

@@ -5,6 +5,7 @@ Invariants:
 1. Every entry that a process or a saved session adds goes through `link`, which bounds its name, its target
    and its depth.
 2. An entry costs `ENTRY_BYTES`, plus a long name and a link's target. Content is charged once per node.
+3. Files leave some of a sandbox's memory free, or `rm` could not start once they have filled it.
 """
 
 from __future__ import annotations
@@ -54,13 +55,15 @@ class TreeStorage:
         top: The root folder.
         inodes: The highest inode number in use.
         changed: The files that the process has written.
+        has_room: Given the files' bytes and their growth, returns whether that keeps invariant 3.
     """
 
-    __slots__ = ("_reserve", "changed", "inodes", "top")
+    __slots__ = ("_charged", "_reserve", "changed", "has_room", "inodes", "top")
 
     def __init__(self, space: StorageSpace, reserve: Callable[[int], bool]) -> None:
         self._reserve = reserve
-        self.inodes = 0
+        self.inodes = self._charged = 0
+        self.has_room: Callable[[int, int], bool] | None = None
         self.top = self.new_node(space, abi.FILETYPE_DIRECTORY)
         self.top.names = 1
         self.changed = ChangedFiles(self.top, reserve)
@@ -83,6 +86,12 @@ class TreeStorage:
         """Charge bytes to the process's memory, or release them if negative. Raises `FileError`."""
         if size and not self._reserve(size):
             raise FileError(abi.ENOSPC)
+        self._charged += size
+
+    def _grow(self, size: int) -> None:
+        if size > 0 and self.has_room is not None and not self.has_room(self._charged, size):
+            raise FileError(abi.ENOSPC)
+        self.charge(size)
 
     # --- entries
     def create(self, above: list[Node], name: str, kind: int, umask: int = DEFAULT_UMASK) -> Node:
@@ -121,7 +130,7 @@ class TreeStorage:
         if name in folder.content and folder.content[name].space is not folder.space:  # a mount point
             raise FileError(abi.EBUSY)
         # Charging only the difference lets a process rename files when its memory is full.
-        self.charge(_entry_bytes(name, node) - (_entry_bytes(moved[1], node) if moved else 0))
+        self._grow(_entry_bytes(name, node) - (_entry_bytes(moved[1], node) if moved else 0))
         if name in folder.content:
             self.unlink(folder, name)
         if moved:
@@ -164,7 +173,7 @@ class TreeStorage:
             raise FileError(abi.ENOSPC)
         if node in self.changed.unsent:
             self.changed.preserve(node)
-        self.charge(more)
+        self._grow(more)
         space.used += more
         self._touch(node)
 

@@ -157,7 +157,7 @@ def fd_readdir(call: Invocation, fd: int, pointer: int, length: int, cookie: int
     call.memory.check(pointer, length)
     chunk = call.listings.read_chunk(fd, cookie, length) if cookie else None
     if chunk is None:
-        raw, complete = description.entries(cookie)
+        raw, complete = description.entries(cookie, call.files.mount_points(description))
         call.listings.cache_listing(fd, Listing(cookie, raw, complete=complete))
         chunk = call.listings.read_chunk(fd, cookie, length)
     if chunk is None:  # the buffer is larger than any listing, and a short result would mean the end

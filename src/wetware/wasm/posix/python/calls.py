@@ -6,12 +6,12 @@
 from __future__ import annotations
 
 import json
-from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.process_calls import Operation, is_shared_offset
 from wetware.errors import LocalError
 from wetware.wasm.component.hostcall import BLOCKED, Blocked
+from wetware.wasm.posix.commands import bounded_search
 from wetware.wasm.posix.component_files import description_of, descriptor_of
 from wetware.wasm.posix.core.signals import SIGKILL
 from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS
@@ -32,7 +32,6 @@ __all__ = ["control", "describe_start", "finish_spawn", "receive", "send", "spaw
 _NO_HANG: Final = 1
 _IGNORE, _CATCH = 1, 2
 _LAST_SIGNAL: Final = 64
-_MAX_PATHS: Final = 256
 _LONGEST_WAIT_NS: Final = 10**18
 
 
@@ -58,7 +57,7 @@ def _first_executable(files: ProcessFiles, paths: list[bytes]) -> str:
     if len(paths) == 1:  # the launch checks it anyway
         return _text(paths[0])
     refused = []
-    for path in map(_text, islice(paths, _MAX_PATHS)):
+    for path in bounded_search(files, map(_text, paths)):
         try:
             files.open_executable(path).release()
         except FileError as error:
