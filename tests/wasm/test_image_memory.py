@@ -105,3 +105,14 @@ def test_memory_images_match_plain_copies_after_random_operations(pages, image):
     for copy, wanted in reversed(copies):
         made = copy.image()
         assert made.content.read(0, made.size) == wanted
+
+
+def test_snapshot_keeps_a_copy_of_its_pages_only_from_its_second_process_on(image):
+    memory = memory_of(image)
+    write(memory, random.Random(4), 10)
+    made = MemoryCopy(memory).image()
+    first = memory_of(made)
+    MemoryCopy(first).image()
+    assert made.read() is not made.read()
+    assert held(first) == held(memory_of(made)) == held(memory)
+    assert made.read() is made.read()

@@ -62,8 +62,10 @@ The delay is short, because the blob still counts against the account's limit.
 """
 SCAN_INTERVAL_SECONDS: Final = 5.0
 """The interval between scans of the records."""
+SCAN_SECONDS_PER_BLOB: Final = 0.003
+"""Stretches that interval, so that scans take a bounded share of a busy node's time."""
 QUIET_SECONDS_PER_BLOB: Final = 0.03
-"""Stretches that interval while nothing changes, so that many blobs do not keep an idle node busy."""
+"""Stretches it further while nothing changes, so that many blobs do not keep an idle node busy."""
 MAX_CHECKS_PER_SCAN: Final = 100
 """How many of the blobs that a node holds already are looked up on its disk again in one scan."""
 
@@ -246,8 +248,9 @@ class ReferencedBlobs:
 
     async def _replicate_periodically(self) -> None:
         while True:
+            seconds = max(SCAN_INTERVAL_SECONDS, SCAN_SECONDS_PER_BLOB * len(self._previously_referenced))
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(SCAN_INTERVAL_SECONDS):
+                async with asyncio.timeout(seconds):
                     await self._scan_requested.wait()
             self._scan_requested.clear()
             try:
@@ -355,7 +358,7 @@ def _replica_candidates(
 
 
 async def _is_saved_session_blob(store: BlobStore, cid: BlobCid) -> bool:
-    return cid.hex in await asyncio.to_thread(store.saved_session_digests)
+    return await asyncio.to_thread(store.session_owner, cid) is not None
 
 
 def _blobs_held_by_store_values(store: BlobStore) -> set[tuple[BlobCid, Hold]]:

@@ -79,10 +79,11 @@ class _LatestSnapshot:
 
 def _changed_pages(parts: Iterable[MemoryRange], image: MemoryImage) -> Iterator[MemoryRange]:
     """Yield the pages in `parts` that differ from `image`. Pages beyond the image are compared with zeros."""
+    content = image.read()
     for part in parts:
         begin, size, region, at = part
         inside = max(0, min(size, image.size - begin))
-        yield from differing_ranges(part._replace(size=inside), image.content, begin)
+        yield from differing_ranges(part._replace(size=inside), content, begin)
         for some in range(inside, size, _ZEROS.size):
             beyond = MemoryRange(begin + some, min(_ZEROS.size, size - some), region, at + some)
             yield from differing_ranges(beyond, _ZEROS, 0)

@@ -116,17 +116,23 @@ class MemoryImage:
         path: The base file. If `runs` extend past its end, the gaps are zeros.
         runs: The overlay pages, sorted by offset.
         size: The size in bytes; by default the file's.
+        lazy: Whether to keep no copy of the overlay until a second process starts from the image. Most
+            snapshots are only stored, or resumed once.
 
     Attributes:
         size: The size in bytes.
-        content: The bytes.
         file: The base file.
         runs: The overlay pages.
         maps: The number of memory maps that a process needs for the image.
     """
 
     def __init__(
-        self, path: str | os.PathLike[str] | OwnedFile, runs: list[PageRun] | None = None, size: int = 0
+        self,
+        path: str | os.PathLike[str] | OwnedFile,
+        runs: list[PageRun] | None = None,
+        size: int = 0,
+        *,
+        lazy: bool = False,
     ) -> None:
         self.file = path if isinstance(path, OwnedFile) else OwnedFile(path)
         self._base = FilePart(self.file.descriptor, 0, os.fstat(self.file.descriptor).st_size)
@@ -141,13 +147,32 @@ class MemoryImage:
         }
         self._copied_runs = [run for run in self.runs if run.begin not in self._mapped_runs]
         self.maps = 1 + 2 * len(self._mapped_runs)
-        self.content = content = Mapping(self.size, misaligned=True)
+        self._content: Mapping | None = None
+        self._is_unused = lazy
+        if not lazy:
+            self._content = self.read()
+
+    @property
+    def content(self) -> Mapping:
+        """The bytes, which then stay in memory. Raises `OSError` for a lazy image."""
+        self._content = content = self.read()
+        return content
+
+    def read(self) -> Mapping:
+        """Return the bytes for a single use. Raises `OSError` for a lazy image."""
+        if self._content is not None:
+            return self._content
+        content = Mapping(self.size, misaligned=True)
         if not self.runs and self.size == self._base.length:
             content.map_file(0, self._base, shared=True)
-            return
-        self._map_files(content)
+        else:
+            self._load_into(content)
+        return content
+
+    def _load_into(self, target: Mapping) -> None:
+        self._map_files(target)
         for run in self._copied_runs:
-            content.fill_from_file(run.begin, run.size, run.file.descriptor, run.offset)
+            target.fill_from_file(run.begin, run.size, run.file.descriptor, run.offset)
 
     def fileno(self) -> int:
         """Return the descriptor of the base file."""
@@ -161,13 +186,14 @@ class MemoryImage:
             changed: The pages that differ from this image, sorted by offset.
         """
         return MemoryImage(
-            self.file, visible_page_runs(self._compacted_runs(), _store_in_new_file(changed)), size
+            self.file, visible_page_runs(self._compacted_runs(), _store_in_new_file(changed)), size, lazy=True
         )
 
     def overlay_ranges(self, files: Collection[OwnedFile] | None = None) -> list[MemoryRange]:
         """Return the page ranges that overlay the base file: all of them, or only those stored in `files`."""
+        content = self.read()
         return [
-            MemoryRange(run.begin, run.size, self.content, run.begin)
+            MemoryRange(run.begin, run.size, content, run.begin)
             for run in self.runs
             if files is None or run.file in files
         ]
@@ -191,8 +217,12 @@ class MemoryImage:
 
     def map_into(self, target: Mapping) -> None:
         """Map the image copy-on-write at the start of an empty mapping."""
-        self._map_files(target)
-        self.copy_overlay_pages(target)
+        if self._is_unused:
+            self._is_unused = False
+            self._load_into(target)
+        else:
+            self._map_files(target)
+            self.copy_overlay_pages(target)
 
     def copy_overlay_pages(self, target: Mapping, since: int = 0) -> None:
         """Copy the overlay pages that are not memory-mapped into a memory.

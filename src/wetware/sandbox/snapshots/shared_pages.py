@@ -19,7 +19,7 @@ from __future__ import annotations
 import os
 import threading
 from collections import OrderedDict
-from hashlib import blake2b
+from hashlib import sha256
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.linux import memfd_create
@@ -56,7 +56,8 @@ class SharedPages:
     def _deduplicate(self, pages: list[tuple[int, bytes, bytes]], account: str) -> list[PageRun]:
         known = {file: offsets for file, (owner, offsets) in self._shared_files.items() if owner == account}
         # Prefer the files with the most matching pages, so that a session needs few files.
-        ranked = sorted(known, key=lambda file: -sum(digest in known[file] for _, digest, _ in pages))
+        digests = {digest for _, digest, _ in pages}
+        ranked = sorted(known, key=lambda file: -len(known[file].keys() & digests))
         own, content = OwnedFile(memfd_create("ww-memory")), bytearray()
         places = {
             own: dict[bytes, int](),
@@ -86,7 +87,7 @@ def _hashed_pages(runs: Iterable[PageRun]) -> Iterator[tuple[int, bytes, bytes]]
         content = os.pread(run.file.descriptor, run.size, run.offset)
         for at in range(0, run.size, PAGE_BYTES):
             page = content[at : at + PAGE_BYTES]
-            yield run.begin + at, blake2b(page, digest_size=20).digest(), page
+            yield run.begin + at, sha256(page).digest(), page
 
 
 def _append_page(runs: list[PageRun], page: PageRun) -> None:
