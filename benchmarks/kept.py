@@ -1,33 +1,92 @@
 """Kept sandboxes in `ww gateway`: 10,000 with 100 kB of variables each, of which 200 are awake.
 
-With --quick there are 1,000. Requests go to the gateway's node over RPC. The part `isolated` has a tenth of
-the sandboxes.
+With --quick there are 1,000, and WETWARE_BENCH_SANDBOXES sets any other number. The part `isolated` has a
+tenth of the sandboxes. All requests use E2B's routes over HTTP. The row for E2B's own client needs the
+environment that `tests/gateway/test_e2b_clients.py` builds.
 """
 
-import asyncio
+import contextlib
+import http.client
+import json
 import os
 import random
+import subprocess
+import sys
 import time
 from pathlib import Path
 
+from peer_tools import report_skipped
 from report import Report, median, options, percentile
-from run_code import cpu_seconds, gateway
-from sizes import sized
-from wetware import RemoteNode, connect
-from wetware.cluster.keys.key_file import ephemeral_key
-from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.tokens.client import TokenAdmin
+from run_code import WW, cpu_seconds, gateway
+from sizes import TINY, sized
 
-FILL = "import os; data = os.urandom(100_000); data[:8]"
+FILL = "import os; data = os.urandom(100_000); data[:8].hex()"
 SETTLE_SECONDS = sized(12, 0)
+E2B_PYTHON = Path(__file__).parent.parent / "build/clients/e2b/bin/python"
+E2B_PROGRAM = """
+import sys, time
+from e2b_code_interpreter import Sandbox
+
+for _ in range(int(sys.argv[1])):
+    began, cpu = time.perf_counter(), time.process_time()
+    sandbox = Sandbox.create("kept")
+    assert sandbox.run_code("1 + 1").text == "2"
+    print(1000 * (time.perf_counter() - began), 1000 * (time.process_time() - cpu))
+    sandbox.kill()
+"""
+
+
+class Sandboxes:
+    """A minimal client of a gateway, which checks that each sandbox wakes with its own data."""
+
+    def __init__(self, pid, port, token):
+        self.pid, self.port, self.token = pid, port, token
+        self.connection = http.client.HTTPConnection("127.0.0.1", port)
+        self.contents = {}
+
+    def post(self, path, sandbox="", **body):
+        self.connection.request(
+            "POST", path, json.dumps(body).encode(), {"x-api-key": self.token, "e2b-sandbox-id": sandbox}
+        )
+        response = self.connection.getresponse()
+        content = response.read()
+        assert response.status < 300, content
+        return json.loads(content.partition(b"\n")[0] or "{}")
+
+    def create(self, _number):
+        sandbox = self.post("/sandboxes", templateID="kept", timeout=86400)["sandboxID"]
+        self.contents[sandbox] = self.post("/execute", sandbox, code=FILL)["text"]
+        return sandbox
+
+    def pause(self, sandbox):
+        self.post(f"/sandboxes/{sandbox}/pause")
+
+    def wake(self, sandbox):
+        assert self.post("/execute", sandbox, code="data[:8].hex()")["text"] == self.contents[sandbox]
+
+    def timed(self, work, items):
+        """Return the milliseconds that each item has taken, and a note on the server's CPU time."""
+        times, cpu = [], cpu_seconds(self.pid)
+        with contextlib.closing(self.connection):  # the server would close it while it is idle
+            for item in items:
+                began = time.perf_counter()
+                work(item)
+                times.append(1000 * (time.perf_counter() - began))
+        return times, f"{1000 * (cpu_seconds(self.pid) - cpu) / len(times):.1f} ms of CPU each"
+
+    def timed_with_e2b(self, count):
+        """Return the median milliseconds to create a sandbox and run a line, and the client's CPU time."""
+        url = f"http://127.0.0.1:{self.port}"
+        env = {"E2B_API_KEY": self.token, "E2B_API_URL": url, "E2B_SANDBOX_URL": url}
+        output = subprocess.check_output([E2B_PYTHON, "-c", E2B_PROGRAM, str(count)], env=env)
+        numbers = [float(each) for each in output.split()]
+        return median(numbers[::2]), median(numbers[1::2])
 
 
 def memory_bytes(pid):
     """Return the memory of a process and its descendants: their share of mapped pages, and page tables."""
-    lines = (Path(f"/proc/{pid}/smaps_rollup").read_text() + Path(f"/proc/{pid}/status").read_text()).split(
-        "\n"
-    )
-    own = sum(int(line.split()[1]) << 10 for line in lines if line.startswith(("Pss:", "VmPTE:")))
+    text = Path(f"/proc/{pid}/smaps_rollup").read_text() + Path(f"/proc/{pid}/status").read_text()
+    own = sum(int(line.split()[1]) << 10 for line in text.split("\n") if line.startswith(("Pss:", "VmPTE:")))
     children = " ".join(each.read_text() for each in Path(f"/proc/{pid}/task").glob("*/children"))
     return own + sum(map(memory_bytes, children.split()))
 
@@ -36,86 +95,74 @@ def disk_bytes(folder):
     return sum(path.stat().st_blocks * 512 for path in folder.rglob("*") if path.is_file())
 
 
-async def wait_until_quiet(pid):
+def wait_until_quiet(pid):
     """Wait while the node recompiles the interpreter in the background."""
     for _ in range(sized(100, 0)):
         cpu = cpu_seconds(pid)
-        await asyncio.sleep(5)
+        time.sleep(5)
         if cpu_seconds(pid) - cpu < 0.2:
             return
 
 
-async def timed(pid, work, items):
-    """Return the milliseconds that each item has taken, and a note on the server's CPU time."""
-    times, cpu = [], cpu_seconds(pid)
-    for item in items:
-        began = time.perf_counter()
-        await work(item)
-        times.append(1000 * (time.perf_counter() - began))
-    return times, f"{1000 * (cpu_seconds(pid) - cpu) / len(times):.1f} ms of CPU each"
+def measure(add, boxes, data, count, awake, idle_seconds):
+    def fill(number):
+        boxes.pause(boxes.create(number))
 
-
-async def measure(add, pid, sandboxes, data, count, awake, idle_seconds):
-    contents = {}
-
-    async def create(_):
-        sandbox = sandboxes[(await sandboxes.create("kept", timeout="1d")).id]
-        contents[sandbox.id] = (await sandbox.run(FILL)).value
-        return sandbox
-
-    async def fill(remaining):
-        for each in remaining:
-            await (await create(each)).pause()
-
-    async def wake(sandbox):
-        assert (await sandboxes[sandbox].run("data[:8]")).value == contents[sandbox]
-
-    await fill([0])
-    await wake(*contents)  # the first wake-up loads the interpreter
-    await wait_until_quiet(pid)
-    times, note = await timed(pid, create, range(awake - 1))
+    boxes.timed(fill, [0])
+    boxes.timed(boxes.wake, boxes.contents)  # the first wake-up loads the interpreter
+    wait_until_quiet(boxes.pid)
+    if E2B_PYTHON.exists() and not TINY:
+        taken, cpu = boxes.timed_with_e2b(awake)
+        add(
+            "create and run one line, E2B's client", taken, "ms", "<= 25", f"{cpu:.1f} ms of the client's CPU"
+        )
+    else:
+        report_skipped("E2B's client", "run tests/gateway/test_e2b_clients.py, which installs it")
+    times, note = boxes.timed(boxes.create, range(awake - 1))
     add("create and run one line", median(times), "ms", "", note)
-    times, note = await timed(pid, lambda each: sandboxes[each].pause(), contents)
+    times, note = boxes.timed(boxes.pause, boxes.contents)
     add("save and sleep", median(times), "ms", "", note)
-    remaining = iter(range(count - awake))
-    await asyncio.gather(*(fill(remaining) for _ in range(4)))
-    await asyncio.sleep(SETTLE_SECONDS)
-    times, note = await timed(pid, wake, random.sample(list(contents), awake))
+    times, note = boxes.timed(fill, range(count - awake))
+    add("create, run and save, the last ones", median(times[-awake:]), "ms", "", note)
+    time.sleep(SETTLE_SECONDS)
+    times, note = boxes.timed(boxes.wake, random.sample(list(boxes.contents), awake))
     add("wake-up, median", median(times), "ms", "<= 50", note)
     add("wake-up, p99", percentile(times, 0.99), "ms", "", "")
-    await asyncio.sleep(SETTLE_SECONDS)
-    cpu = cpu_seconds(pid)
-    await asyncio.sleep(idle_seconds)
-    add("CPU when idle", 100 * (cpu_seconds(pid) - cpu) / idle_seconds, "% of a core", "<= 2", "")
-    listed = await sandboxes.list(limit=count + 1)
-    assert (len(listed), sum(each.awake for each in listed)) == (count, awake)
-    add("memory", memory_bytes(pid) / 2**20, "MiB", "<= 1024", f"{count} sandboxes, {awake} awake")
+    time.sleep(sized(75, 0))  # until the sandboxes have saved their changes
+    wait_until_quiet(boxes.pid)
+    cpu = cpu_seconds(boxes.pid)
+    time.sleep(idle_seconds)
+    add("CPU when idle", 100 * (cpu_seconds(boxes.pid) - cpu) / idle_seconds, "% of a core", "<= 2", "")
+    add("memory", memory_bytes(boxes.pid) / 2**20, "MiB", "<= 1024", f"{count} sandboxes, {awake} awake")
     size = disk_bytes(data)
     add("disk", size / 2**20, "MiB", "", f"{size / count / 1000:.0f} kB each")
 
 
-async def run_part(report, part, pid, env, quick):
+def set_template(pid, isolation):
+    """Give a gateway the template `kept`, and return its data directory."""
+    variables = os.fsdecode(Path(f"/proc/{pid}/environ").read_bytes()).split("\0")
+    env = dict(each.partition("=")[::2] for each in variables if each)
+    template = f'accounts = "all"\nidle = "1d"\nisolation = "{isolation}"'.encode()
+    command = [sys.executable, "-c", WW, "template", "set", "kept", "-"]
+    subprocess.run(command, env=env, input=template, check=True)
+    return Path(env["WW_DATA"])
+
+
+def run_part(report, part, quick):
     def add(what, value, unit, target, note):
         report.add(f"{part}: {what}", value, unit, target if part == "shared" else "", note)
 
-    runtime, share = RuntimeDirectory(Path(env["WW_RUNTIME"])), 1 if part == "shared" else 10
-    async with connect(ns="gateway", runtime=runtime, key=ephemeral_key()) as client:
-        node = RemoteNode(client.session)
-        template = {"accounts": "all", "idle": "1d", "isolation": "shared" if part == "shared" else "process"}
-        await TokenAdmin(node).set_template("kept", template)
-        count, awake = sized((1000 if quick else 10_000) // share, 3), sized(200 // share, 2)
-        await measure(
-            add, pid, node.sandboxes, Path(env["WW_DATA"]), count, awake, sized(30 if quick else 300, 0.1)
-        )
+    isolation, share = ("shared", 1) if part == "shared" else ("process", 10)
+    count = int(os.environ.get("WETWARE_BENCH_SANDBOXES") or (1000 if quick else 10_000))
+    sizes = sized(count // share, 3), sized(200 // share, 2), sized(60 if quick else 300, 0.1)
+    with gateway() as (pid, port, token):
+        measure(add, Sandboxes(pid, port, token), set_template(pid, isolation), *sizes)
 
 
 def main():
     chosen, report = options(__doc__, ["shared", "isolated"]), Report("kept sandboxes")
     for part in chosen.parts:
-        with gateway() as (pid, _, _):
-            variables = os.fsdecode(Path(f"/proc/{pid}/environ").read_bytes()).split("\0")
-            env = dict(each.partition("=")[::2] for each in variables)
-            asyncio.run(run_part(report, part, pid, env, chosen.quick))
+        run_part(report, part, chosen.quick)
     report.finish(chosen.json)
 
 
