@@ -29,6 +29,7 @@ async def test_purge_deletes_one_account_and_leaves_the_others(tmp_path):
         ada, bob, root = [await cluster.login(name) for name in cluster.keys]
         await fill(ada)
         await fill(bob)
+        _held = [await user.node.sandboxes.capability.hold(name="s") for user in (ada, bob)]
         before = await usage(root)
         assert all(before["ada"].values())
         assert all(before["bob"].values())

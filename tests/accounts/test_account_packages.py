@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 from tenant_cluster import TENANT, tenant_cluster
 from tiny_wheels import make_wheel
 
@@ -211,3 +212,15 @@ async def test_packages_of_jobs_and_functions_are_counted_and_purged(tmp_path, i
         assert store.usage()[ada.id] > 200_000
         await (await cluster.login("root")).accounts.purge(id=ada.id)
         assert [*store.cids(), *store.root.glob("packages/*"), *tmp_path.glob("cache/packages/*")] == []
+
+
+@pytest.mark.slow
+async def test_kept_sandbox_has_its_templates_packages_after_waking_on_another_node(tmp_path, index):
+    index.add("first")
+    async with kept_cluster(tmp_path, 2) as cluster:
+        cluster.templates[""] = {"packages": ["first"]}
+        box = await new_sandbox(await sandboxes_of(cluster), "x = 1")
+        await box.pause()
+        far = (await sandboxes_of(cluster, number=1))[box.id]
+        assert (await far.run("import first; first.N + x")).value == 2
+        assert index.requests.count("/first/") == 1

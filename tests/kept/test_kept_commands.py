@@ -2,9 +2,10 @@
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
 
-from wetware.errors import BrokenError, RemoteError
+from wetware.errors import BrokenError
+from wetware.kept.records import SandboxBusyError, StateLostError
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
@@ -18,7 +19,7 @@ async def test_command_can_be_attached_to_through_another_node(tmp_path, monkeyp
         argv = ["python", "-c", "import os; print(os.environ['WORD'], input()); raise SystemExit(3)"]
         started = await box.commands.start(argv)
         assert [(each.pid, each.argv) for each in await far.list_commands()] == [(started.pid, argv)]
-        with pytest.raises(RemoteError, match=f"pid {started.pid}"):
+        with pytest.raises(SandboxBusyError, match=f"pid {started.pid}"):
             await far.pause()
         attached = await far.attach(started.pid)
         await attached.write("it\n")
@@ -45,3 +46,27 @@ async def test_client_that_does_not_read_cannot_block_a_command_and_is_told_of_t
         await box.kill()
         with pytest.raises(BrokenError, match="has ended"):
             await waiting.wait()
+
+
+async def test_files_and_commands_report_a_loss_once_and_before_they_act(tmp_path):
+    async with kept_cluster(tmp_path, 2) as cluster:
+        box = await new_sandbox(await sandboxes_of(cluster), "open('f', 'w').write('saved')")
+        await box.save()
+        far = (await sandboxes_of(cluster, number=1))[box.id]
+        command = ["python", "-c", "open('f', 'w')"]
+        for request in lambda: box.files.write("f", "new"), lambda: far.commands.run(command):
+            cluster.nodes[0].find(cluster.nodes[0].ps()[0].pid).kill()
+            await until(lambda: not cluster.kept[0].keeper().awake)
+            notice = (await box.info()).notice
+            with pytest.raises(StateLostError, match="last saved state") as lost:
+                await request()
+            assert (lost.value.notice, await box.files.read("f")) == (notice, b"saved")
+
+
+async def test_cpu_limit_of_the_template_ends_a_command(tmp_path):
+    async with kept_cluster(tmp_path) as cluster:
+        cluster.templates[""] = {"limits": {"cpu": 0.5}}
+        box = await new_sandbox(await sandboxes_of(cluster))
+        await box.commands.start(["python", "-c", "while True: pass"])
+        await until(lambda: not cluster.kept[0].keeper().awake)
+        assert "cpu" in (await box.info()).notice.lower()

@@ -10,8 +10,9 @@ from tenant_cluster import TENANT
 
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.kept.client import KeptSandboxes
-from wetware.kept.records import NoSandboxError, SandboxOptions
+from wetware.kept.records import NoSandboxError, SandboxBusyError, SandboxOptions
 from wetware.process.reasons import Limit
+from wetware.wasm.isolation.workers import Workers
 
 pytestmark = PYTHON_GUESTS
 
@@ -72,6 +73,42 @@ async def test_creating_and_forking_can_be_repeated_and_forks_are_independent(tm
 
 
 @pytest.mark.slow
+async def test_isolated_fork_waits_for_its_worker(tmp_path, monkeypatch):
+    assign = Workers._assign_workers
+    async with kept_cluster(tmp_path) as cluster:
+        cluster.templates[""] = {"isolation": "process"}
+        boxes = await sandboxes_of(cluster)
+        box, later = await new_sandbox(boxes, "x = 1"), asyncio.get_running_loop().call_later
+        with monkeypatch.context() as patch:
+            patch.setattr(Workers, "_assign_workers", lambda self: later(0.2, assign, self))
+            fork = boxes[(await box.fork()).id]
+        await fork.pause()
+        assert (await fork.run("x")).value == 1
+
+
+@pytest.mark.slow
+async def test_leash_on_the_accounts_executor_applies_to_its_sandboxes(tmp_path):
+    entries = {
+        "ada": f"{TENANT}\nleash = {{ exec = {{ max_calls = 10000 }} }}",
+        "bob": f'{TENANT}\nleash = {{ exec = {{ only = ["ps"] }} }}',
+    }
+    async with kept_cluster(tmp_path, **entries) as cluster:
+        boxes, seen = await sandboxes_of(cluster), []
+        box = await new_sandbox(boxes, "x = 1")
+        await box.files.write("f", "kept")
+        await box.pause()
+        fork = boxes[(await box.fork()).id]
+        await fork.run("print(x, open('f').read())", on_output=lambda _, data: seen.append(data))
+        assert b"".join(seen) == b"1 kept\n"
+        with pytest.raises(RemoteError, match="not supported with a leash"):
+            await (await cluster.login("ada")).node.interpreter(keep="s").__aenter__()
+        refused = await sandboxes_of(cluster, "bob")
+        with pytest.raises(RemoteError, match="spawn"):
+            await refused.create()
+        assert await refused.list() == []
+
+
+@pytest.mark.slow
 async def test_timeout_kills_or_pauses_a_sandbox(tmp_path):
     async with kept_cluster(tmp_path) as cluster:
         boxes = await sandboxes_of(cluster)
@@ -113,11 +150,13 @@ async def test_sandbox_whose_process_ends_continues_from_its_checkpoint_and_says
 
 
 @pytest.mark.slow
-async def test_thread_keeps_a_sandbox_awake(tmp_path):
+@pytest.mark.parametrize("isolation", ["shared", "process"])
+async def test_thread_keeps_a_sandbox_awake(tmp_path, isolation):
     async with kept_cluster(tmp_path) as cluster:
+        cluster.templates[""] = {"isolation": isolation}
         source = "import threading as t; e = t.Event(); w = t.Thread(target=e.wait); w.start()"
         box = await new_sandbox(await sandboxes_of(cluster), source)
-        with pytest.raises(RemoteError, match="threads are still running"):
+        with pytest.raises(SandboxBusyError, match="busy sandbox: threads are still running"):
             await box.pause()
         assert (await box.run("e.set(); w.join()")).ok
         assert await box.pause()
@@ -149,6 +188,8 @@ async def test_sandboxes_take_turns_within_the_accounts_processes_and_are_purged
         assert [(await box.run("x")).value for box in both] == [0, 1]
         account, blobs = str(cluster.keys["ada"].peer), await cluster.blob_store()
         assert blobs.usage()[account]
+        usage = (await (await cluster.login("ada")).accounts.whoami()).account.usage
+        assert [(each.used, each.limit) for each in usage if each.resource == "sandboxes"] == [(2, 10_000)]
         await (await cluster.login("op")).accounts.purge(id=account)
         await until(lambda: not cluster.nodes[0].ps())
         assert (await boxes.list(), blobs.usage().get(account, 0)) == ([], 0)

@@ -16,6 +16,7 @@ from wetware.cluster.core.policy import TENANT_PREFIX_ROOT, AccountLimits, tenan
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError
 from wetware.kept.node.ledger import KEY_PREFIXES
+from wetware.kept.node.ledger import RECORD_PREFIX as SANDBOX_PREFIX
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.sandbox.snapshots.session_index import SessionIndex
@@ -112,6 +113,7 @@ class AccountsServer(Accounts_Server):
             "store": limits.store.get(""),
             "jobs": limits.store.get("") if limits.jobs is None else limits.jobs,
             "secrets": secret_store.MAX_SECRETS,
+            "sandboxes": limits.sandboxes,
         }
         return {
             "id": str(account),
@@ -144,6 +146,8 @@ class AccountsServer(Accounts_Server):
             usage[item.key.partition("/")[0]]["jobs"] += len(WORK_PREFIX + item.key) + len(item.value)
         async for item in Store(service.internal_handle(secret_store.RECORD_PREFIX)).items(prefix):
             usage[item.key.partition("/")[0]]["secrets"] += 1
+        async for item in Store(service.internal_handle(SANDBOX_PREFIX)).items(prefix):
+            usage[item.key.partition("/")[0]]["sandboxes"] += 1
         async for item in Store(service.handle()).items(TENANT_PREFIX_ROOT + prefix):
             usage[item.key.split("/")[1]]["store"] += len(item.key.encode()) + len(item.value)
         async for item in Store(service.internal_handle(_USAGE_RECORD_PREFIX)).items(prefix):

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 __all__ = ["account", "ls", "purge", "require_accounts_capability", "whoami"]
 
-_RESOURCES = ("processes", "blobs", "store", "jobs", "secrets")
+_RESOURCES = ("processes", "blobs", "store", "jobs", "secrets", "sandboxes")
 _BYTE_RESOURCES = {"blobs", "store", "jobs"}
 
 
@@ -54,6 +54,8 @@ def _account_fields(entry: Account) -> dict[str, Any]:
 
 
 def _usage_text(entry: Mapping[str, Any], resource: str) -> str:
+    if resource not in entry["usage"]:  # the node has an earlier version
+        return ""
     usage, show = entry["usage"][resource], format_size if resource in _BYTE_RESOURCES else str
     return show(usage["used"]) + ("" if usage["limit"] is None else f" of {show(usage['limit'])}")
 
@@ -135,8 +137,7 @@ def account() -> None:
 def ls(*, on: str | None, **options: Any) -> Report:
     """List the accounts in a node's policy, and all other accounts that have processes or data.
 
-    Processes and blobs are counted on that node only. Store usage, jobs and secrets are counted across the
-    whole cluster.
+    Processes and blobs are counted on that node only. The rest is counted across the whole cluster.
     """
     from wetware.cli.fleet_connection import fleet
 

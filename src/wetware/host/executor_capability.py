@@ -24,8 +24,11 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, cast
 
+from wetware.capnp.client import hook_of
 from wetware.capnp.members import non_null_fields
 from wetware.capnp.rpc.exceptions import FailedError
+from wetware.capnp.rpc.membrane import unwrap_membranes
+from wetware.capnp.rpc.runner import server_of
 from wetware.capnp.rpc.vat import local
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
@@ -49,6 +52,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
+    from wetware.capnp.client import Client
+    from wetware.capnp.rpc.core.capability import Cap
     from wetware.host.guest_sessions import Guests
     from wetware.host.process import Process
     from wetware.host.remote_nodes import RemoteNodes
@@ -480,9 +485,16 @@ class ExecutorFacade(Executor_Server):
     async def _resumed_program(self, request: SpawnRequest) -> Program:
         """Return the program to spawn in order to resume the saved session that the request specifies."""
         self.check()
-        if (state := cast("Any", local(request.state))) is None:
+        if (state := local(request.state) or _nodes_own_state(request.state)) is None:
             raise LocalError("cannot resume the session: its `State` capability must come from this node")
         return cast("Program", await state.program(self.effective_limits(request.limits)))
+
+
+def _nodes_own_state(given: Client) -> Any:
+    """Return a `State` that the node itself has passed through an account's leash, which wraps arguments."""
+    hook = hook_of(given)
+    state = server_of(unwrap_membranes(cast("Cap", hook.resolved()))) if hook is not None else None
+    return state if getattr(state, "is_nodes_own", False) is True else None
 
 
 async def _wait_for_quick_exit(process: Process) -> bool:

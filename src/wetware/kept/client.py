@@ -13,15 +13,17 @@ from typing import TYPE_CHECKING, Literal, Protocol, TypeAlias, TypeVar
 
 from wetware.base import plain_data
 from wetware.capnp.client import hook_of
-from wetware.capnp.rpc.exceptions import FailedError
+from wetware.capnp.rpc.exceptions import CallError
 from wetware.errors import LocalError
 from wetware.kept.records import (
     ID_LENGTH,
     NO_TIMEOUT,
     CommandInfo,
     NoSandboxError,
+    SandboxBusyError,
     SandboxInfo,
     SandboxOptions,
+    StateLostError,
     check_key,
     checked_seconds,
 )
@@ -68,9 +70,10 @@ class KeptSandboxes:
     async def _call(self, call: Awaitable[_T], /) -> _T:
         try:
             return await (call if self._wait is None else self._wait(call))
-        except FailedError as error:
-            if error.reason.startswith(NoSandboxError.PREFIX):
-                raise NoSandboxError(error.reason) from None
+        except CallError as error:
+            for kind in NoSandboxError, SandboxBusyError, StateLostError:
+                if error.reason.startswith(kind.PREFIX):
+                    raise kind(error.reason) from None
             raise
 
     async def create(
@@ -131,6 +134,8 @@ class KeptSandboxes:
 class KeptSandbox:
     """A handle for a kept sandbox. Each method raises `NoSandboxError` if the sandbox does not exist.
 
+    After a loss of unsaved state, `save`, `files` and `commands` raise `StateLostError` once.
+
     Attributes:
         id: The sandbox's id.
         notice: After `run`, says that unsaved state was lost, and why; usually empty.
@@ -157,7 +162,7 @@ class KeptSandbox:
     async def pause(self) -> bool:
         """Save it, end its process, and stop its timeout until its next use. Return False if it was paused.
 
-        Raises `RemoteError` if it runs code, a command or a thread.
+        Raises `SandboxBusyError` if it runs code, a command or a thread.
         """
         return (await self._call(self._client.pause())).changed
 

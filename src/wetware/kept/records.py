@@ -8,7 +8,7 @@ import secrets
 from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self
 
-from wetware.errors import LocalError
+from wetware.errors import BrokenError, LocalError, RemoteError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -19,8 +19,10 @@ __all__ = [
     "CommandInfo",
     "JsonRecord",
     "NoSandboxError",
+    "SandboxBusyError",
     "SandboxInfo",
     "SandboxOptions",
+    "StateLostError",
     "check_key",
     "checked_seconds",
     "new_id",
@@ -46,6 +48,28 @@ class NoSandboxError(LocalError, LookupError):
         return cls(f"{cls.PREFIX}{sandbox[:60]!r}: it may have expired or been killed; create a new one")
 
 
+class SandboxBusyError(RemoteError):
+    """The sandbox runs code, a command, a subprocess or a thread, which a saved state cannot hold."""
+
+    PREFIX: Final = "cannot save, pause or fork a busy sandbox: "
+
+
+class StateLostError(BrokenError):
+    """The sandbox has lost its unsaved state. The request had no effect, and can be repeated."""
+
+    PREFIX: Final = "changes were lost before this request. "
+
+    @classmethod
+    def of(cls, notice: str) -> Self:
+        """Return the error for a notice."""
+        return cls(cls.PREFIX + notice.removesuffix("."))
+
+    @property
+    def notice(self) -> str:
+        """The sentence that `KeptSandbox.notice` would have."""
+        return f"{str(self).removeprefix(self.PREFIX)}."
+
+
 @dataclass(frozen=True, kw_only=True)
 class JsonRecord:
     """A dataclass that is sent or stored as a JSON object."""
@@ -58,10 +82,13 @@ class JsonRecord:
     def decode(cls, content: bytes | memoryview) -> Self:
         """Parse the JSON, and ignore the fields of later versions. Raises `LocalError`."""
         try:
-            found = dict(json.loads(bytes(content)))
-            return cls(**{each.name: found[each.name] for each in fields(cls) if each.name in found})
+            return cls._from_fields(dict(json.loads(bytes(content))))
         except (ValueError, TypeError, RecursionError) as error:
             raise LocalError(f"invalid description of a sandbox: {error!s:.200}") from None
+
+    @classmethod
+    def _from_fields(cls, found: Mapping[str, object]) -> Self:
+        return cls(**{each.name: found[each.name] for each in fields(cls) if each.name in found})
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -83,6 +110,11 @@ class SandboxOptions(JsonRecord):
 
     def checked(self) -> Self:
         """Return the options. Raises `LocalError` if one is invalid."""
+        self._check_values()
+        _check_size(len(self.encode()))
+        return self
+
+    def _check_values(self) -> None:
         check_key("template", self.template)
         for name, given in ("env", self.env), ("metadata", self.metadata):
             if not isinstance(given, dict) or not all(map(_is_text, (*given, *given.values()))):
@@ -93,8 +125,6 @@ class SandboxOptions(JsonRecord):
             raise LocalError(f"invalid on_timeout {self.on_timeout!r:.60}: use 'kill' or 'pause'")
         checked_seconds("timeout", self.timeout)
         checked_seconds("idle", self.idle)
-        _check_size(len(self.encode()))
-        return self
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -111,7 +141,7 @@ class SandboxInfo(JsonRecord):
         paused: Whether it was paused, and has not been used since.
         awake: Whether it has a process.
         memory: Its memory limit in bytes, as of its creation.
-        notice: Describes a loss of unsaved state that no `run` has reported yet; usually empty.
+        notice: Describes a loss of unsaved state that no request has reported yet; usually empty.
     """
 
     id: str

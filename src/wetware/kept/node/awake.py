@@ -16,9 +16,9 @@ import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
+from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kept.node.ledger import FencedError
-from wetware.kept.records import NoSandboxError
+from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Coroutine
@@ -53,6 +53,7 @@ class AwakeSandbox:
         commands: Its running commands, by pid.
         uses: The number of requests and commands in progress.
         last_used: When the last of them ended, by the monotonic clock.
+        has_notice: Whether its record has a loss that is not yet reported.
     """
 
     def __init__(
@@ -68,7 +69,7 @@ class AwakeSandbox:
         self._ledger, self._on_end = ledger, on_end
         self.commands: dict[int, SharedCommand] = {}
         self.uses = self._snippets = 0
-        self.has_ended = False
+        self.has_ended = self.has_notice = False
         self.last_used = time.monotonic()
         self._changed_at: float | None = None
         self._retry_seconds = self._retry_at = 0.0
@@ -139,17 +140,23 @@ class AwakeSandbox:
             async with self.lock:
                 await self._release(lambda each: replace(each, running=False, notice=""))
             return f"{record.notice} {record.after_loss(f'it {self.python.ended}').notice}".strip()
-        return await self.take_notice(record)
+        return await self._take_notice()
 
-    async def take_notice(self, record: Record) -> str:
-        """Return the notice in its record, and mark it as reported."""
-        if record.notice:
-            await self._ledger.update_claimed(self.claim, lambda each: replace(each, notice=""))
-        return record.notice
+    async def report_loss(self) -> None:
+        """Raise `StateLostError` for a loss that is not yet reported."""
+        if notice := await self._take_notice():
+            raise StateLostError.of(notice)
+
+    async def _take_notice(self) -> str:
+        if not self.has_notice:
+            return ""
+        former = await self._ledger.update_claimed(self.claim, lambda each: replace(each, notice=""))
+        self.has_notice = False
+        return former.record.notice
 
     # --- saving; the callers of these methods hold `lock`
     async def snapshot(self) -> SavedSession:
-        """Capture its state, once no request is in progress. Raises `LocalError` if it stays busy."""
+        """Capture its state, once no request is in progress. Raises `SandboxBusyError` if it stays busy."""
         await self._wait_until_unused()
         return await self.python.snapshot()
 
@@ -159,7 +166,9 @@ class AwakeSandbox:
                 await self._unused.wait()
         except TimeoutError:
             what = f"the command with pid {min(self.commands)}" if self.commands else "code"
-            raise LocalError(f"cannot save the sandbox while {what} runs: wait for it, or stop it") from None
+            raise SandboxBusyError(
+                f"{SandboxBusyError.PREFIX}{what} is still running; wait for it, or stop it"
+            ) from None
 
     async def save(self, *, sleep: bool = False, pause: bool = False) -> None:
         """Save it. With `sleep`, also end its process and its claim; with `pause`, also stop its timeout."""
@@ -178,8 +187,6 @@ class AwakeSandbox:
         except (FencedError, NoSandboxError):
             await self.end()
             raise
-        except OSError as error:
-            raise BrokenError(f"cannot save the sandbox: {error.strerror}; check the node's disk") from error
         self._changed_at, self._retry_seconds, self._retry_at = None, 0.0, 0.0
         if sleep:
             await self.end()
@@ -191,7 +198,8 @@ class AwakeSandbox:
             self._interruption.reschedule(0)
         try:
             for command in list(self.commands.values()):
-                await command.kill()
+                with contextlib.suppress(WetwareError):  # it may just have ended
+                    await command.kill()
             await self.save(sleep=True, pause=pause)
         except WetwareError as error:
             lost = f"{why}, and the save failed ({error})"

@@ -29,6 +29,8 @@ async def hold_session(access: Access, name: str) -> wire.Sandboxes_HoldResults_
     keeper, account = access.keeper(manage=True), access.account
     if access.get_leases is None:
         raise RemoteError("a token cannot use named sessions: create a sandbox from a template")
+    if keeper.launcher.is_leashed(account):  # or only its first save would fail, and lose the work
+        raise RemoteError("`keep` is not supported with a leash on 'exec': use `node.sandboxes`")
     if not name:
         raise LocalError("`keep` is empty: give the session a name")
     address = Address(account, NAMED_MARK + new_id(account, "keep", name)[1:])

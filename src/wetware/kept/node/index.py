@@ -1,4 +1,4 @@
-"""Follows the records of all kept sandboxes with one watch: for quotas, timeouts and ended leases."""
+"""Follows the records of all kept sandboxes with one watch: for quotas, timeouts, leases and old saves."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
-from wetware.kept.node.ledger import KEPT_PREFIX, RECORD_PREFIX, Address, Record
+from wetware.kept.node.ledger import KEPT_PREFIX, RECORD_PREFIX, STATE_PREFIX, Address, Record
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -37,11 +37,14 @@ class SandboxIndex:
 
     Attributes:
         due: The sandboxes whose timeout has ended.
+        replaced: The CID and the account of each saved state that was replaced or deleted.
         counts: The number of sandboxes, by account.
     """
 
     def __init__(self, store: Store, on_release: Callable[[Address | None], None]) -> None:
         self.due: asyncio.Queue[Address] = asyncio.Queue()
+        self.replaced: asyncio.Queue[tuple[str, str]] = asyncio.Queue()
+        self._states: dict[str, tuple[int, bytes]] = {}  # the version and the CID, by key
         self.counts: Counter[str] = Counter()
         self._store, self._on_release = store, on_release
         self._bytes: Counter[str] = Counter()
@@ -57,10 +60,16 @@ class SandboxIndex:
                 since = await self._store.revision()
                 async for item in self._store.items(RECORD_PREFIX):
                     self._apply(item.key, item.value)
+                self._states = {
+                    item.key: (item.version, item.value) async for item in self._store.items(STATE_PREFIX)
+                }
                 self._loaded.set()
                 self._on_release(None)
                 async for event in self._store.watch(KEPT_PREFIX, since):
-                    self._apply(event.key, event.value)
+                    if event.key.startswith(STATE_PREFIX):
+                        self._apply_state(*event)
+                    else:
+                        self._apply(event.key, event.value)
             except WetwareError as error:
                 _log.debug("cannot follow the records of kept sandboxes: %s", error)
             finally:
@@ -68,6 +77,17 @@ class SandboxIndex:
                 for address in list(self._sizes):
                     self._apply(address.record, None)
             await asyncio.sleep(RETRY_SECONDS)
+
+    def _apply_state(self, key: str, cid: bytes | None, version: int) -> None:
+        known, former = self._states.get(key, (0, b""))
+        if version <= known:  # the watch starts before the listing, which can have a later save
+            return
+        if cid is None:
+            self._states.pop(key, None)
+        else:
+            self._states[key] = version, cid
+        if former not in (b"", cid):
+            self.replaced.put_nowait((former.decode(errors="replace"), key.split("/")[-2]))
 
     def _apply(self, key: str, value: bytes | None) -> None:
         address = Address(*key.split("/")[-2:])

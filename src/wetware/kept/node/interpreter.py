@@ -6,9 +6,12 @@ import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.errors import BrokenError
+from wetware.errors import BrokenError, LocalError
+from wetware.kept.node.ledger import saving
+from wetware.kept.records import SandboxBusyError
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, InterpreterSpec
 from wetware.wasm.limits import Limits
+from wetware.wasm.python.resumed import ResumedProgram
 from wetware.work.job_types import JobSpec
 from wetware.work.node.account_node import AccountSpawner
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS
@@ -119,8 +122,16 @@ class KeptInterpreter(Interpreter):
         self._streams.exit.add_done_callback(lambda _: callback())
 
     async def snapshot(self) -> SavedSession:
-        """Capture its state. Raises `LocalError` if it has threads or subprocesses."""
-        return await self._capture_state()
+        """Capture its state. Raises `SandboxBusyError` if it has threads or subprocesses."""
+        if not self._ready.is_set():  # a new fork may not have its isolated process yet
+            await self._wait_until_ready()
+        try:
+            with saving():
+                return await self._capture_state()
+        except LocalError as error:
+            if "are still running" not in str(error):  # an isolated process reports only the text
+                raise
+            raise SandboxBusyError(SandboxBusyError.PREFIX + str(error).partition(": ")[2]) from None
 
     def connect(self) -> AbstractAsyncContextManager[Connection]:
         """Give access to its files and commands."""
@@ -132,6 +143,11 @@ class KeptInterpreter(Interpreter):
         await asyncio.wait([self._streams.exit])
         async with self._lock:
             await self.close()
+        # Reference cycles keep this object and its process until a full garbage collection, which is rare.
+        self._streams.clear()
+        self._start, fiber = None, self._spawner.process.fiber
+        if isinstance(fiber.program, ResumedProgram):
+            fiber.program = fiber.program.state.program
 
     def allowed_seconds(self, asked: float | None) -> float | None:
         """Return the timeout of a snippet. A request cannot exceed the template's deadline."""
@@ -182,6 +198,10 @@ class Launcher:
         self.accounts, self._admission = accounts, admission
         self._templates, self._sessions, self._executor = templates, sessions, executor
 
+    def is_leashed(self, account: str) -> bool:
+        """Return whether the policy has a leash on an account's executor."""
+        return "exec" in self.accounts.grant_of(account).leashes
+
     async def launch(
         self, account: str, record: Record, start: Start | None, *, renewed: bool
     ) -> KeptInterpreter:
@@ -195,8 +215,7 @@ class Launcher:
         spec.update(own)
         spec["step_limits"] = Limits.of(spec.get("step_limits"))  # None would not bound threads between steps
         spec["values"] = {**spec.get("values", {}), "__inline_figures__": True}
-        leashed = "exec" in self.accounts.grant_of(account).leashes
-        spawner = _Spawner(session, self._sessions, account, self._executor, leashed=leashed)
+        spawner = _Spawner(session, self._sessions, account, self._executor, leashed=self.is_leashed(account))
         spawner.env = {**record.env, **spec.pop("env", {})}
         if start is not None:
             spec = {name: each for name, each in spec.items() if name not in NEW_SESSION_ARGUMENTS}

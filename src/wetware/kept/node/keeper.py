@@ -22,8 +22,9 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, WetwareError
 from wetware.kept.node.awake import AwakeSandbox
 from wetware.kept.node.index import RETRY_SECONDS, SandboxIndex
-from wetware.kept.node.ledger import KEPT_PREFIX, LEASE_SECONDS, Address, Claim, Entry, Record
+from wetware.kept.node.ledger import KEPT_PREFIX, LEASE_SECONDS, Address, Claim, Entry, Record, saving
 from wetware.kept.records import NoSandboxError
+from wetware.services.blobs.store import NoBlobError
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
@@ -53,7 +54,7 @@ class Keeper:
     def __init__(
         self, ledger: Ledger, launcher: Launcher, reach: Callable[[str, Address], Awaitable[KeptSandbox]]
     ) -> None:
-        self.ledger, self._launcher, self._reach = ledger, launcher, reach
+        self.ledger, self.launcher, self._reach = ledger, launcher, reach
         self.awake: dict[Address, AwakeSandbox] = {}
         self.index = SandboxIndex(ledger.store, self._check_claims)
         self._locks: WeakValueDictionary[Address, asyncio.Lock] = WeakValueDictionary()
@@ -62,6 +63,7 @@ class Keeper:
         self._tasks: set[asyncio.Task[None]] = set()
         self._closing = False
         self._background(self.index.follow())
+        self._background(self._release_replaced_states())
         for _ in range(_EXPIRY_TASKS):
             self._background(self._expire_due_sandboxes())
 
@@ -76,7 +78,7 @@ class Keeper:
 
     def room_for(self, address: Address, record: Record) -> contextlib.AbstractAsyncContextManager[None]:
         """See `SandboxIndex.room_for`."""
-        return self.index.room_for(address, record, self._launcher.accounts.grant_of(address.account).limits)
+        return self.index.room_for(address, record, self.launcher.accounts.grant_of(address.account).limits)
 
     # --- finding
     @contextlib.asynccontextmanager
@@ -141,15 +143,17 @@ class Keeper:
         python, entry, cid = await self._launch(address.account, record, start, renewed=True), None, ""
         try:
             if start is not None:  # a blob of its own, with its own random seeds
-                cid = str(
-                    await self.ledger.sessions.store_provisionally(await python.snapshot(), address.account)
-                )
+                snapshot = await python.snapshot()
+                with saving():
+                    cid = str(await self.ledger.sessions.store_provisionally(snapshot, address.account))
             record = replace(record, memory=python.memory_limit, saved=time.time() if cid else 0.0)
             entry = await self._claim(Entry(address, record.with_timeout(record.timeout), cid=cid))
         finally:
             if entry is None:
                 await python.stop()
-        if entry is not None:
+        if entry is None:
+            await self.ledger.release_state(cid, address.account)
+        else:
             self._register(entry, python)
         return entry
 
@@ -172,11 +176,18 @@ class Keeper:
         self, account: str, record: Record, start: Start | None, *, renewed: bool
     ) -> KeptInterpreter:
         """Start a process. If there is no room, put the account's least recently used ones to sleep."""
-        launch = partial(self._launcher.launch, account, record, start, renewed=renewed)
+        launch = partial(self.launcher.launch, account, record, start, renewed=renewed)
         tried: list[AwakeSandbox] = []
         while True:
             try:
                 return await launch()
+            except NoBlobError as error:
+                if start is None:
+                    raise
+                raise BrokenError(
+                    f"cannot load the sandbox's saved state ({error}): try again when all nodes are "
+                    "reachable, or kill the sandbox"
+                ) from None
             except LimitError:
                 unused = [
                     box
@@ -194,7 +205,7 @@ class Keeper:
         address = entry.address
         claim, on_end = Claim(address, entry.token), partial(self.awake.pop, address)
         box = AwakeSandbox(self.ledger, claim, python, self.lock_of(address), self._background, on_end)
-        self.awake[address] = box
+        self.awake[address], box.has_notice = box, bool(entry.record.notice)
         return box
 
     # --- the lease
@@ -231,11 +242,16 @@ class Keeper:
     # --- ending
     async def kill(self, address: Address) -> None:
         """Delete a sandbox. Raises `NoSandboxError`."""
-        while not await self.ledger.delete(entry := await self.ledger.get(address)):
+        while not await self.ledger.delete(entry := await self.ledger.get(address, even_damaged=True)):
             pass
         if (box := self.awake.get(address)) is not None and box.claim.token == entry.token:
             async with box.lock:
                 await box.end()
+
+    async def _release_replaced_states(self) -> None:
+        """Free replicas at once. The store's scans miss a short-lived save, and then keep it for an hour."""
+        while True:
+            await self.ledger.release_state(*await self.index.replaced.get())
 
     async def _expire_due_sandboxes(self) -> None:
         while True:

@@ -9,25 +9,28 @@ Invariants:
 1. The version of the holder's key is the fencing token. Each write by a holder requires that version.
 2. `Record.running` is set with the claim, and cleared with the last save. If it is set while the sandbox has
    no holder, state was lost.
+3. A node that rewrites a record keeps the fields of later versions, and never rewrites a damaged record.
 
-Tests: `tests/kept/test_fencing.py`.
+Tests: `tests/kept/test_fencing.py`, `tests/kept/test_stored_sandboxes.py`.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import json
 import logging
 import time
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final, NamedTuple, Self
 from weakref import WeakValueDictionary
 
-from wetware.errors import BrokenError, WetwareError
+from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.kept.records import NoSandboxError, SandboxInfo, SandboxOptions
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator, Mapping
 
     from wetware.kv.client import HeldLease
     from wetware.kv.internal_records import InternalRecords
@@ -39,29 +42,41 @@ __all__ = [
     "KEY_PREFIXES",
     "LEASE_SECONDS",
     "RECORD_PREFIX",
+    "STATE_PREFIX",
     "Address",
     "Claim",
     "Entry",
     "FencedError",
     "Ledger",
     "Record",
+    "saving",
 ]
 
 KEPT_PREFIX: Final = "kept/"
 RECORD_PREFIX: Final = "kept/record/"
-_STATE_PREFIX: Final = "kept/state/"
+STATE_PREFIX: Final = "kept/state/"
 _HOLDER_PREFIX: Final = "kept/holder/"
-KEY_PREFIXES: Final = (RECORD_PREFIX, _HOLDER_PREFIX, _STATE_PREFIX)
+KEY_PREFIXES: Final = (RECORD_PREFIX, _HOLDER_PREFIX, STATE_PREFIX)
 LEASE_SECONDS: Final = 6.0
 """How long a sandbox stays with a node that is unreachable."""
 _PAGE_ITEMS: Final = 100
 _CONCURRENT_SAVES: Final = 4
+_MAX_UNIX_TIME: Final = 1e11
 
 _log = logging.getLogger("wetware.kept")
 
 
 class FencedError(BrokenError):
     """The lease on a sandbox has ended."""
+
+
+@contextlib.contextmanager
+def saving() -> Iterator[None]:
+    """Report a failure of the disk or of memory as a `BrokenError`, without the node's paths."""
+    try:
+        yield
+    except OSError as error:
+        raise BrokenError(f"cannot save the sandbox: {error.strerror}; check the node's disk") from error
 
 
 class Address(NamedTuple):
@@ -76,7 +91,7 @@ class Address(NamedTuple):
 
     @property
     def state(self) -> str:
-        return f"{_STATE_PREFIX}{self.account}/{self.id}"
+        return f"{STATE_PREFIX}{self.account}/{self.id}"
 
     @property
     def holder(self) -> str:
@@ -103,6 +118,28 @@ class Record(SandboxOptions):
     memory: int = 0
     snippets: int = 0
     notice: str = ""
+    later_fields: Mapping[str, object] = field(default_factory=dict)
+
+    def encode(self) -> bytes:
+        content = {**self.later_fields, **vars(self)}
+        del content["later_fields"]
+        return json.dumps(content, separators=(",", ":")).encode()
+
+    @classmethod
+    def _from_fields(cls, found: Mapping[str, object]) -> Self:
+        later = {name: value for name, value in found.items() if name not in cls.__dataclass_fields__}
+        record = super()._from_fields({**found, "later_fields": later})
+        record._check_values()  # noqa: SLF001 - of this class
+        return record
+
+    def _check_values(self) -> None:
+        super()._check_values()
+        if not (
+            all(0 <= each <= _MAX_UNIX_TIME for each in (self.created, self.expires, self.saved))
+            and all(isinstance(each, int) for each in (self.paused, self.running, self.memory, self.snippets))
+            and all(isinstance(each, str) for each in (self.name, self.notice))
+        ):
+            raise LocalError("a field has an invalid value")
 
     @property
     def is_due(self) -> bool:
@@ -126,9 +163,8 @@ class Record(SandboxOptions):
         """Return the record of a sandbox whose process has ended without a save."""
         when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(self.saved))
         state = f"from its last saved state, of {when}" if self.saved else "without its variables and files"
-        reason = (
-            why[:300].encode(errors="replace").decode().replace("\0", "?")
-        )  # a guest can choose parts of it
+        # A guest can choose parts of the reason.
+        reason = why[:300].encode(errors="replace").decode().replace("\0", "?")
         return replace(self, running=False, notice=f"The sandbox was restarted {state}: {reason}.")
 
     def without_holder(self) -> Self:
@@ -146,6 +182,16 @@ class Entry(NamedTuple):
     holder: str = ""
     token: int = 0
     cid: str = ""
+    is_damaged: bool = False
+
+    @classmethod
+    def decode(cls, address: Address, content: bytes) -> Entry:
+        """Parse a record. A damaged one gets a substitute, so that it can still be listed and killed."""
+        try:
+            return cls(address, Record.decode(content))
+        except LocalError as error:
+            problem = f"the record of sandbox {address.id} is damaged ({error}): kill the sandbox"
+            return cls(address, Record(created=0.0, notice=problem), is_damaged=True)
 
     @property
     def has_expired(self) -> bool:
@@ -171,19 +217,21 @@ class Ledger:
         """Bound an account's snapshots in memory, because many sandboxes can become idle together."""
         return self._slots.setdefault(account, asyncio.Semaphore(_CONCURRENT_SAVES))
 
-    async def find(self, address: Address) -> Entry | None:
-        """Return a sandbox's entry, even if it has expired."""
+    async def find(self, address: Address, *, even_damaged: bool = False) -> Entry | None:
+        """Return a sandbox's entry, even if it has expired. Raises `LocalError` if it is damaged."""
         keys = address.record, address.holder, address.state
         record, holder, state = map({item.key: item for item in await self.store.get_all(keys)}.get, keys)
         if record is None:
             return None
-        node, token = (holder.value.decode(), holder.version) if holder else ("", 0)
-        cid = state.value.decode() if state else ""
-        return Entry(address, Record.decode(record.value), record.version, node, token, cid)
+        node, token = (holder.value.decode(errors="replace"), holder.version) if holder else ("", 0)
+        cid = state.value.decode(errors="replace") if state else ""
+        if (entry := Entry.decode(address, record.value)).is_damaged and not even_damaged:
+            raise LocalError(entry.record.notice)
+        return entry._replace(version=record.version, holder=node, token=token, cid=cid)
 
-    async def get(self, address: Address) -> Entry:
+    async def get(self, address: Address, *, even_damaged: bool = False) -> Entry:
         """Return a sandbox's entry. Raises `NoSandboxError`."""
-        entry = await self.find(address)
+        entry = await self.find(address, even_damaged=even_damaged)
         if entry is None or entry.has_expired:
             raise NoSandboxError.of(address.id)
         return entry
@@ -211,15 +259,14 @@ class Ledger:
             prefix=prefix, after=after and prefix + after, limit=min(limit or _PAGE_ITEMS, _PAGE_ITEMS)
         )
         entries = [
-            Entry(Address(account, item.key.removeprefix(prefix)), Record.decode(item.value))
+            Entry.decode(Address(account, item.key.removeprefix(prefix)), bytes(item.value))
             for item in page.items
         ]
         held = await self.store.get_all(entry.address.holder for entry in entries)
-        holders = {item.key: item.value.decode() for item in held}
+        holders = {item.key: item.value.decode(errors="replace") for item in held}
         entries = [entry._replace(holder=holders.get(entry.address.holder, "")) for entry in entries]
-        return [each.info() for each in entries if not each.has_expired], entries[
-            -1
-        ].address.id if page.more else ""
+        following = entries[-1].address.id if page.more else ""
+        return [each.info() for each in entries if not each.has_expired], following
 
     async def write(
         self, entry: Entry, record: Record, *, cid: str = "", release: bool = False
@@ -280,15 +327,16 @@ class Ledger:
     ) -> str:
         """Replace a sandbox's saved state, and return the new CID. Raises `WetwareError`."""
         account, previous = claim.address.account, (await self.check(claim)).cid
-        cid = str(await self.sessions.store_provisionally(snapshot, account, previous))
+        with saving():
+            cid = str(await self.sessions.store_provisionally(snapshot, account, previous, may_grow=False))
         try:
             await self.update_claimed(
                 claim, lambda record: change(replace(record, saved=time.time())), cid=cid, release=release
             )
         except (FencedError, NoSandboxError):  # after other errors, the write may have happened
-            await self._release_blob("" if cid == previous else cid, account)
+            await self.release_state("" if cid == previous else cid, account)
             raise
-        await self._release_blob("" if cid == previous else previous, account)
+        await self.release_state("" if cid == previous else previous, account)
         return cid
 
     async def delete(self, entry: Entry) -> bool:
@@ -296,12 +344,13 @@ class Ledger:
         address = entry.address
         keys = address.record, address.holder, address.state
         if done := await self.store.commit(expect={address.record: entry.version}, delete=keys):
-            await self._release_blob(entry.cid, address.account)
+            await self.release_state(entry.cid, address.account)
         return bool(done)
 
-    async def _release_blob(self, cid: str, account: str) -> None:
+    async def release_state(self, cid: str, account: str) -> None:
+        """Remove this node's copy of a saved state that no record names."""
         try:
             if cid:
                 await self.sessions.release(BlobCid.parse(cid), account)
-        except (WetwareError, OSError) as error:  # `kv/named_blobs.py` releases it later, as on other nodes
+        except (WetwareError, OSError) as error:  # `kv/named_blobs.py` releases it later
             _log.debug("could not release the saved state %s: %s", cid, error)

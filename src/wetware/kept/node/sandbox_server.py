@@ -23,7 +23,7 @@ from wetware.kept.node.commands import (
     describe_command,
 )
 from wetware.kept.node.ledger import Address, Entry, Record
-from wetware.kept.records import NoSandboxError, new_id, timeout_from_wire
+from wetware.kept.records import NoSandboxError, StateLostError, new_id, timeout_from_wire
 from wetware.schema import kept_capnp as wire
 from wetware.spawn.process_info import exit_reason_fields
 
@@ -97,17 +97,13 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
     async def save(self, *, context: object) -> None:
         async with self._access.keeper(manage=True).locate(self._address, wake=False) as found:
             if isinstance(found, AwakeSandbox):
+                await found.report_loss()  # or the caller would believe that its earlier changes are safe
                 await uninterrupted(found.save())
-                notice = await found.take_notice(await found.check())
-            elif isinstance(found, Entry):
-                record = found.record.without_holder()
-                if notice := record.notice:
-                    await self._access.keeper().ledger.write(found, replace(record, notice=""), release=True)
-            else:
+            elif not isinstance(found, Entry):
                 await found.save()
-                return
-        if notice:  # or the caller would believe that its earlier changes are safe
-            raise BrokenError(f"changes were lost before this save. {notice.removesuffix('.')}")
+            elif (record := found.record.without_holder()).notice:
+                await self._access.keeper().ledger.write(found, replace(record, notice=""), release=True)
+                raise StateLostError.of(record.notice)
 
     async def fork(self, *, key: str, context: object) -> wire.KeptSandbox_ForkResults_Fields:
         keeper, account = self._access.keeper(manage=True), self._access.account
@@ -199,6 +195,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         }
         async with self._use() as box:
             if isinstance(box, AwakeSandbox):
+                await box.report_loss()  # or the rest of an upload would go to an earlier state
                 async with box.python.connect() as connection:
                     reply = await connection.sandbox.file(**request)
                 await box.check()
@@ -240,6 +237,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
 
         async with self._use() as found:
             if isinstance(found, AwakeSandbox):
+                await found.report_loss()
                 return await uninterrupted(start_here(found))  # or it could run without being listed
             reply = await found.start(**request)
             return {

@@ -75,8 +75,13 @@ class SessionStates:
 
 
 def state_of(store: SessionStore, saved: SavedSession) -> State_Server:
-    """Return a `State` capability for a saved session that the node itself has looked up."""
-    return _SnapshotCapability(store, store.find(saved), lambda: None)
+    """Return a `State` capability for a saved session that the node itself has looked up.
+
+    It resumes processes even from behind a leash, so it must never be given to a client.
+    """
+    state = _SnapshotCapability(store, store.find(saved), lambda: None)
+    state.is_nodes_own = True
+    return state
 
 
 class _SnapshotCapability(State_Server):
@@ -85,11 +90,12 @@ class _SnapshotCapability(State_Server):
     `check` raises once the holder's access is revoked.
     """
 
-    __slots__ = ("_check", "_store", "_stored_session", "task")
+    __slots__ = ("_check", "_store", "_stored_session", "is_nodes_own", "task")
 
     def __init__(
         self, store: SessionStore, finding: Coroutine[Any, Any, SavedSession], check: Callable[[], None]
     ) -> None:
+        self.is_nodes_own = False
         self._check = check
         self._store = store
         self._stored_session: SavedSession | None = None

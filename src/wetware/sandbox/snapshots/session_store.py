@@ -178,7 +178,9 @@ class SessionStore:
             await self._copies().replicate(saved.cid, self._account, copies, expires)
         return saved
 
-    async def store_provisionally(self, saved: SavedSession, account: str, previous: str = "") -> BlobCid:
+    async def store_provisionally(
+        self, saved: SavedSession, account: str, previous: str = "", *, may_grow: bool = True
+    ) -> BlobCid:
         """Store an account's session provisionally.
 
         The session is kept only temporarily, unless an entry in the key-value store then refers to it (see
@@ -186,7 +188,7 @@ class SessionStore:
 
         Sessions that are stored this way share identical memory pages (`shared_pages.py`). If the session
         replaces the session with the CID `previous`, the account's quota limits only how much larger the new
-        session is.
+        session is. Without `may_grow`, the account can exceed its quota only by the size of `previous`.
 
         See `keep` for errors.
         """
@@ -194,10 +196,10 @@ class SessionStore:
 
         def pin(cid: BlobCid) -> None:
             old, new = store.blob_info(BlobCid.parse(previous)) if previous else None, store.blob_info(cid)
-            replaces = old and new and new.size <= old.size + MAX_GROWTH_OVER_LIMIT_BYTES
-            store.add_hold_within_limit(
-                cid, Hold(account, "named", private=True), None if replaces else limit
-            )
+            allowed = limit
+            if limit is not None and old and new and new.size <= old.size + MAX_GROWTH_OVER_LIMIT_BYTES:
+                allowed = None if may_grow else limit + old.size
+            store.add_hold_within_limit(cid, Hold(account, "named", private=True), allowed)
 
         return (await self._store_and_pin_blob(saved, pin, account)).cid
 
@@ -384,7 +386,7 @@ def _load_state_and_limits(
     state = ProcessSnapshot(
         program=program,
         name=found.name,
-        image=MemoryImage(program.runner.parts.image.file, runs, found.memory),
+        image=MemoryImage(program.runner.parts.image.file, runs, found.memory, lazy=True),
         files=found.files,
         clock=found.clock,
         cpu_ns=found.cpu_ns,

@@ -181,7 +181,7 @@ class IsolatedGuest:
     def __init__(
         self,
         program: Program,
-        code: WorkerCode,
+        code: WorkerCode | None,
         limits: Limits,
         stdin: Input,
         stdout: Output,
@@ -338,6 +338,7 @@ class IsolatedGuest:
         The sockets that must be closed after sending are added to `passed`.
         """
         program, wasi = self.program, self.wasi
+        assert self._code is not None, "a closed guest gets no worker"
         files = list(self._code.files)
         channel = application = None
         if self._channel is not None:
@@ -537,6 +538,7 @@ class IsolatedGuest:
                 part.close()
         self.network = self._snapshot_request = self.sandbox = self.open_sandbox = None
         self._spare_snapshot_files = []
+        self._code = None  # that of a resumed session holds its pages, its files, and descriptors
         for carrier in self._relays:
             carrier.close()
         for carried in (self._channel, self._requests):

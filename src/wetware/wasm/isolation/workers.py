@@ -120,8 +120,8 @@ class Workers:
                 worker = self._idle.popleft()
                 self._running[worker.number] = guest
                 guest.run_in_worker(worker)
-                if self._server is not None:
-                    self._server.preload_interpreter(guest._code)  # noqa: SLF001 - of this package
+                if self._server is not None and (code := guest._code) is not None:  # noqa: SLF001 - of this package
+                    self._server.preload_interpreter(code)
         # Guests that were killed before their workers arrived would otherwise leave them idle for good.
         while len(self._idle) > SPARE_WORKERS:
             self._idle.pop().close()
