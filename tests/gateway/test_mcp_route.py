@@ -9,7 +9,7 @@ import re
 import httpx2
 import pytest
 from cluster_of_nodes import all_see_all, until
-from gateways import node_project
+from gateways import node_project, running_gateway
 from mcp import Client, MCPError
 from mcp.client.streamable_http import streamable_http_client
 
@@ -105,6 +105,12 @@ async def test_tools_describe_their_template_without_its_private_values(gateway)
     assert "hidden" not in tool.description
 
 
+async def test_request_for_a_stream_gets_the_refusal_that_clients_expect(gateway):
+    async with gateway.client() as http:
+        for path in "/mcp", "/templates/default/mcp":
+            assert (await http.get(path)).status_code == 405
+
+
 async def test_mcp_reaches_only_the_sessions_resources_and_templates_of_its_account(gateway):
     token = await gateway.new_token()
     await gateway.admin.set_template("own", {"accounts": [gateway.account], "isolation": "shared"})
@@ -120,6 +126,16 @@ async def test_mcp_reaches_only_the_sessions_resources_and_templates_of_its_acco
         for client, tried in (other, uri), (own, unrelated), (own, uri + "0"), (own, "wetware://files/a/0-1"):
             with pytest.raises(MCPError, match="has expired"):
                 await read(client, tried)
+
+
+async def test_resource_that_is_read_counts_against_the_bytes_of_its_token(tmp_path):
+    async with (
+        running_gateway(tmp_path, max_body=2000, max_upload=2000) as gateway,
+        connected(gateway) as client,
+    ):
+        uri = (await run(client, LARGE_FILE))["resources"]["a.csv"]["uri"]
+        with pytest.raises(MCPError, match="too many bytes"):
+            await read(client, uri)
 
 
 async def test_output_is_returned_if_its_resources_cannot_be_stored(gateway, monkeypatch):
@@ -168,6 +184,33 @@ async def test_disconnecting_stops_the_code_and_keeps_only_a_named_session(gatew
     assert not caplog.records
 
 
+async def test_notification_cancels_only_the_call_of_its_own_client(gateway, caplog):
+    async def send(http, method, params, headers=None, **fields):
+        return await http.post(
+            "/mcp", headers=headers, json={"jsonrpc": "2.0", "method": method, "params": params, **fields}
+        )
+
+    hello = {"protocolVersion": LEGACY, "capabilities": {}, "clientInfo": {"name": "a", "version": "1"}}
+    cancel, header = ("notifications/cancelled", {"requestId": 1}), "mcp-session-id"
+    async with gateway.client() as http, gateway.client(await gateway.new_token()) as stranger:
+        own, sibling = [(await send(http, "initialize", hello, id=0)).headers[header] for _ in range(2)]
+        http.headers[header] = own
+        source = "import os, time\nwhile not os.path.exists('go'): time.sleep(0.01)\nx = 'ke' + 'pt'; x"
+        request = post(http, LEGACY, "run_python", source=source, session="s")
+        await until(lambda: any(box.uses for box in awake(gateway)))
+        await send(stranger, *cancel, {header: own})
+        await send(http, *cancel, {header: sibling})
+        await awake(gateway)[0].python.files.write("go", "")
+        assert "kept" in (await request).text
+
+        request = post(http, LEGACY, "run_python", source=SLEEP, session="s")
+        await until(lambda: awake(gateway)[0].uses)
+        await send(http, *cancel)
+        assert "result" not in (await request).text
+        assert "kept" in (await post(http, LEGACY, "run_python", source="x", session="s")).text
+    assert not caplog.records
+
+
 @pytest.mark.parametrize(
     ("version", "tool"), [(MODERN, "run_python"), pytest.param(LEGACY, "run_shell", marks=needs_shell)]
 )
@@ -202,6 +245,7 @@ async def test_shell_shares_files_with_python_and_has_the_deadline_of_its_templa
 SCENARIOS = (
     "server-initialize",
     "ping",
+    "server-sse-multiple-streams",
     "tools-list",
     "resources-list",
     "prompts-list",

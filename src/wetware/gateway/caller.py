@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from wetware.gateway.admission import Charge
     from wetware.gateway.settings import Settings
     from wetware.tokens.client import TokenClient
     from wetware.tokens.credentials import Credential
@@ -27,6 +28,7 @@ class Caller:
         sandbox: the id of the sandbox to which the request is addressed; empty for the API.
         port: the port of that sandbox; 0 if the request names none.
         settings: the gateway's settings.
+        charge: counts the bytes that the gateway holds for the request.
     """
 
     credential: Credential
@@ -34,6 +36,7 @@ class Caller:
     sandbox: str
     port: int
     settings: Settings
+    charge: Charge
 
     def access_token(self, sandbox: str) -> str:
         """Return a credential that reaches only this sandbox, and ends with the caller's token."""

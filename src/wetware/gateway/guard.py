@@ -109,8 +109,8 @@ class Guard:
         session = await self._sessions.get(credential)
         max_bytes = settings.max_upload if sandbox and scope["path"] == "/files" else settings.max_body
         check_body_size(int(headers.get(b"content-length", "").lstrip("0") or 0), max_bytes)
-        scope[SCOPE_KEY] = Caller(credential, session.client, sandbox, port, settings)
         charge = self.admission.admit(credential.token)
+        scope[SCOPE_KEY] = Caller(credential, session.client, sandbox, port, settings, charge)
         session.requests.add(exchange.end)
         try:
             app = self._ports if sandbox else self._api

@@ -29,14 +29,15 @@ class _McpResponse(Response):
     _serve: ASGIApp | None = None
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        serve = _McpResponse._serve or await asyncio.to_thread(_load)
-        _McpResponse._serve = serve
-        await serve(scope, receive, send)
+        if _McpResponse._serve is None:
+            _McpResponse._serve = await asyncio.to_thread(_load)
+        await _McpResponse._serve(scope, receive, send)
 
 
 async def _answer(_: Request) -> Response:
     return _McpResponse()
 
 
-router.add_route("/mcp", _answer, ["POST"])
-router.add_route("/templates/{template}/mcp", _answer, ["POST"])
+for _path in ("/mcp", "/templates/{template}/mcp"):
+    # Clients try `GET`, and expect the SDK's 405. E2B's routes would answer 501 under `/templates`.
+    router.add_route(_path, _answer, ["POST", "GET", "DELETE"])

@@ -6,6 +6,7 @@ of its work by cancelling it.
 
 from __future__ import annotations
 
+import logging
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
@@ -13,6 +14,7 @@ from mcp.server.streamable_http_manager import StreamableHTTPSessionManager
 
 from wetware import __version__
 from wetware.gateway.caller import caller_of
+from wetware.gateway.mcp_cancellation import Cancellable
 from wetware.gateway.mcp_workspace import AccountWorkspace
 from wetware.mcp.tools import ToolServer
 
@@ -26,6 +28,7 @@ _WORKSPACE: Final = ContextVar[AccountWorkspace]("workspace")
 
 
 def _create_server() -> Server[None]:
+    logging.getLogger("mcp.server").setLevel(logging.ERROR)  # or malformed messages could fill the log
     tools = ToolServer("wetware", version=__version__, log_level=None, subscriptions=False)
     tools.add_sandbox_tools(_WORKSPACE.get, shell_tool=True)
     tools.streamable_http_app()  # creates `session_manager`, the only public way to the protocol's server
@@ -35,13 +38,14 @@ def _create_server() -> Server[None]:
 _SERVER: Final = _create_server()
 
 
+@Cancellable
 async def serve(scope: Scope, receive: Receive, send: Send) -> None:
     """Answer a request whose token, `Host` and `Origin` the guard has checked."""
     caller = caller_of(scope)
     manager = StreamableHTTPSessionManager(
         _SERVER, stateless=True, max_request_body_size=caller.settings.max_body
     )
-    workspace = await AccountWorkspace.open(caller.session, scope["path_params"].get("template", ""))
+    workspace = await AccountWorkspace.open(caller, scope["path_params"].get("template", ""))
     previous = _WORKSPACE.set(workspace)
     try:
         async with manager.run():

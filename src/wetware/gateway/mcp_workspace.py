@@ -25,10 +25,10 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from wetware.agents.options import SessionSpec
+    from wetware.gateway.caller import Caller
     from wetware.kept.client import KeptSandbox
     from wetware.kept.records import SandboxInfo
     from wetware.tokens.agent_methods import CommandOutcome, TemplateDescription
-    from wetware.tokens.client import TokenClient
 
 __all__ = ["AccountWorkspace"]
 
@@ -46,8 +46,8 @@ _RESOURCE_KEY: Final = re.compile(r"([A-Za-z0-9]{1,100})/([0-9]{1,10})-([0-9]{1,
 class _StoredResources:
     """Stores a step's attachments as one blob. A key names the blob and a range in it."""
 
-    def __init__(self, client: TokenClient) -> None:
-        self._client = client
+    def __init__(self, caller: Caller) -> None:
+        self._client, self._charge = caller.session, caller.charge
 
     async def add(self, attachments: Sequence[Attachment]) -> list[str]:
         parts = [f"{each.is_displayed:d}{each.media_type}\n".encode() + each.content for each in attachments]
@@ -59,6 +59,7 @@ class _StoredResources:
         if (place := _RESOURCE_KEY.fullmatch(key)) is None:
             return None
         size = int(place[3])
+        self._charge.add_bytes(size)  # or many small requests could fill the memory
         part = await self._client.call("read_attachment", cid=place[1], offset=int(place[2]), size=size)
         if not isinstance(part, bytes) or len(part) != size:
             return None
@@ -69,17 +70,19 @@ class _StoredResources:
 class AccountWorkspace:
     """The `Workspace` of one request. Its sessions are kept sandboxes from one template."""
 
-    def __init__(self, client: TokenClient, template: str, granted: TemplateDescription) -> None:
-        self.resources = _StoredResources(client)
-        self._client, self._template, self._granted = client, template, granted
+    def __init__(self, caller: Caller, template: str, granted: TemplateDescription) -> None:
+        self.resources = _StoredResources(caller)
+        self._client, self._template, self._granted = caller.session, template, granted
         self._step_seconds = granted["step_limits"]["deadline"]
         self._temporary: list[asyncio.Task[SandboxInfo]] = []
 
     @classmethod
-    async def open(cls, client: TokenClient, template: str) -> Self:
+    async def open(cls, caller: Caller, template: str) -> Self:
         """Return the workspace for a template. Raises `NotFoundError` unless the account may use it."""
-        granted = cast("TemplateDescription", await client.call("describe_template", template=template))
-        return cls(client, template or DEFAULT_TEMPLATE, granted)
+        granted = cast(
+            "TemplateDescription", await caller.session.call("describe_template", template=template)
+        )
+        return cls(caller, template or DEFAULT_TEMPLATE, granted)
 
     def _spec(self, *, for_shell: bool) -> SessionSpec:
         """Return the template in the form that `describe_sandbox` reads. It grants nothing."""
