@@ -111,6 +111,13 @@ async def test_request_for_a_stream_gets_the_refusal_that_clients_expect(gateway
             assert (await http.get(path)).status_code == 405
 
 
+async def test_client_learns_that_its_template_is_missing(gateway):
+    with pytest.raises(ExceptionGroup) as raised:
+        async with connected(gateway, path="/templates/none/mcp"):
+            pass
+    assert raised.group_contains(MCPError, match="no template 'none'")
+
+
 async def test_mcp_reaches_only_the_sessions_resources_and_templates_of_its_account(gateway):
     token = await gateway.new_token()
     await gateway.admin.set_template("own", {"accounts": [gateway.account], "isolation": "shared"})
@@ -235,6 +242,10 @@ async def test_shell_shares_files_with_python_and_has_the_deadline_of_its_templa
         )
         assert (answer.is_error, "3" in answer.structured_content["end"]) == (True, True)
         assert (await run(client, "open('a').read()", session="default"))["value"] == repr("b\n")
+        await awake(gateway)[0].python.stop()
+        await until(lambda: not awake(gateway))
+        answers = [await client.call_tool("run_shell", {"command": ":"}) for _ in range(2)]
+        assert ["restarted" in each.content[0].text for each in answers] == [True, False]
     async with connected(gateway, path="/templates/short/mcp") as client:
         answer = await client.call_tool("run_shell", {"command": "sleep 1000"})
         assert "deadline" in answer.structured_content["end"]

@@ -11,12 +11,15 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
 from mcp.server.streamable_http_manager import StreamableHTTPSessionManager
+from mcp.types import INVALID_REQUEST
+from starlette.responses import JSONResponse
 
 from wetware import __version__
 from wetware.gateway.caller import caller_of
 from wetware.gateway.mcp_cancellation import Cancellable
 from wetware.gateway.mcp_workspace import AccountWorkspace
 from wetware.mcp.tools import ToolServer
+from wetware.tokens.errors import NotFoundError
 
 if TYPE_CHECKING:
     from mcp.server.lowlevel import Server
@@ -45,7 +48,12 @@ async def serve(scope: Scope, receive: Receive, send: Send) -> None:
     manager = StreamableHTTPSessionManager(
         _SERVER, stateless=True, max_request_body_size=caller.settings.max_body
     )
-    workspace = await AccountWorkspace.open(caller, scope["path_params"].get("template", ""))
+    try:
+        workspace = await AccountWorkspace.open(caller, scope["path_params"].get("template", ""))
+    except NotFoundError as error:  # clients show a message only if it is a JSON-RPC error
+        refusal = {"jsonrpc": "2.0", "id": None, "error": {"code": INVALID_REQUEST, "message": str(error)}}
+        await JSONResponse(refusal, 404)(scope, receive, send)
+        return
     previous = _WORKSPACE.set(workspace)
     try:
         async with manager.run():
