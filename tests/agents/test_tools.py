@@ -204,3 +204,30 @@ async def test_tool_of_a_framework_is_described_and_checked(framework):
     assert await call(tool, "a", count=3) == "aaa"
     with pytest.raises(TypeError, match="keyword argument 'times'"):
         await call(tool, "a", times=3)
+
+
+@pytest.mark.parametrize(
+    "use", ["gather(echo(1))", "gather(echo({}))", "create_task(echo(1))", "wait_for(echo(1), 9)"]
+)
+async def test_result_of_a_tool_as_a_task_gets_a_hint(node, use):
+    async with interpreter(node, {"echo": lambda value: value}) as python:
+        assert "has already run" in (await python.run(f"import asyncio\nawait asyncio.{use}")).stderr
+        advised = "await asyncio.gather(asyncio.to_thread(echo, 1), asyncio.to_thread(echo, 2))"
+        assert (await python.run(advised)).value == [1, 2]
+
+
+@pytest.mark.slow
+async def test_child_process_runs_but_cannot_call_a_tool(node):
+    source = """
+import multiprocessing
+def work():
+    print("ran")
+    record("child")
+(child := multiprocessing.Process(target=work)).start()
+child.join()
+"""
+    calls = []
+    async with interpreter(node, {"record": calls.append}) as python:
+        result = await python.run(source)
+    assert (result.stdout, calls) == ("ran\n", []), result.stderr
+    assert "a subprocess cannot call the host's functions" in result.stderr

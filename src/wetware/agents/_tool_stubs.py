@@ -11,18 +11,20 @@ import opcode
 import sys
 import threading
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
+    from collections.abc import Callable
     from types import FrameType, ModuleType
+
+    from wetware.guest.host_objects import GrantedObject
 
 POLL_INTERVAL_SECONDS: Final = 0.25
 """How often a waiting call checks whether another thread has read its reply."""
 
 
 def create_stub(
-    name: str, description: str, send: Callable[..., Coroutine[object, None, object]], values: ModuleType
+    name: str, description: str, send: GrantedObject, values: ModuleType
 ) -> Callable[..., object]:
     """Return the function for a tool. `send` is the granted capability, and `values` is `plain_values`."""
 
@@ -57,7 +59,7 @@ def _awaits_result(caller: FrameType | None) -> bool:
     return next(following, None) == opcode.opmap["GET_AWAITABLE"]
 
 
-def _call_blocking(send: Callable[..., Coroutine[object, None, object]], arguments: list[object]) -> object:
+def _call_blocking(send: GrantedObject, arguments: list[object]) -> object:
     loop: asyncio.AbstractEventLoop | None = asyncio._get_running_loop()  # noqa: SLF001 - as asyncio.run does
     if loop is None or not loop.is_running():
         return asyncio.run(send(*arguments))
@@ -78,7 +80,9 @@ def _call_blocking(send: Callable[..., Coroutine[object, None, object]], argumen
     return outcome.result()
 
 
-def _call_directly(loop: asyncio.AbstractEventLoop, send: Any, arguments: list[object]) -> str | None:
+def _call_directly(
+    loop: asyncio.AbstractEventLoop, send: GrantedObject, arguments: list[object]
+) -> str | None:
     """Make a call without running the loop, and return its reply, or None if it needs the RPC connection."""
     calls = sys.modules.get("wetware.guest.direct_calls")
     if calls is None or threading.current_thread() is not threading.main_thread():

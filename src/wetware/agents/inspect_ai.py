@@ -161,5 +161,5 @@ class WetwareSandboxEnvironment(SandboxEnvironment):
 
 
 def _refuse_user(user: str | None) -> None:
-    if user is not None:
-        raise SandboxUserUnsupportedError(f"cannot act as {user!r}: the sandbox has no user accounts")
+    if user not in (None, "root", "0"):
+        raise SandboxUserUnsupportedError(f"cannot act as {user!r}: the sandbox has only the user root")

@@ -6,14 +6,14 @@ import contextlib
 import inspect
 import re
 import typing
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeGuard
 
 from wetware.spawn.typed import convert_value, is_sent_converted
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Awaitable, Iterator, Mapping
 
-__all__ = ["ToolSignature", "is_langchain_tool"]
+__all__ = ["LangChainTool", "ToolSignature", "is_langchain_tool"]
 
 _JSON_TYPES: Final = {
     "string": "str",
@@ -27,7 +27,17 @@ _JSON_TYPES: Final = {
 _EMPTY: Final = inspect.Parameter.empty
 
 
-def is_langchain_tool(tool: object) -> bool:
+class LangChainTool(Protocol):
+    """The used part of LangChain's `BaseTool`."""
+
+    args: Mapping[str, dict[str, object]]
+    args_schema: object
+
+    def ainvoke(self, arguments: Mapping[str, object], /) -> Awaitable[object]:
+        """Call the tool."""
+
+
+def is_langchain_tool(tool: object) -> TypeGuard[LangChainTool]:
     """Return whether a tool is a `BaseTool`, which takes its arguments as one mapping."""
     return hasattr(type(tool), "ainvoke") and hasattr(type(tool), "args")
 

@@ -22,9 +22,9 @@ from concurrent.futures import Future
 from contextvars import Context, ContextVar, copy_context
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, cast
 
-from wetware.agents.tool_signatures import ToolSignature, is_langchain_tool
+from wetware.agents.tool_signatures import LangChainTool, ToolSignature, is_langchain_tool
 from wetware.base import plain_data
 from wetware.base.plain_values import pack_image, to_sendable, unpack_images
 from wetware.errors import LocalError
@@ -92,7 +92,7 @@ class Tools:
     """
 
     def __init__(self, *, reported_errors: Iterable[type[Exception]] = ()) -> None:
-        self._tools: dict[str, tuple[Any, ToolSignature]] = {}
+        self._tools: dict[str, tuple[object, ToolSignature]] = {}
         self._reported_errors = tuple(reported_errors)
         self._context: Context | None = None
         self._pixels = 0
@@ -157,9 +157,9 @@ class Tools:
             signature.restore(args, named)
             try:
                 if is_langchain_tool(tool):
-                    result = tool.ainvoke(_to_langchain_input(tool, signature, args, named))
+                    result: object = tool.ainvoke(_to_langchain_input(tool, signature, args, named))
                 else:
-                    result = tool(*args, **named)
+                    result = cast("Callable[..., object]", tool)(*args, **named)
                 if inspect.iscoroutine(result):
                     result = asyncio.run(_await_unless_abandoned(result, abandoned))
             except REPORTED_ERRORS:
@@ -204,7 +204,7 @@ class Tools:
 
 
 def _to_langchain_input(
-    tool: Any, signature: ToolSignature, args: list[object], named: dict[str, object]
+    tool: LangChainTool, signature: ToolSignature, args: list[object], named: dict[str, object]
 ) -> dict[str, object]:
     """Return the mapping that a LangChain tool takes. The tool checks the values itself."""
     declared, schema = tool.args, tool.args_schema
@@ -213,7 +213,8 @@ def _to_langchain_input(
         raise _ReportedTypeError(f"too many arguments; call {signature.text}")
     # pydantic would drop a misspelt keyword in silence.
     fields = getattr(schema, "model_fields", None)
-    if fields is not None and schema.model_config.get("extra") != "allow" and "kwargs" not in fields:
+    allows_extra = getattr(schema, "model_config", {}).get("extra") == "allow"
+    if fields is not None and not allows_extra and "kwargs" not in fields:
         for name in named:
             if name not in declared and name not in fields:
                 raise _ReportedTypeError(

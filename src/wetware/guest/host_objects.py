@@ -75,6 +75,10 @@ class GrantedObject:
     async def __call__(self, /, *args: object, **named: object) -> Any:
         return await _call_host_object(self, "", *args, **named)
 
+    def __reduce__(self) -> tuple[object, ...]:
+        # By default a copy would start without `_name`, and `__getattr__` would recurse.
+        return GrantedObject, (self._name, self._find)
+
     def __repr__(self) -> str:
         return f"<{self._name} of the host>"
 

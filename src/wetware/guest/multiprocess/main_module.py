@@ -2,6 +2,7 @@
 
 The child gets the module's functions and classes, and the variables that their code names. Later messages
 refer to them by name. A variable that cannot be pickled is left out, and using it raises a `NameError`.
+If it is a function, such as one of the host, that error gives the reason.
 """
 
 from __future__ import annotations
@@ -18,7 +19,9 @@ import operator
 import sys
 import types
 from multiprocessing.reduction import ForkingPickler
-from typing import Final
+from typing import Final, NoReturn
+
+from wetware.guest.host_objects import GrantedObject
 
 __all__ = ["dumps"]
 
@@ -121,7 +124,11 @@ class _Pickler(ForkingPickler):
                 with contextlib.suppress(ValueError):  # it is empty
                     return _new_cell, (), {"cell_contents": value.cell_contents}, None, None, _set_attributes
                 return _new_cell, ()
-            case types.ModuleType():
+            case GrantedObject():
+                raise TypeError(
+                    "a subprocess cannot call the host's functions: call them in the parent or a thread"
+                )
+            case types.ModuleType() if sys.modules.get(value.__name__) is value:
                 return importlib.import_module, (value.__name__,)
             case types.MappingProxyType():
                 return _new_proxy, (dict(value),)
@@ -155,6 +162,19 @@ class _Call:
         return self._reduced
 
 
+class _LeftOut:
+    """Stands for a callable that could not be copied."""
+
+    def __init__(self, problem: str) -> None:
+        self._problem = problem
+
+    def __call__(self, *_given: object, **_named: object) -> NoReturn:
+        raise NameError(self._problem)
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise AttributeError(name) if name.startswith("_") else NameError(self._problem)
+
+
 def _names_used_by(value: object) -> set[str]:
     (trial := _Pickler(io.BytesIO())).dump(value)
     return trial.named
@@ -171,9 +191,12 @@ def dumps(process: object) -> bytes:
     while waiting := named & variables.keys():
         for name in waiting:
             value = variables.pop(name)
-            with contextlib.suppress(Exception):  # `__reduce__` may raise anything
+            try:
                 named |= _names_used_by(value)
                 copied[name] = value
+            except Exception as error:  # noqa: BLE001 - `__reduce__` may raise anything
+                if callable(value) and not isinstance(value, type):
+                    copied[name] = _LeftOut(f"{name!r} was not copied to this process: {error}")
     # `import a.b` binds only `a`.
     packages = tuple(f"{each.__name__}." for each in copied.values() if isinstance(each, types.ModuleType))
     parts = [

@@ -18,6 +18,7 @@ import re
 import sys
 from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
+from traceback import walk_tb
 from types import TracebackType
 
 from wetware.base.package_extras import EXTRAS
@@ -37,6 +38,7 @@ _FORK_CALLS = re.compile(r"module 'os' has no attribute '(fork|forkpty|spawn\w*)
 _THREAD_START_ERROR = "can't start new thread"
 _NULL_CAPABILITY_PATTERN = re.compile(r"^the capability (\w+) is null")
 _UNAWAITED_OBJECT_PATTERN = re.compile(r"'\w+_Promise' object|'coroutine' object")
+_NOT_A_TASK_PATTERN = re.compile("awaitable is required|coroutine was expected|can't be awaited|unhashable")
 _NOT_GRANTED_ERROR_NAME = "NotGrantedError"  # from wetware.guest.session, which only a guest can import
 _NO_TEMP_DIR_MESSAGE = "No usable temporary directory"
 _DATABASE_ACCESS_ERROR_PATTERN = re.compile(
@@ -562,6 +564,19 @@ def _null_capability_hint(error: BaseException, files: Collection[str]) -> str |
     return _hint_for_audience(_CAPABILITY_HINTS, files)
 
 
+def _result_as_task_hint(error: BaseException, _files: Collection[str]) -> str | None:
+    """Explain `asyncio.gather(tool())`. An agent's tools are plain functions unless directly awaited."""
+    if not isinstance(error, TypeError) or not _NOT_A_TASK_PATTERN.search(str(error)):
+        return None
+    *_, (frame, _line) = walk_tb(error.__traceback__)
+    if frame.f_globals.get("__package__") != "asyncio" or "_call_tool" not in vars(sys.modules["__main__"]):
+        return None
+    return (
+        "tools return results, not coroutines, so any tool in these arguments has already run: call tools "
+        "directly, or run them concurrently with asyncio.gather(asyncio.to_thread(tool, argument), ...)"
+    )
+
+
 def _missing_await_hint(error: BaseException, _files: Collection[str]) -> str | None:
     message = str(error)
     if isinstance(error, AttributeError | TypeError) and _UNAWAITED_OBJECT_PATTERN.search(message):
@@ -591,5 +606,6 @@ _HINT_FUNCTIONS: tuple[Callable[[BaseException, Collection[str]], str | None], .
     _missing_folder_hint,
     _missing_file_hint,
     _null_capability_hint,
+    _result_as_task_hint,
     _missing_await_hint,
 )
