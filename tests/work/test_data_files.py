@@ -94,6 +94,36 @@ async def test_run_magic_does_not_prefer_a_data_file(node):
     assert done.stdout == "own\nown\n", done.stderr
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("source", "files", "expected"),
+    [
+        ("%run rules", {"rules": "print('added')"}, "a job's data"),
+        (
+            (
+                "import subprocess\nsubprocess.run('python', input=b'import multiprocessing as m; "
+                "m.Process(target=print, args=[6 * 7]).start()')"
+            ),
+            {"<stdin>": "print('added')"},
+            "42",
+        ),
+        (
+            "from multiprocessing.connection import Client\nClient('address')",
+            {"address": "cbuiltins\nprint\n(Vadded\ntR."},
+            "ConnectionRefusedError",
+        ),
+    ],
+    ids=["magic", "main module", "listener"],
+)
+async def test_data_file_does_not_stand_in_for_a_missing_file(node, source, files, expected):
+    jobs = await node.jobs("q")
+    await jobs.use(source)
+    await add_as_guest(node, jobs, files)
+    done = (await results(jobs))["k"]
+    assert "added" not in done.stdout
+    assert expected in done.stdout + done.stderr
+
+
 async def test_only_the_account_can_replace_a_file_of_the_queue(node):
     jobs = await node.jobs("q")
     await jobs.use("import rules\nrules.N", files={"rules.py": "N = 1"})

@@ -8,13 +8,12 @@ from __future__ import annotations
 
 import errno
 import os
-import pickle
 import tempfile
 from multiprocessing import connection, reduction, util
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.guest.multiprocess.contexts import OfferedDescriptor
+from wetware.guest.multiprocess.contexts import OfferedDescriptor, offer
 
 if TYPE_CHECKING:
     from types import ModuleType
@@ -64,8 +63,8 @@ class _Listener:
         self._address, self._last_accepted = address, ""
         self._requests, writer = _pipe(duplex=False)
         with writer, Path(address).open("xb") as file:
-            self._offer = OfferedDescriptor(writer.fileno())
-            pickle.dump(self._offer, file)
+            self._offer = offer(writer.fileno())
+            file.write(self._offer.key.encode())
         self._unlink = util.Finalize(self, os.unlink, (address,), exitpriority=0)
 
     def accept(self) -> object:
@@ -88,10 +87,10 @@ def _listen(address: object, family: str, backlog: int = 1) -> object:
 def _connect(address: object) -> object:
     if not isinstance(address, str):
         return _standard["SocketClient"](address)
-    offer = pickle.loads(Path(address).read_bytes())  # noqa: S301 - written by a process of this sandbox
+    offered = OfferedDescriptor(Path(address).read_text("latin-1"))  # not a pickle: it may be a job's data
     try:
-        requests = _Connection(offer.copy(), readable=False)
-    except OSError:
+        requests = _Connection(offered.copy(), readable=False)
+    except (OSError, ValueError):
         raise OSError(errno.ECONNREFUSED, os.strerror(errno.ECONNREFUSED), address) from None
     own, other = _pipe()
     with requests, other:

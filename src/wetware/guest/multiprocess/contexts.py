@@ -12,22 +12,27 @@ if TYPE_CHECKING:
     from multiprocessing.process import BaseProcess
     from types import ModuleType
 
-__all__ = ["OfferedDescriptor", "patch_contexts", "patch_locks"]
+__all__ = ["OfferedDescriptor", "offer", "patch_contexts", "patch_locks"]
 
 
 class OfferedDescriptor:
     """A pipe's descriptor that the host keeps until a process takes it, or this process ends."""
 
-    def __init__(self, descriptor: int) -> None:
-        self._key = f"{os.getpid():x} {int(run_command(descriptor, 'offer')):x}"
+    def __init__(self, key: str) -> None:
+        self.key = key
 
     def detach(self) -> int:
         """Take the descriptor. Raises `OSError` the second time."""
-        return open_descriptor_by_command(f"take {self._key}", os.O_RDWR | os.O_APPEND)
+        return open_descriptor_by_command(f"take {self.key}", os.O_RDWR | os.O_APPEND)
 
     def copy(self) -> int:
         """Open the descriptor, and leave it on offer."""
-        return open_descriptor_by_command(f"copy {self._key}", os.O_RDWR | os.O_APPEND)
+        return open_descriptor_by_command(f"copy {self.key}", os.O_RDWR | os.O_APPEND)
+
+
+def offer(descriptor: int) -> OfferedDescriptor:
+    """Offer a descriptor to the sandbox's other processes."""
+    return OfferedDescriptor(f"{os.getpid():x} {int(run_command(descriptor, 'offer')):x}")
 
 
 def _launch(method: str, process: BaseProcess) -> object:
@@ -47,9 +52,7 @@ def patch_contexts(package: ModuleType) -> None:
 
     def transferable(descriptor: int) -> object:
         launch = context.get_spawning_popen()
-        return (
-            launch.DupFd(launch.duplicate_for_child(descriptor)) if launch else OfferedDescriptor(descriptor)
-        )
+        return launch.DupFd(launch.duplicate_for_child(descriptor)) if launch else offer(descriptor)
 
     context.reduction.DupFd = transferable
     for method, each in context._concrete_contexts.items():  # noqa: SLF001 - there is no public way

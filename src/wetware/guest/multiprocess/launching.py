@@ -9,6 +9,7 @@ from multiprocessing import context, popen_spawn_posix, reduction, spawn, util
 from typing import TYPE_CHECKING
 
 from wetware.guest.multiprocess import main_module
+from wetware.guest.runner.data_files import is_data_only
 
 if TYPE_CHECKING:
     from multiprocessing.process import BaseProcess
@@ -29,7 +30,8 @@ class Launch(popen_spawn_posix.Popen):
         settings = spawn.get_preparation_data(process.name)
         path, dumps = settings.get("init_main_from_path", ""), reduction.ForkingPickler.dumps
         # A snippet cannot be imported again, and a program that expects `fork` may have no `__main__` guard.
-        copies_main = self._forks or not ("init_main_from_name" in settings or os.path.isfile(path))  # noqa: PTH113 - it is text
+        is_script = os.path.isfile(path) and not is_data_only(path)  # noqa: PTH113 - it is text
+        copies_main = self._forks or not ("init_main_from_name" in settings or is_script)
         if copies_main:
             settings = {key: value for key, value in settings.items() if not key.startswith("init_main")}
         context.set_spawning_popen(self)

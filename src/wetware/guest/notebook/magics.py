@@ -264,6 +264,10 @@ def _run_script(rest: str) -> None:
             path = f"{words[0]}.py"
             if not Path(path).is_file() or is_data_only(path):  # or a job's `a.py.py` would replace `a.py`
                 path = words[0]
+            if not path.endswith(".py") and is_data_only(path):  # the line may mean a missing `NAME.py`
+                raise UsageError(
+                    f"cannot run {path!r}, which is a job's data: use `runpy.run_path` to run it on purpose"
+                )
             defined = runpy.run_path(path, given, "__main__")
             variables.update({name: value for name, value in defined.items() if not name.startswith("__")})
     except SystemExit as end:  # it ends the script, not the session
