@@ -34,7 +34,8 @@ def library():
 
 @pytest.mark.timeout(1900)
 @pytest.mark.parametrize(
-    ("module", "isolation"), [*((each, "shared") for each in MODULES), ("subprocess", "process")]
+    ("module", "isolation"),
+    [*((each, "shared") for each in MODULES), *((each, "process") for each in MODULES if "process" in each)],
 )
 async def test_cpython_test_module_has_only_expected_failures(library, module, isolation):
     if module == "subprocess" and not shell_commands():
@@ -50,6 +51,7 @@ async def test_cpython_test_module_has_only_expected_failures(library, module, i
             ),
         )
     outcomes = results_in(result.stdout)
+    print({outcome: len(names) for outcome, names in outcomes.items()})
     assert outcomes["end"], f"{result.reason} in {list(outcomes['start'])[-1:]}\n{result.stderr[-2000:]}"
     unexpected = {name: text for name, text in outcomes["fail"].items() if name not in EXPECTED_FAILURES}
     assert not unexpected, "\n".join(f"{name}\n{text}" for name, text in unexpected.items())

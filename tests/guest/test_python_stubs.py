@@ -43,8 +43,8 @@ async def test_stub_modules_can_be_imported_and_absent_modules_cannot(run_python
         ),
         ("import mmap; mmap.mmap(-1, 10)", "a guest cannot map files into its memory: read the file"),
         (
-            "from multiprocessing.shared_memory import SharedMemory; SharedMemory(create=True, size=1)",
-            "guests cannot share memory: use a file, a Queue or multiprocessing.Array",
+            "import multiprocessing.shared_memory as m; memoryview(m.SharedMemory(create=True, size=1).buf)",
+            "not a real buffer: read it with bytes(",
         ),
         (
             "import termios; termios.tcgetattr(0)",

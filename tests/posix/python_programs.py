@@ -176,6 +176,22 @@ print(child.exitcode or queue.get(), total.value)
 """,
         "Pair(a=Item(size=6), b=<Color.RED: 1>) 3",
     ),
+    "shared memory": (
+        """
+import multiprocessing.managers
+mp = multiprocessing.get_context("fork")
+def work(block, items):
+    block.buf[1:][:4] = b"abcd"
+    block.buf[::5], block.buf[2], items[1] = b"<>", 66, items[0] + 1
+with multiprocessing.managers.SharedMemoryManager(ctx=mp) as manager:
+    block, items = manager.SharedMemory(6), manager.ShareableList([1, None])
+    with block.buf[::-2] as earlier:
+        (child := mp.Process(target=work, args=(block, items))).start()
+        child.join()
+        print(bytes(block.buf), earlier.tobytes(), block.buf[-1], list(items))
+""",
+        "b'<aBcd>' b'>ca' 62 [1, 2]",
+    ),
     "manager": (
         """
 import multiprocessing

@@ -8,6 +8,7 @@ from guests_fixtures import PYTHON_GUESTS
 from python_programs import PRELUDE, PROGRAMS
 
 from wetware import Node
+from wetware.errors import LocalError
 from wetware.wasm.python.command_files import shell_commands
 
 pytestmark = PYTHON_GUESTS
@@ -118,7 +119,37 @@ with {pool}() as pool:
     found = list(pool.map(is_apart, range(3)))
 found
 """
-    assert await value_of(node, source, env={"WW_POOL_PROCESSES": str(processes)}) == [processes > 0] * 3
+    assert await value_of(node, source, pool_processes=processes) == [processes > 0] * 3
+
+
+@pytest.mark.slow
+async def test_pool_option_reaches_snippets_commands_and_forks(node):
+    source = "import os; print(os.cpu_count(), os.environ['A'])"
+    async with node.interpreter(pool_processes=3, env={"A": "b"}) as first, (await first.fork())[0] as second:
+        for python in first, second:
+            assert (await python.run(source)).stdout == "3 b\n"
+            assert (await python.commands.run(["python", "-c", source])).stdout == "3 b\n"
+
+
+@pytest.mark.parametrize("count", [True, -1, "2"])
+async def test_invalid_pool_option_is_refused(node, count):
+    with pytest.raises(LocalError, match="invalid pool_processes"):
+        await node.run("1", pool_processes=count)
+
+
+@pytest.mark.slow
+async def test_line_without_a_shell_keeps_quoted_text(session):
+    source = """import shutil; shutil.which = lambda _: None\n!python -c "print('a #b | head')" # c"""
+    assert (await session.run(source)).stdout == "a #b | head\n"
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("command", ["pytest", "python -m pytest"])
+async def test_pytest_is_a_command(node, command):
+    files = {"test_a.py": "def test_a(): pass\ndef test_b(): assert 1 + 1 == 3"}
+    async with node.interpreter(packages=["pytest"], files=files) as python:
+        result = await python.commands.run(command.split(), timeout=300)
+    assert (result.exit_code, "1 failed, 1 passed" in result.stdout) == (1, True), result.stderr
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ from enum import IntEnum
 from typing import Final
 
 __all__ = [
+    "POOL_PROCESSES_VARIABLE",
     "RUN_AS_COMMAND",
     "SAME_GROUP",
     "SHARED_OFFSET",
@@ -17,6 +18,7 @@ __all__ = [
     "is_shared_offset",
 ]
 
+POOL_PROCESSES_VARIABLE: Final = "WW_POOL_PROCESSES"
 RUN_AS_COMMAND: Final = "-"
 """The argument `serve` of the export `run` that makes an interpreter act as the `python` command."""
 SAME_GROUP: Final = -1

@@ -36,7 +36,8 @@ MAX_QUEUED_CALLS: Final = 1000
 """How far a pool reads ahead in an iterable, which may be endless."""
 NOT_PARALLEL_MESSAGE: Final = (
     "this pool's workers are threads: nothing runs in parallel, and the workers share global variables, "
-    f"`os.environ` and `sys.stdout`; for processes, set the environment variable {pool_size.VARIABLE}=4"
+    "`os.environ` and `sys.stdout`; for processes, start the sandbox with pool_processes=4, "
+    f"or set the environment variable {pool_size.VARIABLE}=4"
 )
 
 _has_warned: Final = threading.Event()

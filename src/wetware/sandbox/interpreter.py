@@ -34,6 +34,7 @@ from wetware.capnp.client import Client
 from wetware.errors import ClosedError, LocalError
 from wetware.host.process import Process
 from wetware.process.reasons import Exited, Killed, Limit
+from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
     encode_request,
     exceeded_limit,
@@ -82,7 +83,7 @@ if TYPE_CHECKING:
 __all__ = ["NEW_SESSION_ARGUMENTS", "Interpreter", "InterpreterSpec", "expiry_time"]
 
 _CREATION_ONLY_ARGUMENTS: Final = ("packages", "imports")
-NEW_SESSION_ARGUMENTS: Final = ("values", "files", "packages", "imports", "env")
+NEW_SESSION_ARGUMENTS: Final = ("values", "files", "packages", "imports", "env", "pool_processes")
 """The arguments that apply only to a new session. A forked or resumed session keeps the originals."""
 INTERRUPT_GRACE_SECONDS: Final = 1.0
 """How long an interrupted snippet may take to stop before the interpreter is killed."""
@@ -208,6 +209,7 @@ class Interpreter:
         options: dict[str, Any] = {**self._spec}
         options.pop("step_limits", None)
         options.pop("installable", None)
+        apply_pool_processes(options)
         if self._start is not None:
             sessions = saved_sessions_of(self._node)
             start = await sessions.find(self._start)

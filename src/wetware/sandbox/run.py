@@ -22,6 +22,7 @@ from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, Limit
+from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
     SNIPPET_RUNNER_PROGRAM,
     encode_request,
@@ -93,6 +94,8 @@ class RunSpec(TypedDict, total=False):
         cap_store: The capability store that the process may use.
         usage: A `Usage` that accumulates the resources used by the run and its descendants.
         isolation: "process" to run in a separate operating-system process.
+        pool_processes: Gives `multiprocessing.Pool` and `ProcessPoolExecutor` subprocesses instead of
+            threads. The number is their default size.
         on_output: Called with text from stdout and stderr as it is printed. It also receives the output of a
             run that is stopped, or whose node is lost.
         shell: Whether the source is a command for `bash -c` instead of Python.
@@ -116,6 +119,7 @@ class RunSpec(TypedDict, total=False):
     cap_store: bool | CapStore
     usage: Usage | None
     isolation: Literal["shared", "process"]
+    pool_processes: int | None
     on_output: Callable[[str], object] | None
     shell: bool
     cwd: str | None
@@ -158,6 +162,7 @@ async def _run(node: Spawner, source: str | Path | Program | bytes, options: dic
     ):
         limits = replace(limits, deadline=seconds)
     on_output = options.pop("on_output", None)
+    apply_pool_processes(options)
     if "shell" in options or "cwd" in options:
         source = _apply_shell_options(node, source, options)
     if isinstance(source, str):

@@ -7,7 +7,7 @@ import struct
 import tempfile
 import weakref
 from multiprocessing import context, reduction
-from typing import TYPE_CHECKING, Self
+from typing import TYPE_CHECKING, Final, Self
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -15,7 +15,25 @@ if TYPE_CHECKING:
 
     from wetware.guest.multiprocess.contexts import OfferedDescriptor
 
-__all__ = ["patch_heap", "patch_shared_types"]
+__all__ = ["patch_heap", "patch_shared_types", "read_at", "write_at"]
+
+_CHUNK_BYTES: Final = 1 << 20
+
+
+def read_at(descriptor: int, offset: int, size: int) -> bytes:
+    """Read `size` bytes of a file, or fewer if it ends."""
+    parts, end = [], offset + size
+    while offset < end and (part := os.pread(descriptor, min(end - offset, _CHUNK_BYTES), offset)):
+        parts.append(part)
+        offset += len(part)
+    return b"".join(parts)
+
+
+def write_at(descriptor: int, offset: int, content: bytes) -> None:
+    """Write all of `content` to a file."""
+    done, view = 0, memoryview(content)
+    while done < len(view):
+        done += os.pwrite(descriptor, view[done : done + _CHUNK_BYTES], offset + done)
 
 
 class _Items:
@@ -40,18 +58,12 @@ class _Items:
         return type(self), (self.code, self._length, reduction.DupFd(self._file))
 
     def _read(self, start: int, count: int) -> bytes:
-        content, size = b"", count * self._size
-        while part := os.pread(self._file, size - len(content), start * self._size + len(content)):
-            if len(content := content + part) == size:
-                break
-        return content
+        return read_at(self._file, start * self._size, count * self._size)
 
     def _write(self, start: int, items: Sequence[object]) -> None:
         is_packed = self.code == "c" and isinstance(items, bytes)
         content = struct.pack(f"{len(items)}{'B' if is_packed else self.code}", *items)
-        done = 0
-        while done < len(content):
-            done += os.pwrite(self._file, content[done:], start * self._size + done)
+        write_at(self._file, start * self._size, content)
 
 
 class SharedValue(_Items):

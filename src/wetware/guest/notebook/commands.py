@@ -30,8 +30,11 @@ _PIP_PATTERN: Final = re.compile(
     r"(sudo )?((((\S*/)?python[\d.]*|None|) )?(-[uIsE] )*-m |uv |\S*/)?pip[\d.]* "
 )
 """The words before pip's arguments."""
-_OUTPUT_FILTER_PATTERN: Final = re.compile(r"\s[12&]?>\s*(/dev/null|&[12])|\|\s*(tail|head)\b[-\w ]*")
-"""The ways to shorten pip's output. They are ignored: it is short, and explains a refusal."""
+_IGNORED_PATTERN: Final = re.compile(
+    r"""(?m)(?P<quoted>'[^']*'|"(\\.|[^"\\])*")|(^|[ \t])#.*|\\\n"""
+    r"|\s[12&]?>\s*(/dev/null|&[12])|\|\s*(tail|head)\b[-\w ]*"
+)
+"""Comments, and the ways to shorten pip's output, which is short and explains a refusal. Quotes stay."""
 _SEPARATOR_CHARACTERS: Final = ";&|\n"
 _SHELL_WORD_PATTERN: Final = re.compile(r"\d?[<>]|.*[$`]")
 """A redirection or a substitution. `pip install name>=1` means a version, although a shell would redirect."""
@@ -41,7 +44,7 @@ _QUOTED_PATTERN: Final = re.compile(r"'[^']*'|\"[^\"$`]*\"")
 
 def _split(line: str) -> list[tuple[str, list[str]]]:
     """Return the words of each command in a line, with the operator before it."""
-    line = re.sub(r"(?m)(^|[ \t])#.*|\\\n", " ", _OUTPUT_FILTER_PATTERN.sub("", line))
+    line = _IGNORED_PATTERN.sub(lambda found: found["quoted"] or " ", line)
     lexer = shlex.shlex(line, posix=True, punctuation_chars=_SEPARATOR_CHARACTERS)
     lexer.whitespace, lexer.commenters, lexer.whitespace_split = " \t\r", "", True
     try:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 from typing import Final
 
-__all__ = ["VARIABLE", "install", "processes"]
+from wetware.base.process_calls import POOL_PROCESSES_VARIABLE as VARIABLE
 
-VARIABLE: Final = "WW_POOL_PROCESSES"
+__all__ = ["VARIABLE", "install", "processes"]
 
 _cpu_count: Final = os.cpu_count
 

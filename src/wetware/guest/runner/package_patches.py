@@ -189,6 +189,8 @@ STANDARD_LIBRARY_PATCHES: Final = {
     "multiprocessing.synchronize": _patch_from("contexts", "patch_locks"),
     "multiprocessing.heap": _patch_from("shared_values", "patch_heap"),
     "multiprocessing.sharedctypes": _patch_from("shared_values", "patch_shared_types"),
+    "multiprocessing.shared_memory": _patch_from("shared_blocks", "patch_shared_memory"),
+    "multiprocessing.managers": _patch_from("shared_blocks", "patch_managers"),
     "concurrent.futures.process": _executor_on_threads,
     "multiprocessing.pool": _pool_on_threads,
 }
