@@ -131,6 +131,16 @@ async def test_pool_option_reaches_snippets_commands_and_forks(node):
             assert (await python.commands.run(["python", "-c", source])).stdout == "3 b\n"
 
 
+@pytest.mark.slow
+async def test_resumed_session_gives_commands_its_env_and_keeps_its_own_changes(tmp_path):
+    source = "import os; print(os.environ['A']); os.environ['A'] = 'changed'"
+    async with Node(data=tmp_path) as node:
+        for expected in "given\n", "changed\n":
+            async with node.interpreter(keep="name", env={"A": "given"}) as python:
+                assert (await python.run(source)).stdout == expected
+                assert (await python.commands.run(["python", "-c", source])).stdout == "given\n"
+
+
 @pytest.mark.parametrize("count", [True, -1, "2"])
 async def test_invalid_pool_option_is_refused(node, count):
     with pytest.raises(LocalError, match="invalid pool_processes"):

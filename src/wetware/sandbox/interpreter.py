@@ -151,6 +151,9 @@ class Interpreter:
             raise LocalError("`shell` and `cwd` apply to a single run: use the interpreter's `commands.run`")
         self._node = node
         self._spec = spec
+        options: dict[str, object] = {**spec}
+        apply_pool_processes(options)
+        self._command_env = options.get("env")  # a saved session has only Python's own `os.environ`
         self._start, self._renewed = start, renewed
         if start is not None:
             for name in _CREATION_ONLY_ARGUMENTS:
@@ -225,6 +228,8 @@ class Interpreter:
             first["persistent"] = True
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
+            if self._command_env:
+                options["env"] = self._command_env
         spawn = getattr(self._node, "spawn_sandbox", self._node.spawn)
         self._process = await spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
         self._streams = SessionStreams(self._process, self._token, self._output_limit, self._limits.files)
@@ -494,6 +499,7 @@ class Interpreter:
         ]
         try:
             for fork in forks:
+                fork._command_env = self._command_env  # noqa: SLF001 - of this class
                 await fork._start_process()  # noqa: SLF001 - of this class
         except BaseException:
             started_forks = [fork for fork in forks if fork._process is not None]  # noqa: SLF001 - as above
