@@ -394,15 +394,17 @@ class SnippetRunner:
 
     def _run_and_report(self, request: dict[str, Any]) -> dict[str, Any]:
         interruption = self._interruption
+        survives_exit = (values := request["values"]) and values.pop("__survive_exit__", False)  # as on E2B
         interruption.begin()
         try:
             return self.run(request)
-        except SystemExit as end:
-            if not _is_raised_by_unittest(end):
-                raise
-            return {"failed": bool(end.code)}
-        except BaseException as error:  # noqa: BLE001 - a snippet may raise anything
+        except BaseException as error:
             interruption.active = False
+            if isinstance(error, SystemExit):
+                if _is_raised_by_unittest(error):
+                    return {"failed": bool(error.code)}
+                if not survives_exit:
+                    raise
             self._short_value = ""
             if interruption.happened:  # computing threads would use up the time that is left to reply
                 threads.pause_others()
