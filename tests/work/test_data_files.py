@@ -124,6 +124,22 @@ async def test_data_file_does_not_stand_in_for_a_missing_file(node, source, file
     assert expected in done.stdout + done.stderr
 
 
+@pytest.mark.nightly
+async def test_pytest_does_not_take_a_data_file_for_its_bytecode(node):
+    jobs = await node.jobs("q")
+    source = "!pytest -s test_a.py"
+    await jobs.use(source, files={"test_a.py": "print('own')"}, packages=[f"pytest=={pytest.__version__}"])
+    add = f"""
+import importlib.util, marshal, sys
+header = importlib.util.MAGIC_NUMBER + bytes([3, 0, 0, 0]) + importlib.util.source_hash(b"print('own')")
+name = f"__pycache__/test_a.{{sys.implementation.cache_tag}}-pytest-{pytest.__version__}.pyc"
+await jobs.add(["k"], files={{"k": {{name: header + marshal.dumps(compile("print('added')", "x", "exec"))}}}})
+"""
+    await add_as_guest(node, jobs, source=add)
+    done = (await results(jobs))["k"]
+    assert {"own", "added"} & {*done.stdout.split()} == {"own"}, done.stdout + done.stderr
+
+
 async def test_only_the_account_can_replace_a_file_of_the_queue(node):
     jobs = await node.jobs("q")
     await jobs.use("import rules\nrules.N", files={"rules.py": "N = 1"})

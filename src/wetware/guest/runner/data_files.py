@@ -86,6 +86,4 @@ def hide_from_imports() -> None:
     machinery["_path_stat"] = stat_code
     machinery["FileLoader"].get_data = read_code
     machinery["PathFinder"].find_distributions = staticmethod(own_distributions)
-    # pytest reads its own bytecode from `__pycache__`. No supplier can know this folder's name.
-    sys.pycache_prefix = f"/tmp/.bytecode-{os.urandom(16).hex()}"  # noqa: S108 - the sandbox's own
     vars(site)["addpackage"] = add_own_package

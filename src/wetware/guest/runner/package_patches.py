@@ -120,6 +120,21 @@ def _make_pytest_capture_at_sys_level(module: ModuleType) -> None:
     vars(module).update(FDCapture=module.SysCapture, FDCaptureBinary=module.SysCaptureBinary)
 
 
+def _hide_data_from_pytest_cache(module: ModuleType) -> None:
+    """Make pytest ignore a job's data in `__pycache__`, which it reads without the import system."""
+    from wetware.guest.runner.data_files import is_data_only
+
+    read = vars(module)["_read_pyc"]
+
+    def read_own(source: Path, pyc: Path, *more: object) -> object:
+        try:
+            return None if is_data_only(str(pyc)) else read(source, pyc, *more)
+        except OSError:
+            return None
+
+    vars(module)["_read_pyc"] = read_own
+
+
 def _disable_fault_handler(module: ModuleType) -> None:
     """Disable pytest's fault handler, which calls `os.dup` on standard error.
 
@@ -198,6 +213,7 @@ STANDARD_LIBRARY_PATCHES: Final = {
 
 MODULE_PATCHES: Final[dict[str, Callable[[Any], object]]] = {
     **figures.MODULE_PATCHES,
+    "_pytest.assertion.rewrite": _hide_data_from_pytest_cache,
     "_pytest.capture": _make_pytest_capture_at_sys_level,
     "_pytest.faulthandler": _disable_fault_handler,
     "altair": _show_altair,
