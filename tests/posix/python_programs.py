@@ -176,6 +176,27 @@ print(child.exitcode or queue.get(), total.value)
 """,
         "Pair(a=Item(size=6), b=<Color.RED: 1>) 3",
     ),
+    "typed definitions": (
+        """
+import enum, multiprocessing, types, typing
+T, Id = typing.TypeVar("T"), typing.NewType("Id", int)
+made = sys.modules["made"] = types.ModuleType("made")
+class Box(typing.Generic[T]):
+    def unused(self):
+        return made
+class Row(typing.TypedDict):
+    a: Id
+class Size(enum.Enum):
+    BIG = 1, 2
+    def __init__(self, width, _height):
+        self.width = width
+def work():
+    print(type(Box[int]()).__name__, Row(a=Id(3)), Size.BIG.width)
+(child := multiprocessing.get_context("fork").Process(target=work)).start()
+child.join()
+""",
+        "Box {'a': 3} 1",
+    ),
     "shared memory": (
         """
 import multiprocessing.managers

@@ -18,6 +18,7 @@ import marshal
 import operator
 import sys
 import types
+import typing
 from multiprocessing.reduction import ForkingPickler
 from typing import Final, NoReturn
 
@@ -58,6 +59,14 @@ def _is_importable(value: type | types.FunctionType) -> bool:
     return False
 
 
+def _is_pickled_as_name_in_main(value: object) -> bool:
+    return (
+        type(value).__module__ != "__main__"
+        and getattr(value, "__module__", "") == "__main__"
+        and isinstance(value.__reduce_ex__(4), str)
+    )
+
+
 def _new_function(
     code: bytes, scope: types.ModuleType | _Names, cells: tuple[types.CellType, ...] | None
 ) -> object:
@@ -86,7 +95,23 @@ def _set_attributes(target: object, attributes: _Names) -> None:
         setattr(target, name, value)
 
 
+def _fill_class(target: type, state: tuple[_Names, dict[str, _Names]]) -> None:
+    _set_attributes(target, state[0])
+    for name, attributes in state[1].items():
+        vars(getattr(target, name)).update(attributes)
+
+
+def _import(name: str) -> object:
+    try:
+        return importlib.import_module(name)
+    except ImportError as error:  # the child may never use it
+        return _LeftOut(f"the module {name!r} cannot be imported in this process: {error}")
+
+
 def _reduce_class(value: type) -> _Reduced:
+    if typing.is_typeddict(value):
+        return typing.TypedDict, (value.__name__, value.__annotations__)
+    members: dict[str, _Names] = {}
     body: _Names = {"__qualname__": value.__qualname__}
     body |= {name: vars(value)[name] for name in ("__module__", "__slots__") if name in vars(value)}
     rest = {
@@ -97,13 +122,15 @@ def _reduce_class(value: type) -> _Reduced:
     }
     if isinstance(value, enum.EnumType):
         body |= {name: member.value for name, member in vars(value)["_member_map_"].items()}
+        members = {name: dict(vars(member)) for name, member in vars(value)["_member_map_"].items()}
         rest = {name: each for name, each in rest.items() if isinstance(each, _METHOD_TYPES)}
     elif type(value) not in (type, abc.ABCMeta) and type(value).__module__ != "__main__":
         # A package's metaclass would build another class from an empty body.
         raise TypeError(f"cannot copy the class {value.__name__} to another process: define it in a module")
     if "__orig_bases__" in rest:  # `Generic` looks for it when the class is created
         body["__orig_bases__"] = rest["__orig_bases__"]
-    return _new_class, (type(value), value.__name__, value.__bases__, body), rest, None, None, _set_attributes
+    parts = type(value), value.__name__, value.__bases__, body
+    return _new_class, parts, (rest, members), None, None, _fill_class
 
 
 class _Pickler(ForkingPickler):
@@ -129,7 +156,11 @@ class _Pickler(ForkingPickler):
                     "a subprocess cannot call the host's functions: call them in the parent or a thread"
                 )
             case types.ModuleType() if sys.modules.get(value.__name__) is value:
-                return importlib.import_module, (value.__name__,)
+                return _import, (value.__name__,)
+            case typing.TypeVar() | typing.ParamSpec() | typing.TypeVarTuple():
+                return type(value), (value.__name__,)
+            case typing.NewType():
+                return typing.NewType, (vars(value)["__name__"], value.__supertype__)
             case types.MappingProxyType():
                 return _new_proxy, (dict(value),)
             case property():
@@ -138,6 +169,8 @@ class _Pickler(ForkingPickler):
                 return type(value), (value.__func__,)
         if isinstance(value, _CACHED_FUNCTION) and value.__module__ == "__main__":
             return _new_cache, (value.__wrapped__, *value.cache_parameters().values())
+        if _is_pickled_as_name_in_main(value):  # the child would look for it before it is there
+            raise TypeError(f"cannot copy {value!r} to another process: define it in a module")
         return (getattr, (dataclasses, _MARKERS[id(value)])) if id(value) in _MARKERS else NotImplemented
 
     def _reduce_function(self, value: types.FunctionType) -> _Reduced:
@@ -163,7 +196,7 @@ class _Call:
 
 
 class _LeftOut:
-    """Stands for a callable that could not be copied."""
+    """Stands for a callable or a module that could not be copied."""
 
     def __init__(self, problem: str) -> None:
         self._problem = problem
