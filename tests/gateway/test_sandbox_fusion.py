@@ -6,12 +6,22 @@ import base64
 import pytest
 from cluster_of_nodes import until
 from gateways import client_environment
+from pydantic import ValidationError
+
+from wetware.gateway.sandbox_fusion import RunCodeRequest
 
 SLEEP = "import time; print('begun', flush=True); time.sleep(1000)"
 
 
 async def run_code(http, code, path="/run_code", **fields):
     return await http.post(path, json={"code": code, "language": "python", "run_timeout": 200, **fields})
+
+
+def test_validation_stops_at_the_first_invalid_item_of_each_field():
+    """A body can hold a million invalid items, and an error for each would block the event loop."""
+    with pytest.raises(ValidationError) as refusal:
+        RunCodeRequest("", "python", files={"a": 1, "b": 2}, fetch_files=[1, 2])
+    assert refusal.value.error_count() == 2
 
 
 async def test_run_gets_input_and_returns_output_and_the_requested_files(gateway):

@@ -31,8 +31,8 @@ class RunCodeRequest:
     language: str
     stdin: str | None = None
     run_timeout: float = Field(default=10.0, gt=0)
-    files: dict[str, str | None] = Field(default_factory=dict, max_length=1000)
-    fetch_files: list[str] = Field(default_factory=list, max_length=1000)
+    files: dict[str, str | None] = Field(default_factory=dict, max_length=1000, fail_fast=True)
+    fetch_files: list[str] = Field(default_factory=list, max_length=1000, fail_fast=True)
 
 
 _REQUEST: Final = TypeAdapter(RunCodeRequest)
