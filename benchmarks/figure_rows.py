@@ -152,6 +152,14 @@ ROWS = {
     ]
     + [Row("small files from node to node", "fetch small files", {}, "creating each file")],
 }
+SHELL = {  # the label, and its row in the report
+    "`echo hi` in a fresh sandbox": "echo hi in a fresh sandbox, elapsed",
+    "a pipeline of four tools in a fresh sandbox": "four tools in a fresh sandbox, elapsed",
+    "the same pipeline in a session": "four tools in a session, elapsed",
+    "`python -c pass` as a child": "python -c pass, elapsed",
+    "`grep -r` over 50 MB in memory, CPU time": "grep -r over 50 MB in memory, CPU time",
+    "the same in a granted directory, CPU time": "grep -r over 50 MB in a granted directory, CPU time",
+}
 ENGINE = {  # the label, its row in the report, and the bottleneck if its goal is missed
     "`ww run hello.wasm`, CPU time": ("ww run hello.wasm, CPU time", "importing asyncio and a node"),
     "writing single lines": ("lines written one by one: wetware / plain wasmtime", OVERHEAD),

@@ -8,7 +8,7 @@ import math
 import re
 from functools import partial
 
-from figure_rows import ENGINE, ISOLATION, ROWS, SESSIONS, STORE
+from figure_rows import ENGINE, ISOLATION, ROWS, SESSIONS, SHELL, STORE
 from wetware.bench.results import format_cell
 
 EVENT_LOOP_SHARE = 0.7
@@ -52,6 +52,10 @@ def amount(row):
     return f"{rounded(value)}{'' if unit == '/s' else ' '}{unit}"
 
 
+def goal(row):
+    return f"{row['target'].replace('<=', 'at most').replace('>=', 'at least')} {row['unit']}"
+
+
 def compared(table, found):
     """Build a table of wetware's figures, the baselines' figures and the bottlenecks."""
     rows = by_name(found)
@@ -67,8 +71,7 @@ def engine(found):
     yield header("", "wetware", "goal", "bottleneck")
     for what, (name, bottleneck) in ENGINE.items():
         row = rows[name]
-        goal = row["target"].replace("<= ", "at most ").replace(">= ", "at least ")
-        yield line(what, amount(row), f"{goal} {row['unit']}", "-" if row["met"] else bottleneck)
+        yield line(what, amount(row), goal(row), "-" if row["met"] else bottleneck)
 
 
 def isolation(found):
@@ -133,6 +136,23 @@ def packages(found):
     for (package, what), row in rows.items():
         if row["unit"] == "times native":
             yield line(f"{package}, {what}", f"{number(row)} ×")
+
+
+def shell(found):
+    rows = by_name(found)
+    yield header("", "shared", "relative to native", "isolated", "relative to native", "goal, shared")
+    for what, name in SHELL.items():
+        cells = [rows[f"{mode}: {name}{end}"] for mode in ("shared", "isolated") for end in ("", " / native")]
+        yield line(what, *map(amount, cells), *(goal(row) for row in cells if row["target"]))
+
+
+def run_code(found):
+    rows = by_name(found)
+    yield header("", "requests", "CPU time per request", "rate relative to `python -I`", "goal")
+    for name in ("shared", "isolated"):
+        ratio = rows[f"{name} / python -I"]
+        yield line(name, amount(rows[name]), amount(rows[f"{name}: CPU time"]), amount(ratio), goal(ratio))
+    yield line("`python -I`", amount(rows["python -I"]), amount(rows["python -I: CPU time"]), "-", "-")
 
 
 def store(found):
@@ -319,7 +339,7 @@ BLOCKS = {  # block: the table whose results it shows, and the function that ren
         render.__name__: (render.__name__, render)
         for render in (
             *(agents, busy, compiled, computing, crawler, engine, imports, isolation, jobs, messages),
-            *(native, packages, pools, recovery, sessions, snippets, store),
+            *(native, packages, pools, recovery, run_code, sessions, shell, snippets, store),
         )
     },
     "capacity_costs": ("jobs", capacity_costs),

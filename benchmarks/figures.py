@@ -53,6 +53,8 @@ RUNS = {  # table: the benchmark and its parts
     "imports": ("imports",),
     "sessions": ("sessions",),
     "packages": ("sandbox", "packages"),
+    "shell": ("shell",),
+    "run_code": ("run_code",),
     "serving": ("serving",),
     "store": ("store", "requests", "failover"),
     "jobs": ("work", "rate", "store"),

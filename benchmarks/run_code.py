@@ -1,4 +1,7 @@
-"""Requests per second of `/run_code`, beside an unconfined `python -I` behind the same server."""
+"""Requests per second of `/run_code`, beside an unconfined `python -I` behind the same server.
+
+The variants alternate, so that background load affects all equally.
+"""
 
 import asyncio
 import contextlib
@@ -13,9 +16,11 @@ import venv
 from pathlib import Path
 
 from package import PACKAGE
-from report import Report, options
-from sizes import sized
+from report import Report, median, options
+from sizes import TINY, sized
 
+BASELINE = "python -I"
+TARGETS = {"shared": ">= 4", "isolated": ">= 0.8"}
 CONNECTIONS = sized(16, 2)
 BODY = json.dumps(
     {
@@ -27,9 +32,12 @@ BODY = json.dumps(
 )
 WW = "from wetware.cli.main import main; main()"
 UNCONFINED = """
-import asyncio
+import asyncio, sys
 from subprocess import PIPE
 from wetware.tokens.session import TokenSession
+
+if sys.version_info < (3, 12):  # the default of later versions, which needs no thread for each child
+    asyncio.set_child_watcher(asyncio.PidfdChildWatcher())
 
 async def run(self, source, *, stdin, **_):
     command = PYTHON, "-I", "-c", source
@@ -80,6 +88,23 @@ def cpu_seconds(pid):
     return sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK") + sum(map(cpu_seconds, children.split()))
 
 
+def is_compiling(pid):
+    """Return whether a node compiles in the background, as it does once on each machine."""
+    with contextlib.suppress(OSError):  # a thread or a child has just ended
+        children = " ".join(each.read_text() for each in Path(f"/proc/{pid}/task").glob("*/children"))
+        return any(
+            b"compile_child" in Path(f"/proc/{each}/cmdline").read_bytes() for each in children.split()
+        )
+    return True
+
+
+async def wait_for_compilation(pid):
+    while not TINY:
+        await asyncio.sleep(1)
+        if not is_compiling(pid):
+            return
+
+
 async def send_requests(port, token, template, count):
     request = (
         f"POST /templates/{template}/run_code HTTP/1.1\r\nhost: localhost\r\nx-api-key: {token}\r\n"
@@ -110,18 +135,30 @@ def measure(server, template, count):
 
 def main():
     chosen, report = options(__doc__, ["shared", "isolated"]), Report("/run_code")
-    count = sized(200 if chosen.quick else 1500, 2)
-    with tempfile.TemporaryDirectory() as empty:
+    count = sized(100 if chosen.quick else 300, 2)
+    with contextlib.ExitStack() as stack:
+        empty = stack.enter_context(tempfile.TemporaryDirectory())
         venv.create(empty, symlinks=True)  # the `.pth` files of installed packages would slow down each start
-        with gateway(f"PYTHON = {empty + '/bin/python'!r}{UNCONFINED}") as server:
-            baseline, cpu = measure(server, "default", count)
-    report.add("python -I", baseline, "requests/s", note=f"{cpu:.1f} ms of CPU each")
-    with gateway() as server:
-        for part, template, factor, target in ("shared", "shared", 5, 4), ("isolated", "default", 1, 0.8):
-            if part in chosen.parts:
-                rate, cpu = measure(server, template, factor * count)
-                report.add(part, rate, "requests/s", note=f"{cpu:.1f} ms of CPU each")
-                report.add(f"{part}, beside python -I", rate / baseline, "times", f">= {target}")
+        unconfined = stack.enter_context(gateway(f"PYTHON = {empty + '/bin/python'!r}{UNCONFINED}"))
+        server = stack.enter_context(gateway())
+        variants = {
+            BASELINE: (unconfined, "default", count),
+            "shared": (server, "shared", 4 * count),
+            "isolated": (server, "default", count),
+        }
+        for part in chosen.parts:
+            measure(*variants[part][:2], 1)
+        asyncio.run(wait_for_compilation(server[0]))
+        rounds = [
+            {name: measure(*variants[name]) for name in (BASELINE, *chosen.parts)}
+            for _ in range(sized(3 if chosen.quick else 7))
+        ]
+    for name in rounds[0]:
+        report.add(name, median([each[name][0] for each in rounds]), "requests/s")
+        report.add(f"{name}: CPU time", median([each[name][1] for each in rounds]), "ms")
+        if name != BASELINE:
+            ratio = median([each[name][0] / each[BASELINE][0] for each in rounds])
+            report.add(f"{name} / {BASELINE}", ratio, "×", TARGETS[name])
     report.finish(chosen.json)
 
 

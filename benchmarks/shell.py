@@ -6,18 +6,22 @@ every thread and descendant of this process. The targets apply to shared mode. N
 
 import asyncio
 import ctypes
+import os
 import random
 import resource
+import shutil
 import subprocess
 import sys
 import tempfile
 import time
+import venv
 from contextlib import suppress
 from pathlib import Path
 
 import wetware
 from report import Report, median
 from report import options as parse
+from run_code import wait_for_compilation
 from sizes import sized
 from wetware.wasm.python.command_files import shell_commands
 
@@ -25,6 +29,8 @@ PIPELINE = "seq 1000 | grep 7 | sort -r | head -n 3"
 PYTHON_CHILD = "import subprocess, sys; subprocess.run([sys.executable, '-c', 'pass'], check=True)"
 SEARCH = "grep -r needle . | wc -l"
 FILES, FILE_BYTES = sized(1000, 2), 50_000
+ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/bin:/bin", "LANG": "C.UTF-8"}
+"""That of a sandbox. A longer path or a larger locale would slow the native programs down."""
 LIMITS = {"files": "100MiB"}
 
 
@@ -34,8 +40,6 @@ def descendant_seconds(pid="self"):
     for listed in Path(f"/proc/{pid}/task").glob("*/children"):
         with suppress(OSError):  # it has just ended
             for child in listed.read_text().split():
-                if b"compile_child" in Path(f"/proc/{child}/cmdline").read_bytes():
-                    continue  # it compiles the interpreter for workers once, in the background
                 ticks = Path(f"/proc/{child}/stat").read_text().rpartition(")")[2].split()[13:15]
                 if not ctypes.CDLL(None).clock_getcpuclockid(int(child), ctypes.byref(clock)):
                     total += time.clock_gettime(clock.value) + sum(map(int, ticks)) / 100
@@ -71,8 +75,9 @@ async def compare(sandboxed, native, rounds, batch):
     return [(median(cpu), median(elapsed)) for cpu, elapsed in samples.values()]
 
 
-def natively(*argv, cwd=None):
-    return lambda: subprocess.run(argv, cwd=cwd, capture_output=True, text=True, check=True)
+def natively(program, *arguments, cwd=None):
+    argv = [shutil.which(program), *arguments]
+    return lambda: subprocess.run(argv, cwd=cwd, env=ENVIRONMENT, capture_output=True, text=True, check=True)
 
 
 def write_text_files(folder):
@@ -85,7 +90,7 @@ def write_text_files(folder):
         path.write_text("a needle\n" * (number % 10 == 0) + "".join(rng.choices(lines, k=1000))[:FILE_BYTES])
 
 
-async def measure(report, mode, folder, quick):
+async def measure(report, mode, folder, python, quick):
     isolation, rounds = "shared" if mode == "shared" else "process", sized(3 if quick else 9)
 
     def target(text):
@@ -94,10 +99,13 @@ async def measure(report, mode, folder, quick):
     async def add(what, sandboxed, native, ratio):
         times = await compare(sandboxed, native, rounds, sized(20))
         for clock, ours, theirs in zip(("CPU time", "elapsed"), *times, strict=True):
-            note = f"{ours:.2f} ms against {theirs:.2f} ms"
-            report.add(f"{mode}: {what}, {clock}", ours / theirs, "times native", target(f"<= {ratio}"), note)
+            name = f"{mode}: {what}, {clock}"
+            report.add(name, ours, "ms")
+            report.add(f"{name} / native", ours / theirs, "×", target(f"<= {ratio}"))
 
     async with wetware.Node() as node:
+        await node.run("", isolation=isolation)
+        await wait_for_compilation(os.getpid())
         for what, line, ratio in (("echo hi", "echo hi", 3), ("four tools", PIPELINE, 4)):
             await add(
                 f"{what} in a fresh sandbox",
@@ -112,9 +120,7 @@ async def measure(report, mode, folder, quick):
                 natively("bash", "-c", PIPELINE),
                 4,
             )
-            await add(
-                "python -c pass", lambda: session.run(PYTHON_CHILD), natively(sys.executable, "-c", "pass"), 1
-            )
+            await add("python -c pass", lambda: session.run(PYTHON_CHILD), natively(python, "-c", "pass"), 1)
         async with node.interpreter(isolation=isolation, limits=LIMITS, dirs={"/data": folder}) as session:
             assert (await session.commands.run("cp -r /data /tmp/copy", timeout=600)).ok
             for place, path in (("in memory", "/tmp/copy"), ("in a granted directory", "/data")):
@@ -125,7 +131,8 @@ async def measure(report, mode, folder, quick):
                     1,
                 )
                 what = f"{mode}: grep -r over 50 MB {place}, CPU time"
-                report.add(what, ours, "ms", target("<= 1000"), f"native: {theirs:.0f} ms")
+                report.add(what, ours, "ms", target("<= 1000"))
+                report.add(f"{what} / native", ours / theirs, "×")
 
 
 def main():
@@ -133,10 +140,11 @@ def main():
     if not shell_commands():
         sys.exit("the shell package is missing: build it with `python3 make.py data shell`")
     report = Report("shell")
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryDirectory() as empty:
+        venv.create(empty, symlinks=True)  # the `.pth` files of installed packages would slow down each start
         write_text_files(Path(folder))
         for mode in options.parts:
-            asyncio.run(measure(report, mode, Path(folder), options.quick))
+            asyncio.run(measure(report, mode, Path(folder), f"{empty}/bin/python", options.quick))
     report.finish(options.json)
 
 
