@@ -1,8 +1,10 @@
 """E2B's API, without its clients."""
 
 import asyncio
+import base64
 import gzip
 import json
+import re
 
 import pytest
 from gateways import routes_of, running_gateway
@@ -201,3 +203,26 @@ async def test_validation_of_a_large_body_stops_at_its_first_problem(gateway):
         TypeAdapter(Strings).validate_json(json.dumps(fields))
     async with gateway.client() as http:
         assert "too many fields" in (await http.post("/v1/answers", json=fields)).text
+
+
+async def test_lost_state_is_reported_once_by_files_and_by_commands(gateway):
+    async with gateway.client() as http:
+        sandbox, access = await create(http)
+
+        async def lose_state():
+            await http.post("/files?path=d/a", content="unsaved", headers=access)
+            gateway.node.find(gateway.node.ps()[-1].pid).kill()
+            while "wetware.notice" not in (await http.get(f"/sandboxes/{sandbox}")).text:  # noqa: ASYNC110 - no event
+                await asyncio.sleep(0.01)
+
+        async def command(cwd):
+            body = frame({"process": {"cmd": "python", "args": ["-c", "pass"], "cwd": cwd}})
+            headers = {**access, "content-type": "application/connect+json"}
+            return (await http.post("/process.Process/Start", content=body, headers=headers)).text
+
+        await lose_state()
+        assert [(await http.get("/files?path=d/a", headers=access)).status_code for _ in "12"] == [410, 404]
+        await lose_state()
+        assert "data_loss" in await command("d")
+        await lose_state()
+        assert b"restarted" in base64.b64decode(re.search('"stderr": "(.*?)"', await command(""))[1])

@@ -3,6 +3,7 @@
 import json
 import re
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -10,6 +11,7 @@ import httpx2
 import pytest
 from gateways import gateway_process
 from node_fleet import until
+from store_voters import wait_for_three_voters
 
 pytestmark = pytest.mark.slow
 
@@ -25,7 +27,7 @@ def run_code(url, token=None):
     return httpx2.post(f"{url}/run_code", json=body, headers=headers, timeout=280, trust_env=False)
 
 
-def test_gateway_without_options_prints_working_variables_and_keeps_its_tokens(fleet):
+def test_gateway_without_options_prints_working_variables_and_replaces_its_token(fleet):
     with gateway_process(fleet.env, "--metrics", "127.0.0.1:0") as first:
         assert run_code(first.environment["SANDBOX_FUSION_ENDPOINT"]).json()["status"] == "Success"
         metrics = httpx2.get(re.search(r"metrics at (\S+)", first.log())[1], trust_env=False).text
@@ -38,10 +40,13 @@ def test_gateway_without_options_prints_working_variables_and_keeps_its_tokens(f
     with gateway_process(fleet.env, "--no-token") as second:
         assert run_code(second.url, token).json()["run_result"]["stdout"] == "b\n"
         assert ask(fleet, "template", "rm", "default", "none", code=127)["missing"] == ["none"]
+
+    with gateway_process(fleet.env) as third:
+        assert run_code(third.url, token).status_code == 401
         [listed] = ask(fleet, "token", "ls")["tokens"]
         assert ask(fleet, "token", "revoke", "startup")["revoked"] == [listed["id"]]
-        assert run_code(second.url, token).status_code == 401
-        assert "Traceback" not in second.log()
+        assert run_code(third.url, third.environment["E2B_API_KEY"]).status_code == 401
+        assert "Traceback" not in third.log()
 
 
 def test_gateway_of_a_cluster_outlives_its_node(fleet, tmp_path):
@@ -97,3 +102,46 @@ def test_gateway_that_is_killed_under_load_loses_nothing(fleet, tmp_path):
             busy.acquire(timeout=280)
         doomed.process.kill()
         assert set(unconfirmed) <= {0, 1}
+
+
+def test_clients_learn_of_a_revocation_on_another_node_and_of_a_lost_node(fleet):
+    places = [str(fleet.folder / f"node{number}") for number in range(3)]
+    nodes = [fleet.start("--data", place, "--blobs", f"{place}-blobs") for place in places]
+    fleet.meet(nodes)
+    token = ask(fleet, "token", "create", "backend")["token"]
+    wait_for_three_voters(fleet, nodes[0])
+    with (
+        gateway_process(fleet.env, "--peer", nodes[0].address) as gateway,
+        httpx2.Client(
+            base_url=gateway.url, headers={"x-api-key": token}, timeout=280, trust_env=False
+        ) as http,
+    ):
+
+        def send(method, path, **options):
+            while (answer := http.request(method, path, **options)).status_code == 503:
+                time.sleep(0.2)
+            return answer
+
+        made = send("POST", "/sandboxes", json={"timeout": 3000}).json()
+        access = {"x-access-token": made["envdAccessToken"]}
+        send("POST", "/files?path=a", content="saved", headers=access).raise_for_status()
+        send("POST", f"/sandboxes/{made['sandboxID']}/pause").raise_for_status()
+        send("POST", "/files?path=a", content="unsaved", headers=access).raise_for_status()
+
+        def error_after(event):
+            body = {"code": "import time; print(flush=True); time.sleep(250)"}
+            with http.stream("POST", "/execute", json=body, headers=access) as response:
+                events = (each for each in map(json.loads, response.iter_lines()) if len(each) > 1)
+                assert next(events)["type"] == "stdout"
+                event()
+                return next(events)
+
+        assert error_after(nodes[0].kill)["name"] == "SandboxError"
+        told, read = [send("GET", "/files?path=a", headers=access) for _ in range(2)]
+        assert (told.status_code, read.text) == (410, "saved"), told.text
+
+        other = fleet.start()  # the gateway has chosen its node before this one existed
+        fleet.meet([other, *nodes[1:]])
+        error = error_after(lambda: ask(fleet, "token", "revoke", "backend", "--peer", other.address))
+        assert "revoked" in error["value"]
+        assert send("GET", "/v2/sandboxes").status_code == 401

@@ -8,6 +8,7 @@ from typing import Final
 from starlette.responses import Response
 
 from wetware.errors import BrokenError, ClosedError, InternalError, LimitError, LocalError, WetwareError
+from wetware.kept.records import StateLostError
 from wetware.tokens.errors import REVOKED, InvalidTokenError
 
 __all__ = ["HttpError", "error_response", "status_of"]
@@ -18,6 +19,7 @@ _STATUSES: Final = (
     (LookupError, 404),
     (FileNotFoundError, 404),
     (LimitError, 429),
+    (StateLostError, 410),  # clients and proxies would repeat a 503 in silence
     (BrokenError, 503),
     (ClosedError, 503),
     (InternalError, 500),

@@ -29,12 +29,14 @@ if TYPE_CHECKING:
     from wetware.gateway.sessions import Backend
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
+    from wetware.tokens.client import TokenAdmin
 
 __all__ = ["gateway"]
 
 _DEFAULTS: Final = Settings()
 _FILE: Final = click.Path(path_type=Path, exists=True, dir_okay=False)
 _REQUIREMENTS: Final = {"fastapi": "fastapi>=0.168,<1", "uvicorn": "uvicorn>=0.58,<1", "mcp": "mcp>=2,<3"}
+_STARTUP_TOKEN: Final = "startup"  # noqa: S105 - its name
 _MAX_TEMPLATE_MEMORY: Final = 4 << 30
 
 
@@ -53,7 +55,7 @@ _MAX_TEMPLATE_MEMORY: Final = 4 << 30
     type=click.Path(path_type=Path),
     help="The embedded node's directory; by default `gateway` in the data directory.",
 )
-@click.option("--no-token", is_flag=True, help="Do not create a token on the embedded node.")
+@click.option("--no-token", is_flag=True, help="Do not create or replace the embedded node's token.")
 @click.option("--tls-cert", type=_FILE, help="The certificate chain, as a PEM file.")
 @click.option("--tls-key", type=_FILE, help="The certificate's private key, as a PEM file.")
 @click.option("--behind-proxy", is_flag=True, help="Allow plain HTTP beyond loopback: a proxy provides TLS.")
@@ -171,6 +173,14 @@ async def _embedded_node(
             Cluster(node, key=key, ns=ns, policy=policy, http=http, tcp=tcp) as member,
         ):
             admin = TokenAdmin(node.features.tokens.admin())
-            token = (await admin.create_token("startup", str(account))).secret if with_token else ""
+            token = await _replace_startup_token(admin, str(account)) if with_token else ""
             yield EmbeddedBackend(node), token
             await member.drain(SHUTDOWN_SECONDS)
+
+
+async def _replace_startup_token(admin: TokenAdmin, account: str) -> str:
+    """Return a new token. Those of earlier starts are revoked, because they remain in terminals and logs."""
+    for each in await admin.tokens():
+        if (each.name, each.account) == (_STARTUP_TOKEN, account):
+            await admin.revoke(each.id)
+    return (await admin.create_token(_STARTUP_TOKEN, account)).secret

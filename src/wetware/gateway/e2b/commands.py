@@ -6,6 +6,7 @@ import asyncio
 import base64
 import contextlib
 import signal
+from functools import partial
 from typing import TYPE_CHECKING, Final, Literal
 
 from fastapi import APIRouter
@@ -17,6 +18,7 @@ from wetware.errors import BrokenError, WetwareError
 from wetware.gateway.e2b.common import KEEP_ALIVE_SECONDS, Strings, absolute, unsupported
 from wetware.gateway.e2b.connect import Service, frame
 from wetware.gateway.errors import HttpError
+from wetware.kept.records import StateLostError
 
 if TYPE_CHECKING:
     from wetware.gateway.e2b.common import Stream
@@ -75,17 +77,21 @@ async def _start(sandbox: KeptSandbox, given: _Start, stream: Stream, seconds: f
     if given.pty is not None:
         raise unsupported("a terminal")
     now, program = asyncio.get_running_loop().time, given.process
-    began = now()
-    if (await sandbox.info()).notice:
-        await sandbox.run("None")  # takes the notice, so that it is reported once
-    directory = absolute(program.cwd)
-    command = await sandbox.commands.start(
-        [program.cmd, *program.args], cwd=directory, env={"PWD": directory, **program.envs}
+    began, directory, notice = now(), absolute(program.cwd), ""
+    start = partial(
+        sandbox.commands.start, [program.cmd, *program.args], cwd=directory, env={"PWD": directory, **program.envs}
     )
+    try:
+        command = await start()
+    except StateLostError as loss:
+        try:
+            command, notice = await start(), loss.notice
+        except WetwareError:  # the loss is reported only once, and may be the cause
+            raise loss from None
     try:
         if not given.stdin:
             await command.close_stdin()
-        await _follow(command, stream, seconds, sandbox.notice)
+        await _follow(command, stream, seconds, notice)
     except BaseException:
         is_late = seconds and now() - began >= seconds - min(seconds / 2, _MAX_CLIENT_LEAD_SECONDS)
         if is_late or not stream.has_begun:

@@ -36,6 +36,7 @@ _CODES: Final = {
     403: "permission_denied",
     404: "not_found",
     409: "already_exists",
+    410: "data_loss",
     429: "resource_exhausted",
     501: "unimplemented",
     502: "unavailable",
