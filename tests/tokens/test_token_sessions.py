@@ -257,3 +257,8 @@ def test_invalid_templates_are_refused():
     ]:
         with pytest.raises(LocalError, match=reason):
             Template.parse(table)
+
+
+def test_older_node_is_not_mistaken_for_a_missing_grant():
+    with pytest.raises(LocalError, match="too old"):
+        TokenAdmin(SimpleNamespace(name="node", session=SimpleNamespace(local=SimpleNamespace(revision=1))))

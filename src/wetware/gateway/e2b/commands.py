@@ -79,7 +79,10 @@ async def _start(sandbox: KeptSandbox, given: _Start, stream: Stream, seconds: f
     now, program = asyncio.get_running_loop().time, given.process
     began, directory, notice = now(), absolute(program.cwd), ""
     start = partial(
-        sandbox.commands.start, [program.cmd, *program.args], cwd=directory, env={"PWD": directory, **program.envs}
+        sandbox.commands.start,
+        [program.cmd, *program.args],
+        cwd=directory,
+        env={"PWD": directory, **program.envs},
     )
     try:
         command = await start()
