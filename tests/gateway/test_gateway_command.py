@@ -55,6 +55,7 @@ def test_gateway_of_a_cluster_outlives_its_node(fleet, tmp_path):
     with gateway_process(fleet.env, "--cluster") as gateway:
         assert run_code(gateway.url, token).json()["status"] == "Success"
         node.kill()
+        until(lambda: httpx2.get(f"{gateway.url}/health", timeout=280, trust_env=False).status_code == 503)
         fleet.start("--data", str(tmp_path / "node"))
         [answer] = until(lambda: [each for each in [run_code(gateway.url, token)] if each.status_code != 503])
         assert answer.json()["status"] == "Success"
@@ -104,6 +105,7 @@ def test_gateway_that_is_killed_under_load_loses_nothing(fleet, tmp_path):
         assert set(unconfirmed) <= {0, 1}
 
 
+@pytest.mark.nightly
 def test_clients_learn_of_a_revocation_on_another_node_and_of_a_lost_node(fleet):
     places = [str(fleet.folder / f"node{number}") for number in range(3)]
     nodes = [fleet.start("--data", place, "--blobs", f"{place}-blobs") for place in places]

@@ -76,6 +76,7 @@ async def test_token_reaches_only_the_work_and_the_approvals_of_its_account(gate
         decision = {"id": request["id"], "answer": True}
         assert (await other.get("/v1/approvals")).json()["requests"] == []
         assert (await other.post("/v1/approvals", json=decision)).status_code == 404
+        assert (await own.post("/v1/approvals", json={**decision, "answer": "yes"})).status_code == 400
         assert (await own.post("/v1/approvals", json=decision)).status_code == 204
         assert (await field(own, "/v1/functions/o", "result"))["value"] == ["L", True]
     for route in routes_of(gateway.server.api):

@@ -73,6 +73,8 @@ async def test_only_hashes_are_stored_where_only_operators_write(world):
             TokenAdmin(node)
     with pytest.raises(LocalError, match="does not admit"):
         await world.admin.create_token("stranger")
+    with pytest.raises(LocalError, match="nor a name"):
+        await world.admin.create_token("one", "eve")
 
 
 async def test_key_of_a_gateway_reaches_nothing_without_a_token(world):

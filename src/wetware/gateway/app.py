@@ -78,5 +78,5 @@ class _Application(FastAPI):
 
     async def _refuse_arguments(self, _: Request, error: RequestValidationError) -> Response:
         first = error.errors()[0]
-        place = ".".join(map(str, first["loc"])) or "body"
+        place = (first["type"] != "json_invalid" and ".".join(map(str, first["loc"]))) or "body"
         return error_response(HttpError(400, f"invalid {place:.200}: {first['msg']:.500}"))

@@ -56,12 +56,12 @@ class Guard:
         settings: the limits.
 
     Attributes:
-        is_healthy: whether a node has answered the gateway's last report.
+        has_reported: whether a node has answered the gateway's last report.
         outcomes: the number of finished requests, by outcome.
     """
 
     def __init__(self, api: ASGIApp, ports: ASGIApp, sessions: Sessions, settings: Settings) -> None:
-        self.is_healthy = True
+        self.has_reported = True
         self.outcomes = dict.fromkeys(("ok", "invalid", *_OUTCOMES.values()), 0)
         self.admission = Admission(settings)
         self._api = api
@@ -70,6 +70,11 @@ class Guard:
         self._settings = settings
         self._names = HostNames(settings)
         self._durations = Histogram()
+
+    @property
+    def is_healthy(self) -> bool:
+        """Whether the gateway reaches a node."""
+        return self.has_reported and self._sessions.backend.is_connected
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer an HTTP request."""

@@ -13,6 +13,7 @@ from pydantic.dataclasses import dataclass
 
 from wetware.agents.answers import printable
 from wetware.gateway.caller import caller_of
+from wetware.kept.records import MAX_KEY_LENGTH
 
 __all__ = ["router"]
 
@@ -40,9 +41,9 @@ class Error:
 
 @dataclass(config=_NO_OTHER_FIELDS)
 class NewFork(_Body):
-    """`key` is any text that tells this fork from the sandbox's others."""
+    """`key` is a text that tells this fork from the sandbox's others."""
 
-    key: Annotated[str, Field(min_length=1)]
+    key: Annotated[str, Field(min_length=1, max_length=MAX_KEY_LENGTH)]
 
 
 @dataclass
@@ -70,7 +71,7 @@ class Added:
 
 @dataclass
 class Outcome:
-    """The result of a job or a function. Bytes are in base64, and other values that JSON lacks are text."""
+    """The result of a job or a function. Bytes are in base64. `value_repr` shows what is not plain data."""
 
     ok: bool
     reason: str

@@ -155,11 +155,13 @@ class HttpGateway:
             try:
                 await self._report(backend)
             except WetwareError as error:
-                if self._guard.is_healthy:
+                if self._guard.has_reported:
                     log.warning("the gateway reaches no node: %s", error)
-                self._guard.is_healthy = False
+                self._guard.has_reported = False
             else:
-                self._guard.is_healthy = True
+                if not self._guard.has_reported:
+                    log.warning("the gateway reaches a node again")
+                self._guard.has_reported = True
 
 
 def _tls_context(settings: Settings) -> ssl.SSLContext | None:

@@ -36,6 +36,10 @@ IDLE_SECONDS: Final = 30.0
 class Backend(Protocol):
     """The way to a node."""
 
+    @property
+    def is_connected(self) -> bool:
+        """False while it searches for another node."""
+
     async def ask(self, request: Callable[[Gateway], Awaitable[T]], /) -> T:
         """Send an idempotent request."""
 
@@ -46,6 +50,11 @@ class ClusterBackend:
     def __init__(self, client: ClusterClient) -> None:
         self._client = client
 
+    @property
+    def is_connected(self) -> bool:
+        """See `Backend`."""
+        return not self._client.connection.is_closed
+
     async def ask(self, request: Callable[[Gateway], Awaitable[T]], /) -> T:
         """See `Backend`."""
         return await self._client.repeat(
@@ -55,6 +64,8 @@ class ClusterBackend:
 
 class EmbeddedBackend:
     """Reaches a node in this process, through the capability that a client would get."""
+
+    is_connected = True
 
     def __init__(self, node: Node) -> None:
         self._gateway = Gateway(hook_of(node.features.tokens.gateway()))
@@ -86,7 +97,7 @@ class Sessions:
     """The sessions of the credentials that were used recently."""
 
     def __init__(self, backend: Backend) -> None:
-        self._backend = backend
+        self.backend = backend
         self._open: dict[Credential, OpenSession] = {}
         self._pending = 0
         self._problem = ""
@@ -98,7 +109,7 @@ class Sessions:
                 raise HttpError(503, "the gateway is checking too many tokens: retry later")
             self._pending += 1
             try:
-                client = await self._backend.ask(lambda gateway: TokenClient.open(gateway, credential))
+                client = await self.backend.ask(lambda gateway: TokenClient.open(gateway, credential))
             except InvalidTokenError:
                 raise
             except WetwareError as error:  # the request is not at fault, and its sender may be a stranger

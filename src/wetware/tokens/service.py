@@ -196,7 +196,13 @@ class TokenService:
         }
 
     async def _add_token(self, name: str, account: str, digest: str, verifier: str) -> str:
-        peer = self._policy.names.get(account) or PeerId.parse(account)
+        try:
+            peer = self._policy.names.get(account) or PeerId.parse(account)
+        except LocalError:
+            raise LocalError(
+                f"the account {account!r:.80} is neither a peer id nor a name in this node's policy: "
+                "correct it, or choose another node with --ns or --peer"
+            ) from None
         if self._policy.grant_of(peer) is None:
             raise LocalError(f"the policy does not admit the account {peer}: choose one with --account")
         if not re.fullmatch(r"[0-9a-f]{64}", digest):

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from wetware.errors import LocalError
 from wetware.leashes.approvals.server import QUESTIONS_GRANT, RemoteQuestions
 from wetware.leashes.approvals.sources import AddresseeFilter
 from wetware.schema.questions_capnp import Questions
@@ -110,9 +111,13 @@ class TokenWork:
 
     async def answer_approval(self, request: str, answer: object) -> None:
         """Answer a request that is addressed to the account."""
-        if not await AddresseeFilter(RemoteQuestions(self._questions), self._is_own_name).answer(
-            request, answer
+        source = AddresseeFilter(RemoteQuestions(self._questions), self._is_own_name)
+        # Any other answer, even "yes", would deny the request for good.
+        if not isinstance(answer, bool) and any(
+            each.approval and each.id == request for each in await source.list()
         ):
+            raise LocalError(f"the request {request!r:.200} needs a decision: answer with true or false")
+        if not await source.answer(request, answer):
             raise NotFoundError(f"the request {request!r:.200} is not open: list the open ones")
 
 
