@@ -237,6 +237,8 @@ def test_command_lines(index, monkeypatch, line, code, text):
     monkeypatch.setitem(
         sys.modules, "wetware.guest", SimpleNamespace(host=SimpleNamespace(IN_SUBPROCESS=False))
     )
+    patches = SimpleNamespace(SITE_PACKAGES=None, use_site_packages=None)  # none of these lines installs
+    monkeypatch.setitem(sys.modules, "wetware.guest.runner.package_patches", patches)
     run = runpy.run_path(str(files("wetware") / "guest/pip_command.py"))["run"]
     monkeypatch.chdir(index)
     with monkeypatch.context() as patch:
