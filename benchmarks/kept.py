@@ -100,7 +100,7 @@ def wait_until_quiet(pid):
     for _ in range(sized(100, 0)):
         cpu = cpu_seconds(pid)
         time.sleep(5)
-        if cpu_seconds(pid) - cpu < 0.2:
+        if cpu_seconds(pid) - cpu < 0.5:
             return
 
 

@@ -73,6 +73,16 @@ async def test_creating_and_forking_can_be_repeated_and_forks_are_independent(tm
 
 
 @pytest.mark.slow
+async def test_sys_exit_ends_only_the_snippet_also_after_waking(tmp_path):
+    async with kept_cluster(tmp_path) as cluster:
+        box = await new_sandbox(await sandboxes_of(cluster), "import sys; x = 1")
+        await box.pause()
+        result = await box.run("x += 1; sys.exit(3)")
+        assert (result.ok, result.stderr.splitlines()[-1], box.notice) == (False, "SystemExit: 3", "")
+        assert (await box.run("x")).value == 2
+
+
+@pytest.mark.slow
 async def test_isolated_fork_waits_for_its_worker(tmp_path, monkeypatch):
     assign = Workers._assign_workers
     async with kept_cluster(tmp_path) as cluster:
@@ -140,7 +150,7 @@ async def test_sandbox_whose_process_ends_continues_from_its_checkpoint_and_says
             box = await new_sandbox(await sandboxes_of(cluster), "x = 1")
             while not (await box.info()).saved:  # noqa: ASYNC110 - there is no event for it
                 await asyncio.sleep(0.01)
-        assert (await box.run("x = 2; raise SystemExit(3)")).exit_code == 3
+        assert (await box.run("import os; x = 2; os._exit(3)")).exit_code == 3
         assert "last saved state" in box.notice
         assert ((await box.run("x")).value, box.notice) == (1, "")
         cluster.nodes[0].find(cluster.nodes[0].ps()[0].pid).kill()

@@ -11,11 +11,13 @@ from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
 from tenant_cluster import TENANT
 
+from wetware.base.secret_files import write_private
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.kept.node.index import SandboxIndex
 from wetware.kept.node.ledger import Address, Record
 from wetware.kept.records import new_id
 from wetware.sandbox.snapshots.session_store import SessionStore
+from wetware.services.blobs import incoming
 from wetware.services.blobs.usage import AccountUsage
 
 pytestmark = PYTHON_GUESTS
@@ -109,6 +111,12 @@ async def test_sandbox_that_cannot_be_saved_keeps_its_state(tmp_path, monkeypatc
             for request in box.pause, box.fork:
                 with pytest.raises(BrokenError, match="No space left"):
                     await request()
+        with monkeypatch.context() as patch:
+            patch.setattr(
+                incoming, "write_private", lambda *_, **how: write_private(tmp_path / "no/f", b"", **how)
+            )
+            with pytest.raises(BrokenError, match=r"^cannot save the sandbox: [^/]*$"):  # no path of the node
+                await box.pause()
         usage = AccountUsage(size=1 << 30)
         monkeypatch.setattr(AccountUsage, "additional_bytes", lambda *_: 1)
         monkeypatch.setattr((await cluster.blob_store()).accounts, "for_account", lambda _: usage)

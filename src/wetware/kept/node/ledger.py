@@ -75,8 +75,10 @@ def saving() -> Iterator[None]:
     """Report a failure of the disk or of memory as a `BrokenError`, without the node's paths."""
     try:
         yield
-    except OSError as error:
-        raise BrokenError(f"cannot save the sandbox: {error.strerror}; check the node's disk") from error
+    except (OSError, LocalError) as error:
+        if not isinstance(cause := error.__cause__ if isinstance(error, LocalError) else error, OSError):
+            raise
+        raise BrokenError(f"cannot save the sandbox: {cause.strerror}; check the node's disk") from error
 
 
 class Address(NamedTuple):

@@ -162,7 +162,9 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                         running = box.python.run(
                             code.decode(errors="surrogatepass"),
                             stdin=given,
-                            values=dict(plain_data.decode(variables)) if variables else None,
+                            values=dict(
+                                plain_data.decode(variables) if variables else (), __survive_exit__=True
+                            ),
                             files={
                                 name.decode(errors="surrogatepass"): each for name, each in contents.items()
                             },
