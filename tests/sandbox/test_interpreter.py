@@ -192,3 +192,11 @@ async def test_event_loop_runs_one_more_iteration_after_a_snippet_that_awaits(no
         assert (await python.run("seen")).value == ["snippet", "task", "again", "timer"]
         stopped = await python.run("asyncio.get_running_loop().stop()\nawait asyncio.Event().wait()")
         assert "RuntimeError: Event loop stopped before Future completed." in stopped.stderr
+
+
+async def test_invalid_file_name_leaves_the_session_alive(node):
+    async with node.interpreter(values={"a": 1}) as python:
+        for name in "../x", "", "./":
+            with pytest.raises(LocalError, match="invalid file name"):
+                await python.run("a", files={name: ""})
+        assert (await python.run("a", files={"/..x": ""})).value == 1

@@ -16,6 +16,7 @@ from pathlib import PurePath
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypedDict, Unpack
 
 from wetware.base import snippet_request
+from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.base.keyword_arguments import check_names
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.capnp.client import Client
@@ -366,7 +367,11 @@ def as_bytes(content: object, argument: str = "stdin") -> bytes:
 
 
 def files_as_bytes(files: Mapping[str, object] | None) -> dict[str, bytes]:
-    """Convert the contents of a `files` argument to bytes."""
+    """Convert the contents of a `files` argument to bytes. Raises `LocalError`."""
+    for name in map(str, files or ()):
+        # The host refuses such a name too, but only by ending the session.
+        if ".." in (parts := {*name.removeprefix(DATA_FILE_PREFIX).split("/")}) or parts <= {"", "."}:
+            raise LocalError(f"invalid file name {name[:80]!r}: use a path without '..', such as 'in/a.csv'")
     return {name: as_bytes(content, f"files[{name!r}]") for name, content in (files or {}).items()}
 
 
