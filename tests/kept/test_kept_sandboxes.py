@@ -83,6 +83,15 @@ async def test_sys_exit_ends_only_the_snippet_also_after_waking(tmp_path):
 
 
 @pytest.mark.slow
+async def test_file_that_does_not_fit_in_a_result_stays_in_the_sandbox(tmp_path, monkeypatch):
+    monkeypatch.setattr("wetware.kept.node.sandbox_server._MAX_RESULT_FILE_BYTES", 500)
+    async with kept_cluster(tmp_path) as cluster:
+        box = await new_sandbox(await sandboxes_of(cluster))
+        result = await box.run("open('a', 'wb').write(bytes(600)); open('b', 'w').write('small')")
+        assert (result.files, await box.files.read("a")) == ({"b": b"small"}, bytes(600))
+
+
+@pytest.mark.slow
 async def test_isolated_fork_waits_for_its_worker(tmp_path, monkeypatch):
     assign = Workers._assign_workers
     async with kept_cluster(tmp_path) as cluster:

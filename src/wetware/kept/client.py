@@ -199,6 +199,7 @@ class KeptSandbox:
         """Run a snippet, like `Interpreter.run`. `timeout` cannot exceed a deadline that the template sets.
 
         `on_output` is a sync or async function. It gets the name of a stream and its next bytes.
+        The result has at most 32 MiB of the changed files: read the others with `files`.
         """
         if not isinstance(source, str):
             raise LocalError(f"the source must be text, not {type(source).__name__}")

@@ -38,6 +38,8 @@ if TYPE_CHECKING:
 __all__ = ["KeptSandboxServer"]
 
 _MAX_ARGUMENT_BYTES: Final = 4 << 20
+_MAX_RESULT_FILE_BYTES: Final = 32 << 20
+"""Keeps an outcome within the size of a message."""
 _ITEM_OVERHEAD_BYTES: Final = 64
 _SINK_SECONDS: Final = 30.0
 
@@ -326,12 +328,19 @@ def _bounded(what: str, parts: Iterable[memoryview], allowed: int) -> list[bytes
 
 def _outcome_fields(result: Result, notice: str) -> wire.Outcome_Fields:
     shown = {"value": result.value, "repr": result.value_repr, "display": result.display}
+    files: list[wire.File_Fields] = []
+    left = _MAX_RESULT_FILE_BYTES
+    for name, content in result.files.items():
+        encoded = name.encode(errors="surrogatepass")
+        if (size := len(encoded) + len(content) + _ITEM_OVERHEAD_BYTES) <= left:
+            files.append({"name": encoded, "content": content})
+            left -= size
     return {
         "stdout": result.stdout_bytes,
         "stderr": result.stderr_bytes,
         "reason": exit_reason_fields(result.reason),
         "shown": plain_data.encode(shown, large_numbers=True),
-        "files": [{"name": n.encode(errors="surrogatepass"), "content": c} for n, c in result.files.items()],
+        "files": files,
         "cpu": result.cpu,
         "memory": result.memory,
         "seconds": result.seconds,
