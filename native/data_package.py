@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 from builder import wheel_file
 from builder.precompile import bytecode_of, native_code_of, prepared_libraries_of
 from builder.prerequisites import check_prerequisites
-from builder.program_package import DESCRIPTION, SHELL_GROUP, program_files, program_licenses
+from builder.program_package import DESCRIPTION, SHELL_GROUP, build_programs, program_files, program_licenses
 from builder.recipe import NATIVE, read_recipes, with_dependencies
 from builder.steps import build, is_up_to_date, wheels_of
 from builder.system import BuildError, exit_on_failure, say
@@ -182,12 +182,13 @@ def main(arguments: list[str]) -> None:
     for group in groups:
         members = [recipe for recipe in recipes.values() if recipe.group == group]
         steps = with_dependencies([each.name for each in members], recipes)
+        if group == SHELL_GROUP:
+            build_programs([] if options.skip_build else steps, recipes, workspace)
+            write_shell(options.output, steps, workspace)
+            continue
         for number, recipe in enumerate([] if options.skip_build else steps, 1):
             say(f"group {group}, recipe {number} of {len(steps)}: {recipe.name}")
             build(recipe, recipes, workspace)
-        if group == SHELL_GROUP:
-            write_shell(options.output, steps, workspace)
-            continue
         wheels = sorted({path for each in members for path in wheels_of(each, workspace)} - set(base_wheels))
         for path in [path for path in wheels if not path.exists()]:
             say(f"warning: {path.name} has not been built, and is left out")

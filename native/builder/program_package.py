@@ -11,12 +11,13 @@ Most of the programs are under the GPL, so the wheel also contains everything th
 from __future__ import annotations
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
 from builder.download import download
 from builder.precompile import portable_code
 from builder.recipe import NATIVE
-from builder.steps import licenses_of
+from builder.steps import build, licenses_of
 from builder.system import BuildError, files_in, say
 from builder.workspace import Tree
 from wetware.wasm.loading.cid import Cid
@@ -29,10 +30,20 @@ if TYPE_CHECKING:
 SHELL_GROUP = "shell"
 DESCRIPTION = (
     "Summary: bash and Unix tools for the wetware sandbox, compiled to WebAssembly",
-    "License: GPL 3 (bash, grep, sed, diff), GPL 2 (busybox, tree), MIT and BSD (the others)",
+    "License: GPL 3 (GNU's programs), GPL 2 (busybox, tree, column), permissive licences (the others)",
 )
 BUILD_SCRIPTS = ("build.py", "wasi_compiler.py", "pyconfig.h", "python-headers.tar.xz")
 HOW_TO_BUILD = b"To build the programs, copy this folder and run: python native/build.py RECIPE\n"
+
+
+def build_programs(chosen: list[Recipe], recipes: dict[str, Recipe], workspace: Workspace) -> None:
+    """Build the libraries, and then two recipes at a time, because each has long steps that use one core."""
+    for recipe in chosen:
+        if not recipe.program:
+            build(recipe, recipes, workspace)
+    programs = [recipe for recipe in chosen if recipe.program]
+    with ThreadPoolExecutor(min(2, workspace.jobs)) as pool:
+        list(pool.map(lambda recipe: build(recipe, recipes, workspace), programs))
 
 
 def program_files(recipes: list[Recipe], workspace: Workspace) -> dict[str, bytes]:

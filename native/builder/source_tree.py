@@ -24,9 +24,9 @@ def source_fingerprint(recipe: Recipe) -> str:
     """Return a hash of everything that determines the prepared source."""
     folders = [recipe.folder, *(NATIVE / source.local for source in recipe.source if source.local)]
     files = [(name, path) for folder in folders for name, path in files_in(folder).items()]
-    return fingerprint(
-        recipe.source, [(name, sha256_of(path)) for name, path in files if name != "recipe.toml"]
-    )
+    hashes = [(name, sha256_of(path)) for name, path in files if name != "recipe.toml"]
+    # A `prepare.py` can select the sources from the commands.
+    return fingerprint(recipe.source, hashes, *(program.commands for program in recipe.program))
 
 
 def _unpack(archive: Path, source: Source, scratch: Path) -> Path:

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 // The modes, owners and times of files. The only user owns them all.
+#include <utime.h>
 #include <wasi/libc-nocwd.h>
 
 #include "layer.h"
@@ -17,7 +18,7 @@ static int to_stat(const __wasi_filestat_t *from, struct stat *to) {
         .st_uid = USER_ID,
         .st_gid = USER_ID,
         .st_size = from->size,
-        .st_blksize = BLOCK_BYTES,
+        .st_blksize = TRANSFER_UNIT,
         .st_blocks = (from->size + BLOCK_BYTES - 1) / BLOCK_BYTES * (BLOCK_BYTES / 512),
         .st_atim = to_timespec(from->atim),
         .st_mtim = to_timespec(from->mtim),
@@ -51,9 +52,14 @@ int faccessat(int directory, const char *path, int wanted, int flags) {
 
 int access(const char *path, int wanted) { return faccessat(AT_FDCWD, path, wanted, 0); }
 
-int chmod(const char *path, mode_t mode) {
-    return posix_result(*path ? host_file_chmod(AT_FDCWD, path, strlen(path), mode & 07777) : ENOENT);
+int fchmodat(int directory, const char *path, mode_t mode, int flags) {
+    struct stat found;
+    if (flags & AT_SYMLINK_NOFOLLOW && fstatat(directory, path, &found, flags) == 0 && S_ISLNK(found.st_mode))
+        return posix_result(ENOTSUP);
+    return posix_result(*path ? host_file_chmod(directory, path, strlen(path), mode & 07777) : ENOENT);
 }
+
+int chmod(const char *path, mode_t mode) { return fchmodat(AT_FDCWD, path, mode, 0); }
 
 int fchmod(int fd, mode_t mode) { return posix_result(host_file_chmod(fd, "", 0, mode & 07777)); }
 
@@ -80,6 +86,10 @@ int fchown(int fd, uid_t user, gid_t group) { return keep_owner(user, group); }
 
 int utimensat(int directory, const char *path, const struct timespec times[2], int flags) {
     return __wasilibc_nocwd_utimensat(directory, path, times, flags);
+}
+
+int utime(const char *path, const struct utimbuf *times) {
+    return utimensat(AT_FDCWD, path, times ? (struct timespec[]){{times->actime}, {times->modtime}} : NULL, 0);
 }
 
 int utimes(const char *path, const struct timeval times[2]) {

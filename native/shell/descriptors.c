@@ -4,7 +4,13 @@
 
 #include "layer.h"
 
-#define TRANSFER_UNIT 65536 // the host's limits are multiples of this
+// A shell defines this as true: its exit code is that of its last command.
+__attribute__((weak)) bool ww_survives_write_errors = false;
+
+static struct lost_output {
+    int error;     // of the first write that failed
+    bool reported; // the program has written to stderr since then
+} lost_output;
 
 ssize_t readv(int fd, const struct iovec *parts, int count) {
     size_t done;
@@ -34,7 +40,21 @@ ssize_t writev(int fd, const struct iovec *parts, int count) {
     size_t done;
     if (count == 2 && parts[1].iov_len == 0) // as in each fflush; the host is faster with one part
         count = 1;
-    return INTERRUPTIBLE(__wasi_fd_write(fd, (const __wasi_ciovec_t *)parts, count, &done)) ?: (ssize_t)done;
+    int result = INTERRUPTIBLE(__wasi_fd_write(fd, (const __wasi_ciovec_t *)parts, count, &done));
+    if (fd == STDERR_FILENO)
+        lost_output.reported = true;
+    else if (result && errno != EINTR && errno != EAGAIN && errno != EPIPE && !lost_output.error)
+        lost_output = (struct lost_output){.error = errno};
+    return result ?: (ssize_t)done;
+}
+
+// Many tools ignore a failed write, above all the last flush. None of them may then report success.
+int ww_checked_exit_code(int code) {
+    if (!lost_output.error || ww_survives_write_errors)
+        return code;
+    if (code == 0 || !lost_output.reported)
+        dprintf(STDERR_FILENO, "%s: write error: %s\n", program_invocation_short_name, strerror(lost_output.error));
+    return code ?: EXIT_FAILURE;
 }
 
 // The host may take only what fits into a pipe, but programs expect a blocking write to be complete.

@@ -15,6 +15,7 @@
 #define USER_ID 1000
 #define MAX_DESCRIPTORS 1024
 #define NS_PER_SECOND 1000000000ULL
+#define TRANSFER_UNIT 65536 // the host's limits on one read or write are multiples of this
 
 struct signal_state {
     struct sigaction actions[NSIG];
@@ -31,6 +32,7 @@ void ww_start_signals(void);
 void ww_start_streams(void);
 void ww_publish_actions(void);
 bool ww_should_restart(int error);
+int ww_checked_exit_code(int code);
 char *ww_heap_end(void);
 
 // Converts a host call's errno to the convention of POSIX.

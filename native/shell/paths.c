@@ -50,35 +50,59 @@ DIR *opendir(const char *path) {
     return directory;
 }
 
-int mkdir(const char *path, mode_t mode) {
-    if (posix_result(__wasi_path_create_directory(AT_FDCWD, path)))
+int mkdirat(int directory, const char *path, mode_t mode) {
+    if (posix_result(__wasi_path_create_directory(directory, path)))
         return -1;
     if ((mode | ww_process.umask) != 0777)
-        chmod(path, mode & ~ww_process.umask);
+        fchmodat(directory, path, mode & ~ww_process.umask, 0);
     return 0;
 }
 
-int mkfifo(const char *path, mode_t mode) {
-    return posix_result(host_file_mkfifo(AT_FDCWD, path, strlen(path), mode & 07777));
+int mkdir(const char *path, mode_t mode) { return mkdirat(AT_FDCWD, path, mode); }
+
+int mkfifoat(int directory, const char *path, mode_t mode) {
+    return posix_result(host_file_mkfifo(directory, path, strlen(path), mode & 07777));
 }
+
+int mkfifo(const char *path, mode_t mode) { return mkfifoat(AT_FDCWD, path, mode); }
 
 int mknod(const char *path, mode_t mode, dev_t device) {
     return S_ISFIFO(mode) ? mkfifo(path, mode) : posix_result(EPERM);
 }
 
-int rmdir(const char *path) { return posix_result(__wasi_path_remove_directory(AT_FDCWD, path)); }
-
-int unlink(const char *path) { return posix_result(__wasi_path_unlink_file(AT_FDCWD, path)); }
-
-int rename(const char *from, const char *to) { return __wasilibc_nocwd_renameat(AT_FDCWD, from, AT_FDCWD, to); }
-
-int link(const char *from, const char *to) { return __wasilibc_nocwd_linkat(AT_FDCWD, from, AT_FDCWD, to, 0); }
-
-int symlink(const char *target, const char *path) { return __wasilibc_nocwd_symlinkat(target, AT_FDCWD, path); }
-
-ssize_t readlink(const char *path, char *buffer, size_t size) {
-    return __wasilibc_nocwd_readlinkat(AT_FDCWD, path, buffer, size);
+int unlinkat(int directory, const char *path, int flags) {
+    return posix_result((flags & AT_REMOVEDIR ? __wasi_path_remove_directory : __wasi_path_unlink_file)(directory, path));
 }
+
+int rmdir(const char *path) { return unlinkat(AT_FDCWD, path, AT_REMOVEDIR); }
+
+int unlink(const char *path) { return unlinkat(AT_FDCWD, path, 0); }
+
+int remove(const char *path) { return unlink(path) == 0 ? 0 : errno == EISDIR ? rmdir(path) : -1; }
+
+int renameat(int from_directory, const char *from, int to_directory, const char *to) {
+    return __wasilibc_nocwd_renameat(from_directory, from, to_directory, to);
+}
+
+int rename(const char *from, const char *to) { return renameat(AT_FDCWD, from, AT_FDCWD, to); }
+
+int linkat(int from_directory, const char *from, int to_directory, const char *to, int flags) {
+    return __wasilibc_nocwd_linkat(from_directory, from, to_directory, to, flags);
+}
+
+int link(const char *from, const char *to) { return linkat(AT_FDCWD, from, AT_FDCWD, to, 0); }
+
+int symlinkat(const char *target, int directory, const char *path) {
+    return __wasilibc_nocwd_symlinkat(target, directory, path);
+}
+
+int symlink(const char *target, const char *path) { return symlinkat(target, AT_FDCWD, path); }
+
+ssize_t readlinkat(int directory, const char *path, char *buffer, size_t size) {
+    return __wasilibc_nocwd_readlinkat(directory, path, buffer, size);
+}
+
+ssize_t readlink(const char *path, char *buffer, size_t size) { return readlinkat(AT_FDCWD, path, buffer, size); }
 
 int chdir(const char *path) { return posix_result(*path ? host_cwd_set(AT_FDCWD, path, strlen(path)) : ENOENT); }
 
@@ -120,5 +144,14 @@ char *mktemp(char *name) {
 int mkostemp(char *name, int flags) { return randomize(name) ?: open(name, flags | O_RDWR | O_CREAT | O_EXCL, 0600); }
 
 int mkstemp(char *name) { return mkostemp(name, 0); }
+
+FILE *tmpfile(void) {
+    char name[] = "/tmp/tmpXXXXXX";
+    int fd = mkstemp(name);
+    if (fd < 0)
+        return NULL;
+    unlink(name);
+    return fdopen(fd, "w+");
+}
 
 char *mkdtemp(char *name) { return randomize(name) || mkdir(name, 0700) ? NULL : name; }

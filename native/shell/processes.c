@@ -62,7 +62,7 @@ static _Noreturn void return_from_vfork(void) {
 
 void _Exit(int code) {
     if (!ww_in_vfork)
-        __wasi_proc_exit(code & 255);
+        __wasi_proc_exit(ww_checked_exit_code(code & 255));
     host_proc_vfork_exit(code & 255);
     return_from_vfork();
 }

@@ -21,5 +21,5 @@ int __main_void(void) {
         return EX_OSERR;
     char *slash = strrchr(argv[0], '/');
     program_invocation_short_name = slash ? slash + 1 : argv[0];
-    return __main_argc_argv(count, argv) & 255;
+    exit(__main_argc_argv(count, argv));
 }

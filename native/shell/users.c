@@ -39,6 +39,7 @@ int getgrouplist(const char *user, gid_t group, gid_t *list, int *size) {
 
 static uid_t id_of(const char *name) { return !strcmp(name, "root") ? 0 : !strcmp(name, "user") ? USER_ID : -1; }
 
+char *getlogin(void) { return users[1].pw_name; }
 struct passwd *getpwuid(uid_t id) { return id == 0 ? &users[0] : id == USER_ID ? &users[1] : NULL; }
 struct passwd *getpwnam(const char *name) { return getpwuid(id_of(name)); }
 struct passwd *getpwent(void) { return next_user < 2 ? &users[next_user++] : NULL; }

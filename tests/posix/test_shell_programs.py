@@ -1,5 +1,6 @@
 """The POSIX layer in native/shell/, and what the recipes change in bash and the tools."""
 
+import shutil
 import subprocess
 
 import pytest
@@ -52,6 +53,19 @@ COMMANDS = {
         "date -ud '2024-02-28 +2 days' +%F; date -ud 2024-01-01T03:00:00+02:00 +%T": "2024-03-01 01:00:00",
         "seq -f %02g 2 | sort --reverse | split -d -l1; cat x00": "02",
         """echo '{"a": "xy"}' | jq -r '.a | sub("x"; "z")'""": "zy",
+        "seq 2 >f; join f f; sort f f | uniq -D; numfmt --to=iec 2048": "1 2 1 1 2 2 2.0K",
+    },
+    "programs": {
+        "printf 'a: b\\n\\t@echo $(shell cat b)\\nb:\\n\\t@echo x >$@\\n' >Makefile; make -j2": "x",
+        "echo [1] >j; gzip -k j; file -b --mime-type j j.gz 2>&1": "application/json application/gzip",
+        "sqlite3 d 'create table t(a); insert into t values (1), (2)'; sqlite3 d 'select sum(a) from t'": "3",
+        "printf 'a,b\\nccc,d\\n' | column -ts, | tr ' ' _": "a____b ccc__d",
+        "echo a >f; gzip -k f; zgrep a f f.gz; zip -q z f; unzip -p z.zip; xz -1 <f | unxz": "f:a f.gz:a a a",
+        "echo é | iconv -t latin1 | od -An -tx1; echo é | iconv -t ascii; echo $?": "e9 0a 1",
+        "mkdir d; echo a >d/f; echo b | diff d/f - | patch -sd d f; cat d/f": "b",
+        "touch d; mv -v d e": "renamed 'd' -> 'e'",
+        "seq 3 | xargs -n1 test 1 !=; echo $?; xargs missing </dev/null; echo $?": "123 127",
+        "A=1 envsubst <<<'$A' | less": "1",
     },
 }
 
@@ -74,11 +88,30 @@ async def test_commands_print_what_they_do_on_linux(session, subject):
 @pytest.mark.parametrize("subject", COMMANDS)
 def test_the_expected_output_is_that_of_native_programs(tmp_path, subject):
     environment = {"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8", "TMPDIR": str(tmp_path)}
+    absent = {name for name in shell_commands() if not shutil.which(name, path=environment["PATH"])}
     for command, expected in COMMANDS[subject].items():
-        if "jq" not in command:  # most machines lack it
+        if absent.isdisjoint(command.split()):
             argv = ["bash", "-c", f"cd $(mktemp -d); {command}"]
             result = subprocess.run(argv, env=environment, capture_output=True, text=True, check=False)
             assert result.stdout.split() == expected.split(), command
+
+
+@pytest.mark.slow
+async def test_a_tool_fails_with_the_reason_if_the_disk_is_full(session):
+    await session.commands.run(
+        "seq 3000 >/tmp/in; : >out; cat /dev/zero >full; while echo; do :; done >>full"
+    )
+    for tool in ("awk 1", "sort", "cut -c1-", "seq 3000", "tee", "rev", "xxd", "bc", "jq .", "sed p", "gzip"):
+        result = await session.commands.run(f"{tool} </tmp/in >out")
+        assert result.exit_code, tool
+        assert "No space left on device" in result.stderr, tool
+    assert (await session.commands.run("echo a >out || echo handled")).exit_code == 0
+
+
+@pytest.mark.slow
+async def test_date_warns_that_it_ignores_a_time_zone(session):
+    assert "no time zone 'Asia/Tokyo'" in (await session.commands.run("TZ=Asia/Tokyo date")).stderr
+    assert not (await session.commands.run("TZ=UTC date; date -u")).stderr
 
 
 @pytest.mark.slow

@@ -14,6 +14,7 @@
 int shell_main(int, char **, char **);
 
 size_t ww_stream_buffer_bytes = 0;
+_Bool ww_survives_write_errors = 1;
 
 int main(int argc, char **argv) { return shell_main(argc, argv, environ); }
 

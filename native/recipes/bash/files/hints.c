@@ -10,16 +10,12 @@ static const struct {
     {" pip pip3 uv conda poetry ", "Python packages are chosen when the sandbox is created"},
     {" apt apt-get apk yum dnf brew ", "programs cannot be installed; `ls /usr/bin` lists the commands"},
     {" sudo su ", "there is only one user, so run the command directly"},
-    {" cc gcc g++ clang make cmake cargo rustc go java node npm npx perl ruby php ", "use python, bash or awk"},
+    {" cc gcc g++ clang cmake cargo rustc go java node npm npx perl ruby php ", "use python, bash or awk"},
     {" vi vim nano emacs ", "edit files with `sed -i`, `patch` or a here-document"},
-    {" less more ", "use cat, head or tail"},
     {" rg ag ack ", "use `grep -rn`"},
     {" fd locate ", "use find"},
     {" ps top pgrep pkill killall ", "use `jobs -l` and kill"},
-    {" file ", "use stat, or `xxd FILE | head`"},
-    {" column join numfmt iconv ", "use awk or python"},
     {" df free ", "the sandbox's limits decide how much space there is; `du` shows what files use"},
-    {" zip ", "use `python -m zipfile -c ARCHIVE FILES`"},
     {" pytest ", "use `python -m pytest`, if the sandbox has that package"},
 };
 
