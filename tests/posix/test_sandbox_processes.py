@@ -151,7 +151,7 @@ os.chmod("bin/tool", 0o755)
         ("f() { f | f & }; f; while :; do :; done", "fork: Cannot allocate memory"),
         ("yes > file", "No space left"),
         ("yes > /tmp/file", "No space left"),
-        ("cat /dev/zero | sort", "memory limit"),
+        ("cat /dev/zero | sort", "sort: memory exhausted"),
     ],
 )
 async def test_runaway_command_ends_at_a_limit_while_others_go_on(node, isolation, command, message):
