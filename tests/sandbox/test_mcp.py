@@ -3,11 +3,13 @@
 import asyncio
 import os
 import sys
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Node
+from wetware.cli.mcp import mcp as mcp_command
 from wetware.mcp import server as mcp_server
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.wasi.setup import Directory
@@ -164,6 +166,15 @@ async def test_ww_mcp_has_limits_for_each_step_and_for_the_session():
         assert "A whole session has 50.0 s of CPU time." in tool.description
         assert "can add only tabulate" in tool.description
         assert "cpu" in (await called(client, "while True: pass"))["end"].lower()
+
+
+@pytest.mark.parametrize(("flags", "isolation"), [([], None), (["--isolated"], "process")])
+def test_ww_mcp_can_isolate_its_sessions(monkeypatch, flags, isolation):
+    server = Mock(return_value=AsyncMock())
+    monkeypatch.setattr(mcp_server, "server", server)
+    monkeypatch.setenv("WW_HINTS_FOR", "")  # the command sets it
+    mcp_command.main(flags, standalone_mode=False)
+    assert server.call_args.kwargs.get("isolation") == isolation
 
 
 async def test_new_session_replaces_the_first_that_becomes_idle(node, monkeypatch):

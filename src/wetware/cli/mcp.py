@@ -29,6 +29,7 @@ __all__ = ["mcp"]
 )
 @click.option("--import", "imports", multiple=True, help="A module to preload for all snippets. Repeatable.")
 @click.option("--keep", is_flag=True, help="Save sessions and resume them after a restart (see ww session).")
+@click.option("--isolated", is_flag=True, help="Run each session in its own operating-system process.")
 @dir_option
 @network_options
 @leash_option
@@ -41,6 +42,7 @@ def mcp(
     installable: tuple[str, ...],
     imports: tuple[str, ...],
     keep: bool,
+    isolated: bool,
     dir: tuple[Grant, ...],  # noqa: A002 - as `run`
     **options: Any,
 ) -> SilentResult:
@@ -75,6 +77,8 @@ def mcp(
             limits = Limits.of(limit_arguments_from_options(options))
             given: Any = {"packages": package, "dirs": dirs, "limits": limits, "http": http, "tcp": tcp}
             given |= {"step_limits": step_limits, "installable": installable}
+            if isolated:
+                given["isolation"] = "process"
             if imports:
                 given["imports"] = imports
             if objects:

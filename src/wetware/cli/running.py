@@ -44,7 +44,11 @@ def run_to_completion(request: RunRequest) -> RunResult:
 
 def _slow_load_reason(program: Path | bytes, name: str) -> str:
     """Return why loading the program is slow, or "" if there is no specific reason."""
-    if isinstance(program, Path) and (program.suffix in {".py", ".pyz"} or program.is_dir()):
+    if isinstance(program, Path):
+        is_python = program.suffix in {".py", ".pyz"} or program.is_dir()
+    else:
+        is_python = program.startswith(b"PK")  # an archive: a shell command, or a script with its packages
+    if is_python:
         from wetware.wasm.python.runner import is_interpreter_building
 
         if not is_interpreter_building():
