@@ -26,7 +26,7 @@ jobs:
       fail-fast: false
       matrix:
         suite: ${{ fromJSON(needs.suites.outputs.names) }}
-        exclude: [suite: native, suite: sandbox] # the job `packages` runs these
+        exclude: [suite: native, suite: posix, suite: sandbox] # the job `packages` runs these
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     container: # as for the integration job in tests.yml
@@ -70,7 +70,7 @@ jobs:
           apt-get install --yes $(PYTHONPATH=native python3 -c 'from builder.recipe import read_recipes
           print(*{name for recipe in read_recipes().values() for name in recipe.programs})')
       - run: python3 make.py data all
-      - run: python3 make.py slow native sandbox
+      - run: python3 make.py slow native posix sandbox
 
   newest:
     runs-on: ubuntu-24.04
