@@ -198,3 +198,8 @@ async def test_long_repr_says_what_was_omitted(node):
     assert (shown[0], shown[-1]) == ("a", "z")
     assert "[... 10052 characters omitted ...]" in shown
     assert len(shown) <= 10_000
+
+
+async def test_runner_does_not_hide_a_module_named_app(node):
+    source = f"{PRELUDE}os.chdir('/'); import app\n[app.N, python('-c', 'import app; print(app.N)').stdout]"
+    assert await value_of(node, source, files={"app.py": "N = 1"}) == [1, "1\n"]

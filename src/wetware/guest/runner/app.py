@@ -531,6 +531,7 @@ def _finish_building() -> None:
         return
     random.seed = _seed_random
     logging._startTime = _LazyLoggingStartTime()  # type: ignore[attr-defined]  # noqa: SLF001 - there is no other way
+    sys.modules["wetware.guest.runner.app"] = sys.modules.pop(__name__)  # users have their own `app.py`
     sys.dont_write_bytecode = True
     sys.path[:] = []  # drop the paths of the build machine
     os.environ.clear()
