@@ -89,6 +89,7 @@ async def test_file_that_does_not_fit_in_a_result_stays_in_the_sandbox(tmp_path,
         box = await new_sandbox(await sandboxes_of(cluster))
         result = await box.run("open('a', 'wb').write(bytes(600)); open('b', 'w').write('small')")
         assert (result.files, await box.files.read("a")) == ({"b": b"small"}, bytes(600))
+        assert "omits 1 of the changed files" in result.stderr
 
 
 @pytest.mark.slow

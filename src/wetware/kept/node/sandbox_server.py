@@ -335,9 +335,15 @@ def _outcome_fields(result: Result, notice: str) -> wire.Outcome_Fields:
         if (size := len(encoded) + len(content) + _ITEM_OVERHEAD_BYTES) <= left:
             files.append({"name": encoded, "content": content})
             left -= size
+    stderr = result.stderr_bytes
+    if omitted := len(result.files) - len(files):
+        stderr += (
+            f"wetware: the result omits {omitted} of the changed files, because it has room for "
+            f"{_MAX_RESULT_FILE_BYTES >> 20} MiB: read them from the sandbox\n"
+        ).encode()
     return {
         "stdout": result.stdout_bytes,
-        "stderr": result.stderr_bytes,
+        "stderr": stderr,
         "reason": exit_reason_fields(result.reason),
         "shown": plain_data.encode(shown, large_numbers=True),
         "files": files,
