@@ -13,7 +13,21 @@ from guests_fixtures import NEEDS_PYTHON_GUESTS, PYTHON_GUESTS
 ROOT = Path(__file__).parent.parent
 DOCUMENTS = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").glob("**/*.md")])
 FENCE = re.compile(r"^```(\S*)( run)?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-LANGUAGES = {"python", "sh", "console", "text", "json", "mermaid", "toml", "ini", "c", "yaml", "{eval-rst}"}
+LANGUAGES = {
+    "python",
+    "sh",
+    "console",
+    "text",
+    "json",
+    "mermaid",
+    "toml",
+    "ini",
+    "c",
+    "dockerfile",
+    "ts",
+    "yaml",
+    "{eval-rst}",
+}
 
 
 def blocks():
