@@ -90,7 +90,7 @@ def test_python_templates_pass_lint(tmp_path):
         f"c/{name}": text for name, text in project_files("c", "x").items()
     }
     sources = {name: text for name, text in files.items() if name.endswith(".py")}
-    assert len(sources) == 3
+    assert len(sources) == 4
     for name, text in sources.items():
         ast.parse(text)
         (tmp_path / name.replace("/", "_")).write_bytes(text)

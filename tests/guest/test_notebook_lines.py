@@ -2,26 +2,20 @@
 
 import subprocess
 import sys
-from types import ModuleType, SimpleNamespace
+from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
 
-import wetware.errors
+from wetware.guest.notebook import commands, translation
+from wetware.guest.runner.hints import hint
 
 
 @pytest.fixture
-def guest():
-    """Import the modules under test without their package's `__init__.py`, which works only in a guest."""
-    package = ModuleType("wetware.guest")
-    package.__path__ = [f"{wetware.__path__[0]}/guest"]
-    with patch.dict(
-        sys.modules, {"wetware.guest": package, "wetware.guest.processes": SimpleNamespace(spawning=None)}
-    ):
-        from wetware.guest.notebook import commands, translation
-        from wetware.guest.runner.hints import hint
-
-        yield SimpleNamespace(commands=commands, translate=translation.translate, hint=hint)
+def guest(monkeypatch):
+    """Provide the modules under test, as in a sandbox without subprocesses."""
+    monkeypatch.setattr(commands, "spawning", None)
+    return SimpleNamespace(commands=commands, translate=translation.translate, hint=hint)
 
 
 @pytest.fixture

@@ -67,6 +67,8 @@ def test_python_project_builds_runs_and_passes_its_tests(shell, tmp_path, python
         )
     done = shell(sys.executable, "-m", "unittest", "discover", "tests", cwd=project)
     assert "OK" in done.stderr, done.stderr
+    done = shell(sys.executable, "-m", "pytest", "-k", "sandbox_test", cwd=project)
+    assert "1 passed" in done.stdout, done.stdout
 
 
 def test_c_project_builds_runs_and_passes_its_tests(shell, tmp_path, c_program):

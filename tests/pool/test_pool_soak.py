@@ -43,7 +43,7 @@ async def disturb(path, nodes, ends, told, over):
                 await asyncio.sleep(FROZEN)
                 node.process.send_signal(signal.SIGCONT)
             else:
-                await node.process.communicate()
+                await node.process.wait()
                 nodes[number] = await StartedNode.start(path, "--meta", "n=x")
                 ends.push_async_callback(nodes[number].end)
             await asyncio.sleep(1.0)

@@ -2,13 +2,10 @@
 
 import asyncio
 import os
-import runpy
 import socket
 import subprocess
 import sys
 import threading
-from importlib.resources import files
-from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -17,6 +14,7 @@ from tiny_wheels import make_wheel
 
 from wetware import Node
 from wetware.errors import BrokenError, LocalError
+from wetware.guest import pip_command
 from wetware.sandbox import installer
 from wetware.sandbox.installer import Installer
 from wetware.wasm.python.wheels import Wheel, read_wheel
@@ -233,17 +231,10 @@ async def test_errors_of_the_index_stay_on_the_host(monkeypatch, caplog):
 def test_command_lines(index, monkeypatch, line, code, text):
     (index / "good.txt").write_text("# needed\nleaf >= 1  # why\n\nother; os_name == 'nt'\n")
     (index / "loop.txt").write_text("-r loop.txt")
-    # The package `wetware.guest` can only be imported in a guest.
-    monkeypatch.setitem(
-        sys.modules, "wetware.guest", SimpleNamespace(host=SimpleNamespace(IN_SUBPROCESS=False))
-    )
-    patches = SimpleNamespace(SITE_PACKAGES=None, use_site_packages=None)  # none of these lines installs
-    monkeypatch.setitem(sys.modules, "wetware.guest.runner.package_patches", patches)
-    run = runpy.run_path(str(files("wetware") / "guest/pip_command.py"))["run"]
     monkeypatch.chdir(index)
     with monkeypatch.context() as patch:
         patch.setattr(sys, "path", [*map(str, index.glob("leaf-*"))])
-        outcome = run(line.split())
+        outcome = pip_command.run(line.split())
     assert outcome[0] == code
     assert text in outcome[1]
 

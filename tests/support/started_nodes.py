@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import json
 import os
 import sys
 from pathlib import Path
@@ -10,52 +9,21 @@ from pathlib import Path
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
+from wetware.testing import NodeProcess
 
 WAIT_SECONDS = 60
 START = "from wetware.cli.main import main; main()"
 SOURCE = Path(__file__).parent.parent.parent / "src"
 
 
-class StartedNode:
-    """A node in a process of its own.
-
-    Attributes:
-        peer: its peer id.
-        process: the process.
-    """
+class StartedNode(NodeProcess):
+    """A node of this source tree, with exactly the given options."""
 
     @classmethod
     async def start(cls, path, *words, python=(sys.executable, "-c", START)):
         """Start a node. `python` is the command that runs `ww`."""
-        node = cls()
-        node.process = await asyncio.create_subprocess_exec(
-            *(*python, "start", "--json", *words),
-            stdout=asyncio.subprocess.PIPE,
-            env={
-                **os.environ,
-                "PYTHONPATH": str(SOURCE),
-                "WW_RUNTIME": str(path / "run"),
-                "WW_DATA": str(path / "data"),
-            },
-        )
-        line = json.loads(await node.process.stdout.readline())
-        assert line["event"] == "started", line
-        node.peer, node.address = line["peer"], line["address"]
-        return node
-
-    async def wait_for_joins(self, peers):
-        """Read the node's log until each of these peers has joined."""
-        missing = set(peers) - {self.peer}
-        while missing:
-            line = json.loads(await self.process.stdout.readline())
-            if line["event"] == "joined":
-                missing.discard(line["peer"])
-
-    async def end(self):
-        if self.process.returncode is None:
-            with contextlib.suppress(ProcessLookupError):
-                self.process.kill()
-        await self.process.communicate()
+        places = {"PYTHONPATH": str(SOURCE), "WW_RUNTIME": str(path / "run"), "WW_DATA": str(path / "data")}
+        return await cls.launch([*python, "start", "--json", *words], {**os.environ, **places})
 
 
 @contextlib.asynccontextmanager

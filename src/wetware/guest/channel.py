@@ -185,6 +185,7 @@ async def connect(protocol: Callable[[], P]) -> tuple[ChannelTransport, P]:
     Raises:
         LocalError: The program is already connected.
     """
+    host.require_sandbox()
     loop = asyncio.get_running_loop()
     if isinstance(loop, GuestLoop):
         loop.check_no_connection()

@@ -256,6 +256,7 @@ def _source_lines_of_waiting_tasks(tasks: set[asyncio.Task[Any]]) -> list[str]:
 
 
 _real_sleep: Final = time.sleep
+_real_time: Final = time.time
 
 
 def _sleep(seconds: Any, /) -> None:
@@ -295,6 +296,7 @@ def _mine() -> (
     _DurableFunctionState
 ):  # the host calls this by name, also in sessions that earlier versions saved
     if not _active_function:
+        host.require_sandbox()
         raise LocalError("this call works only inside a durable function: start one with `functions.start`")
     return _active_function[0]
 
@@ -328,6 +330,12 @@ async def go_on(answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
     Each answer is keyed by the number that `_DurableFunctionState.wait` returned for it.
     """
     return await _mine().run_until_blocked(answers, patience)
+
+
+def set_clock_ahead(seconds: float) -> None:
+    """Make `time.time` run ahead, for `wetware.testing`. The next turn then finds its timers expired."""
+    _mine()
+    time.time = lambda: _real_time() + seconds
 
 
 def result() -> Any:
@@ -453,6 +461,7 @@ async def ask(who: str, question: object) -> Any:
 
 async def sleep(duration: float | str | timedelta) -> None:
     """Sleep for a number of seconds, a `timedelta`, or a duration such as "3 days"."""
+    host.require_sandbox()
     await asyncio.sleep(_to_seconds(duration))
 
 

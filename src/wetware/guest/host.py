@@ -1,6 +1,6 @@
 """Python wrappers for the host functions that a guest imports (`runner/guest.wit`).
 
-This module can be imported only inside a guest.
+Outside a sandbox, they raise `OutsideSandboxError`.
 """
 
 from __future__ import annotations
@@ -9,9 +9,34 @@ import errno
 import json
 import operator
 import os
+import sys
 from typing import TYPE_CHECKING, Final, TypedDict
 
 from wetware.base.data_file_names import DATA_FILE_PREFIX
+from wetware.errors import LocalError
+
+_IN_SANDBOX: Final = sys.platform == "wasi"
+
+
+class OutsideSandboxError(LocalError):
+    """The guest SDK was called by a program that is not running in a sandbox."""
+
+
+def require_sandbox() -> None:
+    """Raise `OutsideSandboxError` unless this program is a guest."""
+    if not _IN_SANDBOX:
+        raise OutsideSandboxError(
+            "this call of `wetware.guest` works only inside a sandbox: "
+            "run the program with `ww run`, or test it with `wetware.testing`"
+        )
+
+
+class _MissingHost:
+    def __getattr__(self, name: str) -> None:
+        if not name.startswith("_"):  # tools probe for names such as `__wrapped__`
+            require_sandbox()
+        raise AttributeError(name)
+
 
 if TYPE_CHECKING:
 
@@ -64,6 +89,8 @@ if TYPE_CHECKING:
 
     _host = _Host()
     _threads = _Threads()
+elif not _IN_SANDBOX:
+    _host = _threads = _MissingHost()
 else:
     from wit_world.imports import host as _host
     from wit_world.imports import threads as _threads
@@ -83,6 +110,7 @@ __all__ = [
     "STDIN_READABLE",
     "WRITABLE",
     "WRITE_REFUSED",
+    "OutsideSandboxError",
     "ProcessStart",
     "call_object",
     "cancel_call",
@@ -110,6 +138,7 @@ __all__ = [
     "read_input",
     "read_request",
     "release_context",
+    "require_sandbox",
     "reset_preopened_directories",
     "serve",
     "set_interrupt_signal",

@@ -28,6 +28,7 @@ from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Connection, Vat
 from wetware.errors import LocalError, WetwareError
 from wetware.guest.direct_calls import fail_open_calls
+from wetware.guest.host import require_sandbox
 from wetware.guest.host_objects import GrantedObject, ObjectClient, resolve_granted_object
 from wetware.guest.link import GuestLink
 from wetware.guest.loop import GuestLoop
@@ -304,6 +305,7 @@ async def _share_login() -> None:
 async def _log_in(seconds: float) -> Host:
     loop = cast("GuestLoop", asyncio.get_running_loop())
     if not _connection:
+        require_sandbox()
         # The host is local, so keep-alive pings are unnecessary.
         vat = Vat(options=Options(keep_alive=0))
         _connection.append(vat.over(lambda *how: GuestLink(loop, *how)))

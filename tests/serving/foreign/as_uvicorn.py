@@ -4,23 +4,16 @@ It joins both ends in one interpreter: the node's connection, and the guest side
 """
 
 import asyncio
-import sys
-import types
 from collections import Counter, deque
 
-sys.modules["wit_world"] = types.ModuleType("wit_world")  # stubs the host interface of guests
-sys.modules["wit_world.imports"] = types.ModuleType("wit_world.imports")
-sys.modules["wit_world"].imports = sys.modules["wit_world.imports"]
-sys.modules["wit_world.imports"].host = sys.modules["wit_world.imports"].threads = types.SimpleNamespace()
+from uvicorn.protocols.http import httptools_impl
 
-from uvicorn.protocols.http import httptools_impl  # noqa: E402 - those above stand in for the host
-
-from wetware.guest.serving import server  # noqa: E402
-from wetware.guest.serving.stream import RequestStream  # noqa: E402
-from wetware.serving.connection import HttpConnection  # noqa: E402
-from wetware.serving.settings import Serve  # noqa: E402
-from wetware.serving.wire.records import REQUEST, WEBSOCKET_OPEN  # noqa: E402
-from wetware.serving.worker import Worker  # noqa: E402
+from wetware.guest.serving import server
+from wetware.guest.serving.stream import RequestStream
+from wetware.serving.connection import HttpConnection
+from wetware.serving.settings import Serve
+from wetware.serving.wire.records import REQUEST, WEBSOCKET_OPEN
+from wetware.serving.worker import Worker
 
 
 class Program(server._Server):

@@ -1,0 +1,143 @@
+"""Runs a durable function in a sandbox, with prepared answers and without waiting for its timers."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import time
+from collections import deque
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Final, Unpack
+
+from wetware.errors import LocalError
+from wetware.sandbox.function_source import last_function_name, source_of
+from wetware.work.core.functions import BUILT_IN_NAMES, PendingWaitsReport
+from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS, SLEEP_MARKER, Session
+from wetware.work.node.function_step import BEGIN_SNIPPET, RESULT_SNIPPET, RESUME_SNIPPET
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from wetware.node import Node
+    from wetware.sandbox.interpreter import InterpreterSpec
+    from wetware.sandbox.result import Result
+
+__all__ = ["NO_ANSWER", "FunctionRun", "run_function"]
+
+NO_ANSWER: Final = object()
+"""As one of the `answers`, leaves its question open, so that its timeout expires."""
+_SKIP_SNIPPET: Final = "__import__('wetware.guest.functions').guest.functions.set_clock_ahead(__seconds)\n"
+
+
+@dataclass(frozen=True, slots=True)
+class FunctionRun:
+    """What a durable function has done.
+
+    Attributes:
+        result: its value or failure, and all of its output.
+        questions: the addressee and the text of each question, in order. `expect` has an empty addressee.
+        skipped_seconds: the time for which it would have waited for its timers.
+    """
+
+    result: Result
+    questions: Sequence[tuple[str, str]]
+    skipped_seconds: float
+
+
+async def run_function(
+    node: Node,
+    function: object,
+    *arguments: object,
+    answers: Iterable[object] = (),
+    timeout: float = 120.0,  # noqa: ASYNC109 - the error says where the function waits
+    **spec: Unpack[InterpreterSpec],
+) -> FunctionRun:
+    """Run a durable function to its end. Whenever it could be suspended, skip to its next timer.
+
+    Args:
+        node: the node that runs it.
+        function: a function or source code, as for `Functions.start`.
+        *arguments: its arguments.
+        answers: one answer for each call of `approve`, `ask` and `expect`, in their order.
+        timeout: the maximum real time in seconds, from the start of the function.
+        **spec: as for `Node.interpreter`. So `capabilities` takes objects, such as a `Fake`, and not names.
+
+    Raises:
+        LocalError: there are too few or too many answers, or the function does not end.
+    """
+    variables = [*(spec.get("capabilities") or ()), *(spec.get("values") or ())]
+    if isinstance(function, str):
+        source, name = function, last_function_name(function)
+    elif callable(function):
+        source, name = source_of(function, [*variables, *BUILT_IN_NAMES]), function.__name__
+    else:
+        raise LocalError(f"cannot run {function!r:.80}: pass a function or its source code")
+    if isinstance(answers, str | dict):
+        raise LocalError(f"`answers` must be a list with one answer for each question, not {answers!r:.80}")
+    async with Session(node, PRACTICALLY_INFINITE_SECONDS, spec, None) as session:
+        await session.import_built_ins([each for each in BUILT_IN_NAMES if each not in variables])
+        driver = _Driver(session, answers)
+        try:
+            async with asyncio.timeout(timeout):
+                return await driver.run(
+                    BEGIN_SNIPPET.format(source=source, name=name, function=name), arguments
+                )
+        except TimeoutError:
+            raise LocalError(
+                f"{name} has not ended within {timeout:g} s: {driver.describe_wait()}; "
+                "raise `timeout` if it needs longer"
+            ) from None
+
+
+class _Driver:
+    """Takes the place of the node's runner of functions, and of the people who answer."""
+
+    def __init__(self, session: Session, answers: Iterable[object]) -> None:
+        self._session, self._answers = session, deque(answers)
+        self._questions: dict[str, tuple[str, str]] = {}
+        self._report = PendingWaitsReport()
+        self._skipped = 0.0
+        self._stdout, self._stderr = bytearray(), bytearray()
+
+    async def run(self, begin: str, arguments: Sequence[object]) -> FunctionRun:
+        result = await self._step(begin, {"__arguments": list(arguments)})
+        while result.ok and isinstance(result.value, dict):
+            if result.value.get("done"):
+                result = await self._step(RESULT_SNIPPET, {})
+                break
+            self._report = PendingWaitsReport.parse(result.value)
+            answers = self._answer_new_questions()
+            # Skipping while it cannot be suspended would time out calls that are about to return.
+            if self._report.rests and not answers:
+                if self._report.until == math.inf:
+                    raise LocalError(f"the function would wait forever: {self.describe_wait()}")
+                self._skipped = max(self._skipped, self._report.until - time.time())
+            values = {"__answers": answers, "__seconds": self._skipped}
+            result = await self._step(_SKIP_SNIPPET + RESUME_SNIPPET, values)
+        if result.ok and self._answers:
+            raise LocalError(
+                f"the function has ended without using {len(self._answers)} of the `answers`: "
+                f"it asked {list(self._questions.values())}"
+            )
+        whole = replace(result, stdout_bytes=bytes(self._stdout), stderr_bytes=bytes(self._stderr))
+        return FunctionRun(whole, list(self._questions.values()), self._skipped)
+
+    async def _step(self, source: str, values: dict[str, object]) -> Result:
+        result = await self._session.run(source, values=values, timeout=PRACTICALLY_INFINITE_SECONDS)
+        self._stdout += result.stdout_bytes
+        self._stderr += SLEEP_MARKER.sub(b"", result.stderr_bytes)
+        return result
+
+    def _answer_new_questions(self) -> dict[str, object]:
+        answers = {}
+        for number in sorted(self._report.asks.keys() - self._questions.keys(), key=int):
+            self._questions[number] = question = self._report.asks[number]
+            if not self._answers:
+                raise LocalError(f"no answer is left for {question}: add one to `answers`, or `NO_ANSWER`")
+            if (answer := self._answers.popleft()) is not NO_ANSWER:
+                answers[number] = answer
+        return answers
+
+    def describe_wait(self) -> str:
+        waits = [*self._report.lines, *self._report.stays]
+        return f"it last waited at {', '.join(waits)}" if waits else "it has not reached an `await`"
