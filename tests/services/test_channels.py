@@ -215,6 +215,53 @@ async def test_unacknowledged_value_is_redelivered_when_its_receiver_dies(place)
     assert await all_of(channel) == []
 
 
+async def test_value_is_redelivered_when_its_receiver_dies_while_processing_it(place):
+    connection, there = place.over(channel := Channel.make(str, 2))
+    await channel.send("a")
+    await channel.send("b")
+    await channel.close()
+
+    async def handle(value):
+        await turns()  # an early acknowledgement would arrive now
+        if value == "b":
+            connection.kill("it dies")
+
+    with pytest.raises(BrokenError):
+        await there.process_each(handle)
+    assert await all_of(channel) == ["b"]
+
+
+@pytest.mark.parametrize("error", [ValueError, asyncio.CancelledError, ChannelClosedError])
+@pytest.mark.parametrize("basic", [False, True])
+async def test_value_returns_to_its_position_when_processing_fails(place, error, basic):
+    _, there = place.over(channel := Channel.make(str, 2))
+    there._uses_basic_receive = basic
+    await channel.send("a")
+    await channel.send("b")
+    await channel.close()
+    seen = []
+
+    async def handle(value):
+        seen.append(value)
+        assert len(seen) <= 3, "a rejected delivery must not put its value back a second time"
+        if len(seen) == 1:
+            raise error("it fails")
+
+    with pytest.raises(error, match="it fails"):
+        await there.process_each(handle)
+    await there.process_each(handle)
+    assert seen == ["a", "a", "b"]
+
+
+async def test_unbuffered_send_returns_once_its_value_is_processed(place):
+    _, there = place.over(channel := Channel.make(str))
+    sending = asyncio.ensure_future(channel.send("a"))
+    async with there.processing() as value:
+        await turns()
+        assert (value, sending.done()) == ("a", False)
+    await sending
+
+
 async def test_values_that_a_batch_receiver_has_not_acknowledged_are_redelivered_when_it_dies(place):
     channel = Channel.make(str, 4)
     connection, there = place.over(channel)

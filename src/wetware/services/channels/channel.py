@@ -8,7 +8,8 @@
 Invariants:
 
 1. Delivery is at least once. A value is put back if its `receive` is cancelled, or if its receiver dies
-   before acknowledging it. Another receiver may then get it a second time.
+   before acknowledging it. Another receiver may then get it a second time. `receive` and `select`
+   acknowledge on receipt, and `processing` when its block ends.
 2. If a `send` is cancelled, or the channel's node is lost, the value may or may not have been sent.
 3. Exactly one case of a `select` takes effect.
 
@@ -31,7 +32,7 @@ from wetware.services.channels.receiving import Receiver
 from wetware.services.channels.server import CHANNELS_GRANT, CLOSED_MESSAGE, new_channel
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
     from wetware.capnp.runtime import AnyPointerReader, Server
     from wetware.schema.channel_capnp import Recver_TakeResults
@@ -104,23 +105,79 @@ class Channel(Generic[T]):
         await self.capability.send(value=self._check_value_type(value))
 
     async def receive(self) -> T:
-        """Wait for the next value and return it.
+        """Wait for the next value, acknowledge it, and return it.
+
+        The value is lost if this process dies before it has handled it. `processing` prevents that.
 
         Raises:
             ChannelClosedError: the channel is closed and empty.
             BrokenError: there is no sender left, or the channel's node is lost.
         """
         if self._receiver is None and not self._uses_basic_receive:
-            try:
-                self._receiver = await Receiver.attach(self.capability)
-            except (UnimplementedError, FailedError):
-                self._uses_basic_receive = True  # a Go middleware channel, or one behind a membrane
+            await self._attach_receiver()
         if self._receiver is not None:
             value = await self._receiver.next(self._read)
             if value is None:
                 raise ChannelClosedError(CLOSED_MESSAGE)
             return cast("T", value[0])
         return await self._take()
+
+    @contextlib.asynccontextmanager
+    async def processing(self) -> AsyncIterator[T]:
+        """Receive a value for an `async with` block, and acknowledge it when the block ends.
+
+        If the block raises or is cancelled, or if this process dies, the value returns to the channel.
+
+        Raises:
+            ChannelClosedError: the channel is closed, and all of its values were acknowledged.
+            BrokenError: there is no sender left, or the channel's node is lost.
+            LocalError: the channel's host does not support acknowledgements.
+        """
+        if self._receiver is None and not self._uses_basic_receive:
+            await self._attach_receiver()
+        taking = self._take_provisionally() if self._receiver is None else self._receiver.provisionally()
+        async with taking as value:
+            if value is None:
+                raise ChannelClosedError(CLOSED_MESSAGE)
+            yield self._read(value)
+
+    async def process_each(self, handler: Callable[[T], Awaitable[object]]) -> None:
+        """Await `handler(value)` inside `processing` for each value, until the channel is closed and empty.
+
+        An error of the handler puts its value back, and is raised here.
+        """
+        while True:
+            async with contextlib.AsyncExitStack() as stack:
+                try:
+                    value = await stack.enter_async_context(self.processing())
+                except ChannelClosedError:
+                    return
+                await handler(value)
+
+    async def _attach_receiver(self) -> None:
+        try:
+            self._receiver = await Receiver.attach(self.capability)
+        except (UnimplementedError, FailedError):
+            self._uses_basic_receive = True  # a Go middleware channel, or one behind a membrane
+
+    @contextlib.asynccontextmanager
+    async def _take_provisionally(self) -> AsyncIterator[AnyPointerReader | None]:
+        """Like `Receiver.provisionally`, for a host that does not support the `Receiving` RPC interface."""
+        try:
+            answer = await _take(self)
+        except UnimplementedError as error:
+            raise LocalError(
+                f"this channel does not support acknowledgements ({error}); use `receive` instead"
+            ) from None
+        if not answer.open:
+            yield None
+            return
+        try:
+            yield answer.value
+        except BaseException:
+            answer.delivery.reject()
+            raise
+        await answer.delivery.accept()
 
     async def _take(self) -> T:
         """Implement `receive` for a channel whose host does not support the `Receiving` RPC interface."""

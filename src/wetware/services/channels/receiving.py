@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. A value is accepted once it has been decoded. The acknowledgements of one event loop iteration are sent
+1. `next` accepts a value once it is decoded. The acknowledgements of one event loop iteration are sent
    together, or with the next request for a value.
 2. If a receive is cancelled, its value is put back, even if it was already in flight.
 
@@ -12,6 +12,7 @@ Tested in `tests/services/test_channels.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from typing import TYPE_CHECKING, Any
 
 from wetware.capnp.client import Client, hook_of
@@ -19,7 +20,7 @@ from wetware.capnp.rpc.runner import Runner
 from wetware.schema.channel_capnp import Receivable
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import AsyncIterator, Callable
 
     from wetware.capnp.runtime import AnyPointerReader
     from wetware.schema.channel_capnp import Receiving
@@ -67,6 +68,18 @@ class Receiver:
             self._turns.call_soon(self._send_acknowledgements)
         self._accepted.append(number)
         return (value,)
+
+    @contextlib.asynccontextmanager
+    async def provisionally(self) -> AsyncIterator[AnyPointerReader | None]:
+        """Yield the next value, or None at the end. Accept it after the block, unless that raises."""
+        self._number = number = self._number + 1
+        try:
+            answer = await self._capability.next(number=number)
+            yield answer.value if answer.open else None
+        except BaseException:
+            self._capability.settle(rejected=[number])
+            raise
+        await self._capability.settle(accepted=[number])
 
     def _send_acknowledgements(self) -> None:
         accepted, self._accepted = self._accepted, []

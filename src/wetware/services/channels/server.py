@@ -269,17 +269,23 @@ class _Delivery(Delivery_Server):
     __slots__ = ("_item",)
 
     def __init__(self, item: Item[Any]) -> None:
-        self._item = item
+        self._item: Item[Any] | None = item
 
     async def accept(self, *, context: Any) -> Any:
-        resolve_outcomes(self._item.channel.confirm_receipt(self._item))
+        self._settle(accepted=True)
 
     async def reject(self, *, context: Any) -> Any:
-        resolve_outcomes(self._item.channel.requeue(self._item))
+        self._settle(accepted=False)
 
     def released(self) -> None:
         """Put an unaccepted value back, because the receiver has released this capability or is gone."""
-        resolve_outcomes(self._item.channel.requeue(self._item))
+        self._settle(accepted=False)
+
+    def _settle(self, *, accepted: bool) -> None:
+        """Act only once: a value that was put back may belong to another receiver by now."""
+        item, self._item = self._item, None
+        if item is not None:
+            resolve_outcomes(item.channel.confirm_receipt(item) if accepted else item.channel.requeue(item))
 
 
 class _ReceivingServer(Receiving_Server):
