@@ -94,6 +94,7 @@ type Command struct {
 	Stdin          api.SpawnRequest_Input
 	StdinContent   []byte // with SpawnRequest_Input_content
 	Stdout, Stderr api.SpawnRequest_Output
+	DiscardLog     bool // do not let the node retain the end of null or inherited output for `ww logs`
 	Channel        api.SpawnRequest_Channel
 
 	Link    bool         // link it to the caller before it starts
@@ -169,6 +170,8 @@ func (c Command) fill(request api.SpawnRequest) error {
 	}
 	request.SetStdout(c.Stdout)
 	request.SetStderr(c.Stderr)
+	request.SetRetainStdout(!c.DiscardLog)
+	request.SetRetainStderr(!c.DiscardLog)
 	request.SetChannel(c.Channel)
 	request.SetLink(c.Link)
 	if c.Monitor != nil {

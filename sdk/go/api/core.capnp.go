@@ -5299,6 +5299,22 @@ func (s SpawnRequest) SetSandbox(v bool) {
 	capnp.Struct(s).SetBit(69, v)
 }
 
+func (s SpawnRequest) RetainStdout() bool {
+	return capnp.Struct(s).Bit(70)
+}
+
+func (s SpawnRequest) SetRetainStdout(v bool) {
+	capnp.Struct(s).SetBit(70, v)
+}
+
+func (s SpawnRequest) RetainStderr() bool {
+	return capnp.Struct(s).Bit(71)
+}
+
+func (s SpawnRequest) SetRetainStderr(v bool) {
+	capnp.Struct(s).SetBit(71, v)
+}
+
 // SpawnRequest_List is a list of SpawnRequest.
 type SpawnRequest_List = capnp.StructList[SpawnRequest]
 

@@ -202,8 +202,11 @@ class Fleet:
                     f"there is no process {target}: {error}", exit_code=ExitCode.NOT_FOUND, hint=error.hint
                 ) from None
         else:
-            found, silent = await self.processes(self.rows)
-            rows = [row for row in self.rows if any(i.pid == target.pid for i in found.get(row.peer, ()))]
+            for ended in (False, True):  # a live process takes precedence
+                found, silent = await self.processes(self.rows, ended=ended)
+                rows = [row for row in self.rows if any(i.pid == target.pid for i in found.get(row.peer, ()))]
+                if rows or silent:
+                    break
             if silent:
                 raise BrokenError(
                     f"process {target.pid} could be on "

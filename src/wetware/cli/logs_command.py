@@ -1,4 +1,4 @@
-"""`ww logs`: show the output of a detached process, which its node retains."""
+"""`ww logs`: show the output of a process, which its node retains."""
 
 from __future__ import annotations
 
@@ -48,10 +48,10 @@ class LogsResult(SilentResult):
 def logs(
     ctx: click.Context, /, *, target: str, node: bool, follow: bool, raw_output: bool, **options: Any
 ) -> LogsResult:
-    """Show the last megabyte of a detached process's stdout and of its stderr.
+    """Show the end of a process's stdout and stderr, and its exit reason if it crashed.
 
     The node retains the output while the process runs, and for a while afterwards. Reading does not consume
-    it.
+    it. `ww ps -a` lists the processes that have exited.
     """
     if node:
         show_file(find_log(target), follow=follow, raw=raw_output)
@@ -61,12 +61,7 @@ def logs(
 
     async def show() -> LogsResult:
         async with fleet(**options) as cluster:
-            process = await cluster.reconnecting_process(meant)
-            async with asyncio.TaskGroup() as tasks:
-                for stderr in (False, True):
-                    tasks.create_task(
-                        _print_process_log(process, stderr=stderr, follow=follow, raw=raw_output)
-                    )
+            await _print_logs(await cluster.reconnecting_process(meant), follow=follow, raw=raw_output)
         return LogsResult()
 
     try:
@@ -75,17 +70,47 @@ def logs(
         raise group.exceptions[0] from None
 
 
-async def _print_process_log(process: ReconnectingProcess, *, stderr: bool, follow: bool, raw: bool) -> None:
+async def _print_logs(process: ReconnectingProcess, *, follow: bool, raw: bool) -> None:
+    """Print the streams that are retained, and the exit reason. Raises `RemoteError` if neither stream is."""
+    from wetware.cli.render import note
+    from wetware.errors import RemoteError
+    from wetware.spawn.last_lines import END_OFFSET
+    from wetware.spawn.process_info import is_crash
+
+    info = await (await process.resolve()).info()
+    lengths: dict[bool, int] = {}
+    refusal: RemoteError | None = None
+    for stderr in (False, True):
+        try:
+            lengths[stderr], _, _ = await process.log(stderr=stderr, offset=END_OFFSET)
+        except RemoteError as error:
+            refusal = error
+    if refusal is not None and lengths:
+        note(str(refusal))
+    async with asyncio.TaskGroup() as tasks:
+        for stderr, length in lengths.items():
+            tasks.create_task(
+                _print_stream(process, stderr=stderr, until=None if follow else length, raw=raw)
+            )
+    reason = await process.monitor() if follow and lengths else info.reason
+    if is_crash(reason):
+        note(f"process {info.pid} has ended: {reason}")
+    if refusal is not None and not lengths:
+        raise refusal
+
+
+async def _print_stream(process: ReconnectingProcess, *, stderr: bool, until: int | None, raw: bool) -> None:
+    """Print a stream up to the offset `until`, or with None until it ends."""
     stream = (sys.stderr if stderr else sys.stdout).buffer
     clean = None if raw else escape_filter_for(stream)
     at = 0
     while True:
-        start, content, ended = await process.log(stderr=stderr, offset=at, wait=follow)
+        start, content, ended = await process.log(stderr=stderr, offset=at, wait=until is None)
         if start > at:
             sys.stderr.write(f"ww: {start - at} bytes of older output were discarded\n")
         at = start + len(content)
         write_and_flush(stream, content if clean is None else clean.feed(content))
-        if ended or not (content or follow):
+        if ended or (until is not None and (at >= until or not content)):
             break
     if clean is not None:
         write_and_flush(stream, clean.close())

@@ -128,7 +128,7 @@ def process_json(row: NodeRow, info: ProcessInfo) -> dict[str, object]:
 
 
 @click.command(short_help="List the processes of the whole cluster.", epilog="Example: ww ps --tree")
-@click.option("--all", "-a", "ended", is_flag=True, help="Include detached processes that have exited.")
+@click.option("--all", "-a", "ended", is_flag=True, help="Include processes that have recently exited.")
 @click.option(
     "--quiet", "-q", is_flag=True, help="Print only addresses: ww kill $(ww ps -q --filter name=prog.wasm)"
 )

@@ -93,7 +93,7 @@ DEFAULT_TIMEOUT_SECONDS = 15.0
 class RemoteSpawnSpec(SpawnSpec, total=False):
     """The arguments that `RemoteNode.spawn` accepts in addition to `SpawnSpec`.
 
-    Output is discarded by default.
+    By default, the node retains the end of the output for `ww logs`; "null" discards it.
 
     Attributes:
         parent: a process on the same node. The new process ends when its parent does.
@@ -467,7 +467,7 @@ class RemoteNode(RemoteWorkMethods):
                 raise NotRunnableError([error]) from None
 
     async def find(self, pid: int) -> RemoteProcess:
-        """Return the live process with this pid.
+        """Return the process with this pid: a live one, or one that `ended` lists.
 
         Raises `RemoteError` if it does not exist or is not visible.
         """
@@ -478,7 +478,7 @@ class RemoteNode(RemoteWorkMethods):
         return [process_info_from_wire(info) for info in (await self.ask(self.executor.ps())).procs]
 
     async def ended(self) -> list[ProcessInfo]:
-        """Return recently exited detached processes, ordered by pid. Older nodes report none."""
+        """Return recently exited processes, ordered by pid. Older nodes report none."""
         try:
             return [process_info_from_wire(info) for info in (await self.ask(self.executor.ended())).procs]
         except UnimplementedError:

@@ -19,6 +19,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import ClosedError, LimitError, LocalError
+from wetware.host.exit_records import ExitRecords
 from wetware.host.heap import HeapTrimmer
 from wetware.host.prestarted import PrestartedProcesses
 from wetware.host.process import Process
@@ -137,6 +138,7 @@ class Executor:
         self._streams = ProcessStreams(clean)
         self._empty: asyncio.Event | None = None
         self._closed = False
+        self.exit_records = ExitRecords()
         self.exits = Counter[str]()
         """The number of processes that have ended, by kind of exit reason; "error" is a non-zero code."""
         self.capability_of: Callable[[Process], Server] = _fail_without_node
@@ -413,7 +415,9 @@ class Executor:
             elif kind is Release:
                 # The engine released the wasmtime store before it reported the exit. Break the references, so
                 # that only the holders of the process keep it in memory.
-                _process_of_entry(item.entry).fiber.owner = None
+                process = _process_of_entry(item.entry)
+                self.exit_records.on_exit(process)
+                process.fiber.owner = None
                 item.entry.what = None
                 self._stimuli.append(Released(item.entry))
             elif kind is Start:
@@ -527,6 +531,10 @@ class Executor:
         return self._build_process_info(
             process, self._activity_of(entry) if entry.state == "alive" else entry.state, usage
         )
+
+    def final_info(self, process: Process) -> ProcessInfo:
+        """Return the row with which a process that has stopped is listed from now on."""
+        return self._build_process_info(process, "exited")
 
     def ps(self, root: Entry | None = None) -> list[ProcessInfo]:
         """Return all live processes in pid order, or only `root` and its descendants."""

@@ -34,7 +34,9 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
 from wetware.host.bytecode_capability import BytecodeFacade
 from wetware.host.client_session import ClientSession
+from wetware.host.exit_record_capability import ExitRecordFacade
 from wetware.host.process_capability import ProcessFacade, local_process_of
+from wetware.host.process_streams import with_retention
 from wetware.host.spawn_limits import effective_limits
 from wetware.process.entry import INIT_PID, Entry
 from wetware.schema.core_capnp import Executor_Server, Limits
@@ -47,6 +49,7 @@ from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.loader import NotRunnableError
 from wetware.wasm.loading.spawner import Spawner
 from wetware.wasm.loading.turns import on_behalf_of
+from wetware.wasm.streams.outputs import RetainedOutput
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -54,6 +57,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp.client import Client
     from wetware.capnp.rpc.core.capability import Cap
+    from wetware.host.exit_records import ExitRecord
     from wetware.host.guest_sessions import Guests
     from wetware.host.process import Process
     from wetware.host.remote_nodes import RemoteNodes
@@ -182,6 +186,9 @@ class ExecutorFacade(Executor_Server):
             return entry.is_in_subtree_of(self.root.entry)
         return self.client_session is not None and self.client_session.owns_process(entry)
 
+    def _may_read(self, record: ExitRecord) -> bool:
+        return self.whole and (self.tenant is None or record.owner is self.tenant)
+
     def parent_of(self, ppid: int) -> int:
         """Return the parent pid to use when a spawn through this facade requests `ppid`."""
         if self.client_session is not None:
@@ -305,7 +312,9 @@ class ExecutorFacade(Executor_Server):
             "isolated": isolated,
             "limits": self.effective_limits(Limits.new()) if root is None else root.fiber.limits.own,
         }
-        return ProcessFacade(self, guests.spawn(self, plan))
+        process = guests.spawn(self, plan)
+        guests.executor.exit_records.watch(process, self.owner, only_crash=True)
+        return ProcessFacade(self, process)
 
     async def ps(self, *, context: Any) -> Any:
         self.check()
@@ -323,8 +332,9 @@ class ExecutorFacade(Executor_Server):
     async def ended(self, *, context: Any) -> Any:
         self.check()
         node = self._guests.remote_nodes.name
-        seen = [process for process in self._guests.ended() if self.is_visible(process.entry)]
-        return {"procs": [info_fields(process.info(), node) for process in seen]}
+        seen = [process.info() for process in self._guests.ended() if self.is_visible(process.entry)]
+        seen += [record.info for record in self._guests.executor.exit_records if self._may_read(record)]
+        return {"procs": [info_fields(info, node) for info in sorted(seen, key=lambda info: info.pid)]}
 
     async def bytecode_cache(self, *, context: Any) -> Any:
         self.check()
@@ -372,8 +382,14 @@ class ExecutorFacade(Executor_Server):
             await local_volumes([(one.path, one.volume) for one in request.dirs]) if "dirs" in given else ()
         )
         isolated = await self.prepare_spawn(program, asked=request.isolated)
+        arguments = decode_spawn_arguments(request, guests.inherited_outputs(self.root))
+        detached, soon, sandbox = request.detached, request.soon, request.sandbox
+        if request.retain_stdout:
+            arguments["stdout"] = with_retention(arguments["stdout"], detached=detached)
+        if request.retain_stderr:
+            arguments["stderr"] = with_retention(arguments["stderr"], detached=detached)
         plan: SpawnPlan = {
-            **cast("SpawnPlan", decode_spawn_arguments(request, guests.inherited_outputs(self.root))),
+            **cast("SpawnPlan", arguments),
             "program": program,
             "parent": parent,
             "link": self.root if link else None,
@@ -382,8 +398,12 @@ class ExecutorFacade(Executor_Server):
         }
         if plan.get("executor"):
             await self._inherit_executor(plan, None)
-        process = guests.spawn(self, plan, detached=request.detached, volumes=volumes)
-        if request.soon and not request.detached and await _wait_for_quick_exit(process):
+        process = guests.spawn(self, plan, detached=detached, volumes=volumes)
+        # Runs and sessions report their own end, and `Guests` retains the detached processes of clients.
+        if not (soon or sandbox or (detached and self.client_session is not None)):
+            unread = RetainedOutput in (type(arguments["stdout"]), type(arguments["stderr"]))
+            guests.executor.exit_records.watch(process, self.owner, only_crash=not unread)
+        if soon and not detached and await _wait_for_quick_exit(process):
             end = {
                 "info": info_fields(process.info(), self._guests.remote_nodes.name),
                 "stdout": _remaining_output(process.stdout),
@@ -404,7 +424,7 @@ class ExecutorFacade(Executor_Server):
             "isolated": isolated is not None,
             "started": started,
         }
-        return {**results, "sandbox": self._sandbox_of(process)} if request.sandbox else results
+        return {**results, "sandbox": self._sandbox_of(process)} if sandbox else results
 
     def _sandbox_of(self, spawned: Process) -> SandboxFacade | None:
         from wetware.host.sandbox_capability import SandboxFacade
@@ -440,6 +460,9 @@ class ExecutorFacade(Executor_Server):
     async def find(self, *, pid: int, context: Any) -> Any:
         self.check()
         process = self._guests.executor.find(pid) or self._guests.find_detached(pid)
+        record = self._guests.executor.exit_records.find(pid) if process is None else None
+        if record is not None and self._may_read(record):
+            return {"process": ExitRecordFacade(self, record)}
         if process is None or not self.is_visible(process.entry):
             raise LocalError(f"process {pid} not found")
         return {"process": ProcessFacade(self, process)}

@@ -40,7 +40,7 @@ from wetware.services.channels.server import NodeChannels
 from wetware.services.volumes import DirectoriesInUse
 from wetware.spawn.approval_waits import APPROVAL_NOTIFIER_NAME, track_approval_waits
 from wetware.spawn.process_info import exit_reason_fields
-from wetware.wasm.streams.outputs import BorrowedOutput
+from wetware.wasm.streams.outputs import NULL_OUTPUT, BorrowedOutput
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -185,8 +185,10 @@ class Guests:
         return {account: len(owner.entries) for account, owner in list(self._owners.items())}
 
     def end_processes(self, account: PeerId, why: str) -> None:
-        """Kill all processes of an account, and forget the output of its detached ones."""
+        """Kill all processes of an account, and forget their output and exit reasons."""
         owner = self._owners.get(account)
+        if owner is not None:
+            self.executor.exit_records.forget(owner)
         self._detached = {
             pid: kept for pid, kept in self._detached.items() if owner is None or kept[1] is not owner
         }
@@ -331,12 +333,12 @@ class Guests:
         return [process for _, (process, _) in sorted(self._detached.items()) if not process.entry.live]
 
     def inherited_outputs(self, spawner: Process | None) -> dict[str, Any]:
-        """Return the `stdout` and `stderr` that a child inherits from its spawner; "null" if it has none."""
+        """Return the `stdout` and `stderr` that a child inherits from its spawner; "null" without one."""
         if spawner is None:
             return {"stdout": "null", "stderr": "null"}
         outputs = spawner.fiber.outputs
         return {
-            name: BorrowedOutput(outputs[descriptor]) if descriptor in outputs else "null"
+            name: BorrowedOutput(outputs.get(descriptor, NULL_OUTPUT))
             for name, descriptor in (("stdout", 1), ("stderr", 2))
         }
 

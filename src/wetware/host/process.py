@@ -24,8 +24,9 @@ from wetware.process.stimuli import (
 )
 from wetware.spawn.usage import Usage
 from wetware.wasm.fiber import Fiber
+from wetware.wasm.limits import CAPTURE_BUFFER_BYTES
 from wetware.wasm.streams.inputs import InputWriter, PipeInput
-from wetware.wasm.streams.outputs import Capture
+from wetware.wasm.streams.outputs import BorrowedOutput, Capture, RetainedOutput
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Mapping
@@ -46,7 +47,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 
-__all__ = ["Process"]
+__all__ = ["Process", "new_process_id", "output_not_retained_error"]
 
 C = TypeVar("C", bound="Client")
 
@@ -81,6 +82,7 @@ class Process:
             "executor",
             "fiber",
             "launch",
+            "logs",
             "name",
             "root",
             "numbered",
@@ -131,8 +133,9 @@ class Process:
         self.args = tuple(plan.get("args", ()))
         self.numbered = plan.get("numbered", False)
         self.stdin = InputWriter(stdin) if type(stdin) is PipeInput else None
-        self.stdout = stdout if isinstance(stdout, Capture) else None
-        self.stderr = stderr if isinstance(stderr, Capture) else None
+        self.logs = output, errors = _log_of(stdout), _log_of(stderr)
+        self.stdout = None if type(output) is RetainedOutput else output
+        self.stderr = None if type(errors) is RetainedOutput else errors
         self.channel = channel
 
     @property
@@ -151,9 +154,12 @@ class Process:
     def id(self) -> int:
         """A random number that identifies the process across all nodes. Generated on first use."""
         if not self._id:
-            import secrets  # loads OpenSSL, which is slow and which most runs do not need
+            self._id = new_process_id()
+        return self._id
 
-            self._id = secrets.randbits(63) or 1
+    @property
+    def known_id(self) -> int:
+        """`id` if it was already generated, else 0."""
         return self._id
 
     @property
@@ -274,6 +280,21 @@ class Process:
         offered = await self.offer.wait_for_capability(self)
         return offered if kind is None else offered._as(kind)  # noqa: SLF001 - a client has no public names
 
+    async def log(
+        self, *, stderr: bool = False, offset: int = 0, wait: bool = False, limit: int = CAPTURE_BUFFER_BYTES
+    ) -> tuple[int, bytes, bool]:
+        """Read retained output without consuming it. With `wait`, wait until there is some at `offset`.
+
+        Returns:
+            The offset of the first byte, at most `limit` bytes, and whether they are the end of the stream.
+
+        Raises:
+            LocalError: the stream is not retained.
+        """
+        if (stream := self.logs[stderr]) is None:
+            raise output_not_retained_error(self.pid, stderr=stderr)
+        return await stream.peek(offset, limit, wait=wait)
+
     def kill(self) -> CompletedAwaitable:
         """Kill the process and its descendants. Each one stops when it next yields to the scheduler.
 
@@ -347,6 +368,28 @@ class Process:
 
     def __repr__(self) -> str:
         return f"<process {self.pid} {self.name!r} {self.info().state}>"
+
+
+def new_process_id() -> int:
+    """Return a random number that identifies a process across all nodes."""
+    import secrets  # loads OpenSSL, which is slow and which most runs do not need
+
+    return secrets.randbits(63) or 1
+
+
+def _log_of(output: Output) -> Capture | None:
+    if isinstance(output, Capture):
+        return output
+    return output.log if isinstance(output, BorrowedOutput) else None
+
+
+def output_not_retained_error(pid: int, *, stderr: bool) -> LocalError:
+    """Return the error for reading a log that the node does not have."""
+    name = "stderr" if stderr else "stdout"
+    return LocalError(
+        f"the {name} of process {pid} is not retained: it was discarded or sent elsewhere; "
+        f"spawn the process with {name}='capture' to get its log"
+    )
 
 
 class _RemoteHandle(Protocol):

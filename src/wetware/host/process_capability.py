@@ -127,12 +127,9 @@ class ProcessFacade(Process_Server):
         return {"capability": await self._checked(self.process.capability)}
 
     async def log(self, *, stderr: bool, offset: int, limit: int, wait: bool, context: Any) -> Any:
-        stream = self.process.stderr if stderr else self.process.stdout
-        if stream is None:
-            raise LocalError(
-                "the output of this process is not retained; spawn the process in detached mode to get logs"
-            )
-        at, content, ended = await self._checked(stream.peek, offset, min(limit, 1 << 20), wait=wait)
+        at, content, ended = await self._checked(
+            self.process.log, stderr=stderr, offset=offset, wait=wait, limit=min(limit, 1 << 20)
+        )
         return {"content": content, "offset": at, "ended": ended}
 
     async def address(self, *, context: Any) -> Any:

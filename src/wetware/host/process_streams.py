@@ -14,15 +14,25 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LocalError
+from wetware.wasm.limits import CAPTURE_BUFFER_BYTES
 from wetware.wasm.streams.channel import Channel
 from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput, InheritedInput, Input, PipeInput
-from wetware.wasm.streams.outputs import NULL_OUTPUT, BorrowedOutput, Capture, FileOutput, Output, PipeOutput
+from wetware.wasm.streams.outputs import (
+    NULL_OUTPUT,
+    RETAINED_OUTPUT_BYTES,
+    BorrowedOutput,
+    Capture,
+    FileOutput,
+    Output,
+    PipeOutput,
+    RetainedOutput,
+)
 from wetware.wasm.streams.shared_output import LineOutput, SharedOutput
 
 if TYPE_CHECKING:
     from wetware.wasm.program import Program
 
-__all__ = ["OutputFilterFactory", "ProcessStreams", "new_channel"]
+__all__ = ["OutputFilterFactory", "ProcessStreams", "new_channel", "with_retention"]
 
 OutputFilterFactory = Callable[[bytes], bytes]
 
@@ -72,7 +82,7 @@ class ProcessStreams:
             return NULL_OUTPUT
         if isinstance(spec, Path):
             return FileOutput(spec)
-        if isinstance(spec, BorrowedOutput):
+        if isinstance(spec, BorrowedOutput | RetainedOutput):
             return spec
         raise LocalError(
             f"invalid output {spec!r}; choose 'inherit', 'capture', 'pipe', 'null', or give a Path"
@@ -104,6 +114,15 @@ class ProcessStreams:
         """Flush the processes' remaining output, waiting at most `grace` seconds."""
         for shared in set(self._shared.values()):
             await shared.close(grace)
+
+
+def with_retention(spec: object, *, detached: bool) -> object:
+    """Return the output to use instead of `spec`, so that the node retains the end of the stream."""
+    if spec == "null":
+        return RetainedOutput(CAPTURE_BUFFER_BYTES if detached else RETAINED_OUTPUT_BYTES)
+    if isinstance(spec, BorrowedOutput) and not spec.discards:
+        spec.log = RetainedOutput(RETAINED_OUTPUT_BYTES)
+    return spec
 
 
 def new_channel(spec: str, program: Program) -> Channel | None:

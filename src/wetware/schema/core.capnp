@@ -84,7 +84,7 @@ interface Executor {
   # `process`, and saves a call of `Process.info`; it is null from older nodes.
 
   find @6 (pid :UInt32) -> (process :Process.Process);
-  # Return a live process that is visible to the caller.
+  # Return a process that is visible to the caller: a live one, or one that `ended` lists.
 
   narrowed @7 () -> (executor :Executor);
   # Return an executor that can access only the processes spawned through it.
@@ -99,8 +99,7 @@ interface Executor {
   # cannot run on this node, and is empty if it can.
 
   ended @10 () -> (procs :List(Process.Info));
-  # List the ended detached processes that the node still has records of and the caller may see, sorted by
-  # pid.
+  # List the ended processes that the node still has records of and the caller may see, sorted by pid.
 
   rest @11 (process :Process.Process) -> (state :State);
   # Capture the state of a persistent Python interpreter when it next becomes idle. After this call returns,
@@ -173,6 +172,10 @@ struct SpawnRequest {
   sandbox @22 :Bool;
   # Also return the `sandbox.capnp:Sandbox` of a Python program. It is null if the caller is a program, and
   # from older nodes.
+  retainStdout @23 :Bool;
+  retainStderr @24 :Bool;
+  # If the stream is `null` or `inherit`, retain its last bytes for `Process.log`. Nothing is retained of a
+  # stream that is inherited from a process which discards it. Older nodes ignore these fields.
 
   struct Directory {
     path @0 :Text;

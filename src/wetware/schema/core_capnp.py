@@ -507,7 +507,7 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
         ...
     @_rt.method(6)
     def find(self, **params: _rt.Unpack[Executor_FindParams_Fields]) -> Executor_FindResults_Promise:
-        """Return a live process that is visible to the caller."""
+        """Return a process that is visible to the caller: a live one, or one that `ended` lists."""
         ...
     @_rt.method(7)
     def narrowed(self) -> Executor_NarrowedResults_Promise:
@@ -528,9 +528,7 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
         ...
     @_rt.method(10)
     def ended(self) -> Executor_EndedResults_Promise:
-        """List the ended detached processes that the node still has records of and the caller may see, sorted by
-        pid.
-        """
+        """List the ended processes that the node still has records of and the caller may see, sorted by pid."""
         ...
     @_rt.method(11)
     def rest(self, **params: _rt.Unpack[Executor_RestParams_Fields]) -> Executor_RestResults_Promise:
@@ -742,6 +740,10 @@ class SpawnRequest(_rt.StructReader, size=(2, 12), id=0xf69d33cffa6b4459):
     state: _rt.Interface[State, State_Server] = _rt.at(11, doc="""Resume from this snapshot instead of starting a program.""")
     sandbox: _rt.Bool = _rt.at(69, doc="""Also return the `sandbox.capnp:Sandbox` of a Python program. It is null if the caller is a program, and
     from older nodes.
+    """)
+    retain_stdout: _rt.Bool = _rt.at(70)
+    retain_stderr: _rt.Bool = _rt.at(71, doc="""If the stream is `null` or `inherit`, retain its last bytes for `Process.log`. Nothing is retained of a
+    stream that is inherited from a process which discards it. Older nodes ignore these fields.
     """)
     @staticmethod
     def new(**fields: _rt.Unpack[SpawnRequest_Fields]) -> SpawnRequest_Builder:
@@ -1154,6 +1156,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "source": "process_capnp.BytecodeCache | process_capnp.BytecodeCache_Server | None",
         "dirs": "_rt.Iterable[SpawnRequest_Directory | SpawnRequest_Directory_Fields]", "numbered": "bool",
         "isolated": "bool", "soon": "bool", "state": "State | State_Server | None", "sandbox": "bool",
+        "retain_stdout": "bool", "retain_stderr": "bool",
     }, total=False)
     Started_Fields = _rt.TypedDict("Started_Fields", {
         "pid": "int", "time": "int", "cid": "_rt.Bytes",

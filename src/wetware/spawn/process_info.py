@@ -17,7 +17,14 @@ if TYPE_CHECKING:
     from wetware.schema.process_capnp import Info as WireInfo
     from wetware.schema.process_capnp import Usage as WireUsage
 
-__all__ = ["ProcessInfo", "exit_reason_fields", "info_fields", "process_info_from_wire", "reason_of"]
+__all__ = [
+    "ProcessInfo",
+    "exit_reason_fields",
+    "info_fields",
+    "is_crash",
+    "process_info_from_wire",
+    "reason_of",
+]
 
 MAX_TEXT_LENGTH: Final = 1000
 """The maximum number of characters retained from a peer's text."""
@@ -63,6 +70,11 @@ class ProcessInfo:
     reason: ExitReason | None
     node: str = ""
     usage: UsageTotals | None = None
+
+
+def is_crash(reason: ExitReason | None) -> bool:
+    """Return whether a process failed by itself: with a code other than 0, a trap, or an exceeded limit."""
+    return reason.code != 0 if isinstance(reason, Exited) else isinstance(reason, Trapped | Limit)
 
 
 def exit_reason_fields(reason: ExitReason) -> ExitReason_Fields:

@@ -78,7 +78,8 @@ def new_spawn_request(
     Args:
         spec: The spawn arguments.
         spawner: The requester, which can grant only capabilities that it holds.
-        output: The default for `stdout` and `stderr`.
+        output: The default for `stdout` and `stderr`. The node is asked to retain the end of each stream,
+            unless `spec` sets it to "null".
         inherits: Whether the process can inherit the spawner's output, which requires the same node.
 
     Raises:
@@ -88,6 +89,8 @@ def new_spawn_request(
     request = SpawnRequest.new(
         stdout=_output_mode_to_wire(given.get("stdout", output), inherits=inherits),
         stderr=_output_mode_to_wire(given.get("stderr", output), inherits=inherits),
+        retain_stdout=given.get("stdout") != "null",
+        retain_stderr=given.get("stderr") != "null",
         isolated=is_isolated(given.get("isolation", "shared")),
     )
     # Empty fields stay null, which reads the same and takes no time to write or read.

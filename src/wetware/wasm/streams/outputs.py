@@ -31,7 +31,19 @@ from wetware.wasm.wasi.abi import FILETYPE_REGULAR, FILETYPE_UNKNOWN
 if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
 
-__all__ = ["NULL_OUTPUT", "BorrowedOutput", "Capture", "FileOutput", "Output", "PipeOutput"]
+__all__ = [
+    "NULL_OUTPUT",
+    "RETAINED_OUTPUT_BYTES",
+    "BorrowedOutput",
+    "Capture",
+    "FileOutput",
+    "Output",
+    "PipeOutput",
+    "RetainedOutput",
+]
+
+RETAINED_OUTPUT_BYTES: Final = 64 << 10
+"""How much of a stream's end a node retains for `ww logs`."""
 
 
 class Output(Protocol):
@@ -163,6 +175,14 @@ class Capture:
             self._start += limit
             return taken
 
+    def tail(self, limit: int) -> tuple[int, bytes]:
+        """Return the offset and a copy of the last `limit` buffered bytes."""
+        if not self._buffer and not self._start:
+            return 0, b""  # a constant, so that silent processes allocate nothing
+        with self._lock:
+            content = bytes(self._buffer[-limit:])
+            return self._start + len(self._buffer) - len(content), content
+
     async def peek(self, since: int, limit: int, *, wait: bool) -> tuple[int, bytes, bool]:
         """Return the retained bytes starting at an offset, without consuming them.
 
@@ -187,7 +207,12 @@ class Capture:
                     begin = at - self._start
                     content = copy_range(self._buffer, begin, begin + limit)
                     return at, content, self._ended and at + len(content) == end
-            await waiter
+            try:
+                await waiter
+            except asyncio.CancelledError:
+                with self._lock, contextlib.suppress(ValueError):  # a write may have removed it
+                    self._readers.remove(waiter)
+                raise
 
     async def read(self, limit: int = -1) -> bytes:
         """Read at least one and at most `limit` bytes; with -1, read until EOF.
@@ -216,6 +241,12 @@ class Capture:
         """Yield the lines of the stream, including their line breaks. The last line may have none."""
         async for line in lines(partial(self.read, LINE_BUFFER_BYTES)):
             yield line
+
+
+class RetainedOutput(Capture):
+    """The end of a stream that the spawner has not asked to read. It serves only as a log."""
+
+    __slots__ = ()
 
 
 class PipeOutput(Capture):
@@ -262,16 +293,26 @@ class PipeOutput(Capture):
 
 
 class BorrowedOutput:
-    """A view of another process's output. Closing the view leaves that output open."""
+    """A view of another process's output. Closing the view leaves that output open.
 
-    __slots__ = ("_output", "filetype")
+    Attributes:
+        log: receives a copy of what is written through this view, if it is set.
+        discards: whether the other process discards its output.
+    """
+
+    __slots__ = ("_output", "discards", "filetype", "log")
 
     def __init__(self, output: Output) -> None:
+        self.log: RetainedOutput | None = None
+        self.discards: bool = output.discards if isinstance(output, BorrowedOutput) else output is NULL_OUTPUT
         self._output = output
         self.filetype = output.filetype
 
     def write(self, waker: Waker, content: bytes) -> int | None:
-        return self._output.write(waker, content)
+        taken = self._output.write(waker, content)
+        if taken and self.log is not None:
+            self.log.write_all(content[:taken])
+        return taken
 
     def writable(self, waker: Waker) -> bool:
         return self._output.writable(waker)
@@ -280,7 +321,8 @@ class BorrowedOutput:
         pass
 
     def close(self) -> None:
-        pass
+        if self.log is not None:
+            self.log.close()
 
 
 def _complete_futures(futures: list[asyncio.Future[None]]) -> None:

@@ -151,7 +151,7 @@ async def resolve_spec(
 async def probe_capacity(node: AccountSession, spec: Mapping[str, Any]) -> None:
     """Run an empty program with the limits in `spec`. Raises `LimitError` if the node has no capacity."""
     options: dict[str, Any] = {name: spec[name] for name in ("limits", "isolation") if spec.get(name)}
-    await (await node.spawn(_EMPTY_PROGRAM, name="probe", **options)).monitor()
+    await (await node.spawn(_EMPTY_PROGRAM, name="probe", stdout="null", stderr="null", **options)).monitor()
 
 
 async def _secret_values(node: AccountSession, names: Mapping[str, str]) -> dict[str, str]:
