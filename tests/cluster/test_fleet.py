@@ -1,5 +1,6 @@
 """Nodes as OS processes, driven through the `ww` command."""
 
+import asyncio
 import contextlib
 import json
 import os
@@ -15,6 +16,9 @@ import time
 import pytest
 from node_fleet import EXAMPLES, HELLO, SLEEP, SPIN, SRC, WAIT_SECONDS, finish, until
 
+from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.cluster_client import connect
 from wetware.wasm.loading.cid import Cid
 
 pytestmark = pytest.mark.slow
@@ -159,6 +163,32 @@ def test_stdio_and_exit_codes_reach_the_remote_client(fleet, wat_program):
     for _ in range(2):  # reading logs does not consume them
         assert fleet.ww("logs", name, code=0).stdout == b"hello, world\n"
     assert fleet.ww("logs", "--follow", name, code=0).stdout == b"hello, world\n"
+
+
+def test_exited_processes_of_a_client_are_shown_through_another_node(fleet, wat_program):
+    entry, home = fleet.start_many(2)
+
+    async def spawn():
+        runtime = RuntimeDirectory(fleet.folder / "run")
+        async with connect(
+            [home.address], runtime=runtime, key=ephemeral_key(), timeout=WAIT_SECONDS
+        ) as client:
+            node = await client.at(home.peer)
+            spawned = [
+                await node.spawn(HELLO, stderr="null"),
+                await node.spawn(wat_program("trap_unreachable")),
+            ]
+            for process in spawned:
+                await process.wait()
+            return spawned
+
+    hello, crashed = asyncio.run(spawn())
+    through = ("--peer", entry.address)
+    assert [row["exit_code"] for row in processes(fleet, "-a", *through)] == [0, 134]
+    shown = fleet.ww("logs", *through, str(hello.pid), code=0)
+    assert shown.stdout == b"hello, world\n"
+    assert b"the stderr of process 2 is not retained" in shown.stderr
+    assert b"trapped" in fleet.ww("logs", "--follow", *through, crashed.address, code=0).stderr
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])

@@ -97,7 +97,7 @@ async def test_crash_is_retained_after_its_spawner_has_gone(isolation):
         await client.close()
         node = (await cluster.client()).node
         assert [(i.pid, i.state, i.reason.kind) for i in await node.ended()] == [(pid, "exited", "trapped")]
-        found = await node.find(pid)
+        found = await node.find(pid, ended=True)
         await found.kill()
         assert (await found.monitor()).kind == "trapped"
         assert await found.log(wait=True) == (0, b"", True)
@@ -119,7 +119,7 @@ async def test_output_is_discarded_on_request_and_for_older_clients():
         assert len(pids) == 2
         for pid in pids:
             with pytest.raises(RemoteError, match="not retained"):
-                await (await node.find(pid)).log(stderr=True)
+                await (await node.find(pid, ended=True)).log(stderr=True)
 
 
 @pytest.mark.parametrize(("stderr", "lines"), [("capture", "hello"), ("null", "")])
@@ -147,7 +147,7 @@ async def test_endless_output_does_not_grow_the_node():
             _, peak = tracemalloc.get_traced_memory()
         finally:
             tracemalloc.stop()
-        start, content, ended = await (await node.find(pid)).log()
+        start, content, ended = await (await node.find(pid, ended=True)).log()
         assert (len(content), ended) == (RETAINED_OUTPUT_BYTES, True)
         assert start > 63 << 20
         assert peak < 8 << 20
@@ -178,7 +178,7 @@ async def test_exits_displace_neither_crashes_nor_detached_processes_nor_quiet_a
         assert await ended_pids(busy) == first + crashes[1:]
         others = [await finished(busy, HELLO) for _ in range(3)]
         assert await ended_pids(busy) == first + crashes[1:] + others[2:]
-        held = await busy.find(crashes[1])
+        held = await busy.find(crashes[1], ended=True)
         last = await finished(quiet, CRASH)
         assert await ended_pids(busy) == first + crashes[2:] + others[2:] + [last]
         assert await last_stderr_lines(held) == ""
@@ -199,13 +199,13 @@ async def test_retained_output_is_hidden_from_other_tenants_and_removed_on_revoc
         operator = (await cluster.client()).node
         pid, live = await finished(ada, CRASH), await ada.spawn(SLEEP)
         for node in (ada, operator):
-            assert await last_stderr_lines(await node.find(pid)) == "hello"
+            assert await last_stderr_lines(await node.find(pid, ended=True)) == "hello"
         for node in (bob, narrowed):
             assert await node.ended() == []
             for hidden in (pid, live.pid):
                 with pytest.raises(RemoteError, match="not found"):
-                    await node.find(hidden)
-        held = await operator.find(pid)
+                    await node.find(hidden, ended=True)
+        held = await operator.find(pid, ended=True)
         served.revoke(key_of("somebody").peer, "dismissed")
         with pytest.raises(RemoteError, match="dismissed"):
             await held.log(stderr=True)

@@ -3076,6 +3076,14 @@ func (s Executor_find_Params) SetPid(v uint32) {
 	capnp.Struct(s).SetUint32(0, v)
 }
 
+func (s Executor_find_Params) Ended() bool {
+	return capnp.Struct(s).Bit(32)
+}
+
+func (s Executor_find_Params) SetEnded(v bool) {
+	capnp.Struct(s).SetBit(32, v)
+}
+
 // Executor_find_Params_List is a list of Executor_find_Params.
 type Executor_find_Params_List = capnp.StructList[Executor_find_Params]
 

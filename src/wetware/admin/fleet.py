@@ -178,9 +178,9 @@ class Fleet:
 
         return await self.query_nodes_concurrently(rows, query)
 
-    async def reconnecting_process(self, target: Target) -> ReconnectingProcess:
+    async def reconnecting_process(self, target: Target, *, ended: bool = False) -> ReconnectingProcess:
         """Like `process`, but return a handle that fails over to another node if the connection is lost."""
-        return ReconnectingProcess(self.client, *await self._find(target))
+        return ReconnectingProcess(self.client, *await self._find(target, ended=ended))
 
     async def process(self, target: Target) -> RemoteProcess:
         """Find the process that a `PID` or `PID@NODE` argument refers to.
@@ -192,8 +192,8 @@ class Fleet:
         process, _ = await self._find(target)
         return process
 
-    async def _find(self, target: Target) -> tuple[RemoteProcess, Connection]:
-        """Return the process, and the connection through which it was found."""
+    async def _find(self, target: Target, *, ended: bool = False) -> tuple[RemoteProcess, Connection]:
+        """Return the process, and the connection through which it was found. `ended` includes exited ones."""
         if target.node:
             try:
                 row = find_node(target.node, self.rows)
@@ -202,8 +202,8 @@ class Fleet:
                     f"there is no process {target}: {error}", exit_code=ExitCode.NOT_FOUND, hint=error.hint
                 ) from None
         else:
-            for ended in (False, True):  # a live process takes precedence
-                found, silent = await self.processes(self.rows, ended=ended)
+            for exited in (False, True) if ended else (False,):  # a live process takes precedence
+                found, silent = await self.processes(self.rows, ended=exited)
                 rows = [row for row in self.rows if any(i.pid == target.pid for i in found.get(row.peer, ()))]
                 if rows or silent:
                     break
@@ -230,7 +230,7 @@ class Fleet:
         async def find(node: RemoteNode) -> tuple[RemoteProcess, Connection]:
             through = self._entry_connection
             try:
-                return await node.find(target.pid), through
+                return await node.find(target.pid, ended=ended), through
             except BrokenError:
                 raise
             except WetwareError as error:

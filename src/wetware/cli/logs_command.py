@@ -61,7 +61,8 @@ def logs(
 
     async def show() -> LogsResult:
         async with fleet(**options) as cluster:
-            await _print_logs(await cluster.reconnecting_process(meant), follow=follow, raw=raw_output)
+            process = await cluster.reconnecting_process(meant, ended=True)
+            await _print_logs(process, follow=follow, raw=raw_output)
         return LogsResult()
 
     try:

@@ -163,7 +163,7 @@ class ReconnectingProcess:
         try:
             node = await self._client.at(known.node.peer)
             try:
-                process = await node.find(known.pid)
+                process = await node.find(known.pid, ended=True)
             except BrokenError:
                 raise
             except RemoteError:

@@ -466,12 +466,12 @@ class RemoteNode(RemoteWorkMethods):
                     raise
                 raise NotRunnableError([error]) from None
 
-    async def find(self, pid: int) -> RemoteProcess:
-        """Return the process with this pid: a live one, or one that `ended` lists.
+    async def find(self, pid: int, *, ended: bool = False) -> RemoteProcess:
+        """Return the live or detached process with this pid; with `ended`, also one that recently exited.
 
         Raises `RemoteError` if it does not exist or is not visible.
         """
-        return await self._wrap_process_capability(self.executor.find(pid=pid).process)
+        return await self._wrap_process_capability(self.executor.find(pid=pid, ended=ended).process)
 
     async def ps(self) -> list[ProcessInfo]:
         """Return the live processes that the session can see, ordered by pid."""

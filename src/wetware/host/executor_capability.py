@@ -457,10 +457,10 @@ class ExecutorFacade(Executor_Server):
             return {"problem": str(problem)}
         return {}
 
-    async def find(self, *, pid: int, context: Any) -> Any:
+    async def find(self, *, pid: int, ended: bool = False, context: Any) -> Any:
         self.check()
         process = self._guests.executor.find(pid) or self._guests.find_detached(pid)
-        record = self._guests.executor.exit_records.find(pid) if process is None else None
+        record = self._guests.executor.exit_records.find(pid) if ended and process is None else None
         if record is not None and self._may_read(record):
             return {"process": ExitRecordFacade(self, record)}
         if process is None or not self.is_visible(process.entry):

@@ -83,8 +83,9 @@ interface Executor {
   # is set and the process ends quickly, `end` is returned instead of `process`. `started` accompanies
   # `process`, and saves a call of `Process.info`; it is null from older nodes.
 
-  find @6 (pid :UInt32) -> (process :Process.Process);
-  # Return a process that is visible to the caller: a live one, or one that `ended` lists.
+  find @6 (pid :UInt32, ended :Bool) -> (process :Process.Process);
+  # Return a live or detached process that is visible to the caller; with `ended`, also any other that the
+  # method `ended` lists.
 
   narrowed @7 () -> (executor :Executor);
   # Return an executor that can access only the processes spawned through it.

@@ -311,6 +311,7 @@ class Executor_FindParams(_rt.StructReader, size=(1, 0), id=0xcad0ff76692b378f):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Executor_FindParams_Builder"
     pid: _rt.UInt32 = _rt.at(0)
+    ended: _rt.Bool = _rt.at(32)
     @staticmethod
     def new(**fields: _rt.Unpack[Executor_FindParams_Fields]) -> Executor_FindParams_Builder:
         return _rt.new_message(Executor_FindParams_Builder, fields)
@@ -507,7 +508,9 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
         ...
     @_rt.method(6)
     def find(self, **params: _rt.Unpack[Executor_FindParams_Fields]) -> Executor_FindResults_Promise:
-        """Return a process that is visible to the caller: a live one, or one that `ended` lists."""
+        """Return a live or detached process that is visible to the caller; with `ended`, also any other that the
+        method `ended` lists.
+        """
         ...
     @_rt.method(7)
     def narrowed(self) -> Executor_NarrowedResults_Promise:
@@ -570,7 +573,7 @@ class Executor_Server(_rt.Server, client=Executor):
     ) -> _rt.Returns[Executor_SpawnResults, Executor_SpawnResults_Fields]: ...
     @_rt.abstractmethod
     async def find(
-        self, *, pid: int, context: _rt.CallContext,
+        self, *, pid: int, ended: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Executor_FindResults, Executor_FindResults_Fields]: ...
     @_rt.abstractmethod
     async def narrowed(
@@ -1094,7 +1097,9 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "end": "End | End_Fields", "started": "Started | Started_Fields",
         "sandbox": "_rt.AnyClient | _rt.AnyServer | None",
     }, total=False)
-    Executor_FindParams_Fields = _rt.TypedDict("Executor_FindParams_Fields", {"pid": "int"}, total=False)
+    Executor_FindParams_Fields = _rt.TypedDict("Executor_FindParams_Fields", {
+        "pid": "int", "ended": "bool",
+    }, total=False)
     Executor_FindResults_Fields = _rt.TypedDict("Executor_FindResults_Fields", {
         "process": "process_capnp.Process | process_capnp.Process_Server | None",
     }, total=False)
