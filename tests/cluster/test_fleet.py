@@ -189,6 +189,7 @@ def test_exited_processes_of_a_client_are_shown_through_another_node(fleet, wat_
     assert shown.stdout == b"hello, world\n"
     assert b"the stderr of process 2 is not retained" in shown.stderr
     assert b"trapped" in fleet.ww("logs", "--follow", *through, crashed.address, code=0).stderr
+    fleet.ww("wait", *through, crashed.address, code=134)
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])

@@ -226,7 +226,7 @@ def wait(*, targets: tuple[Target, ...], **options: Any) -> WaitResult:
 
     async def watch() -> WaitResult:
         async with fleet(**options) as cluster:
-            processes = [await cluster.reconnecting_process(target) for target in targets]
+            processes = [await cluster.reconnecting_process(target, ended=True) for target in targets]
             reasons = await asyncio.gather(*(process.monitor() for process in processes))
             return WaitResult([(p.address, reason) for p, reason in zip(processes, reasons, strict=True)])
 

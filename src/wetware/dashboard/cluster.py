@@ -137,7 +137,7 @@ class ClusterViews:
 
     async def output(self, target: str) -> dict[str, object]:
         """Return the most recent output that a node has captured for the process `PID@NODE`."""
-        process = await self._fleet.reconnecting_process(parse_target(target))
+        process = await self._fleet.reconnecting_process(parse_target(target), ended=True)
         text = ""
         for stderr in (False, True):
             tail, offset = b"", 0
