@@ -99,6 +99,8 @@ class Process:
     entry: Entry
     pid: int
     numbered: bool
+    logs: tuple[Capture | None, Capture | None]
+    """The retained stdout and stderr."""
     connection: GuestConnection | None
     """The process's Cap'n Proto connection to this host, or None if it has none."""
     site: RunningSite | None
@@ -291,7 +293,7 @@ class Process:
         Raises:
             LocalError: the stream is not retained.
         """
-        if (stream := self.logs[stderr]) is None:
+        if (stream := self.logs[1] if stderr else self.logs[0]) is None:
             raise output_not_retained_error(self.pid, stderr=stderr)
         return await stream.peek(offset, limit, wait=wait)
 
