@@ -2,7 +2,7 @@
 
 from wetware.blocking import run
 from wetware.capnp.rpc.membrane import Membrane
-from wetware.client.failover import FailoverSpawner, Roaming
+from wetware.client.failover import FailoverSpawner, RemoteCluster, Roaming
 from wetware.client.remote import RemoteNode, RemoteProcess
 from wetware.cluster.core.policy import Policy
 from wetware.cluster_client import ClusterClient, connect
@@ -65,6 +65,7 @@ __all__ = [
     "ProcessHandle",
     "ProcessInfo",
     "Program",
+    "RemoteCluster",
     "RemoteNode",
     "RemoteProcess",
     "Result",

@@ -267,6 +267,7 @@ class Cluster:
             stack.callback(self._clear_components)
             remote_nodes = self.node.guests.remote_nodes
             remote_nodes.join(cluster_peers)
+            remote_nodes.view = self.view
             peers.connected = remote_nodes.resumption.watch
             stack.callback(remote_nodes.leave)
             stack.callback(peers.on_lost(lambda peer, _: relays.connection_lost(peer)))

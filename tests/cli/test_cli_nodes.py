@@ -2,6 +2,7 @@
 
 import json
 import sys
+from dataclasses import replace
 
 import click
 import pytest
@@ -31,6 +32,7 @@ from wetware.cli.streams import MAX_LINE_BYTES, Destination
 from wetware.cli.top import CpuSample, process_subtree
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, NodeLost
+from wetware.spawn.lineage import Lineage
 from wetware.spawn.process_info import ProcessInfo
 from wetware.wasm.loading.cid import Cid
 
@@ -135,7 +137,7 @@ def test_completion_offers_node_names():
 # --- ps ---
 def test_process_tree_is_drawn_with_branches():
     infos = [info(2), info(3, 2), info(4, 2), info(5, 3), info(6), info(9, 77)]
-    assert [lead + str(i.pid) for lead, i in in_tree_order(infos)] == [
+    assert [lead + str(i.pid) for lead, _, i in in_tree_order({"a": infos})] == [
         "2",
         "├─3",
         "│ └─5",
@@ -145,16 +147,33 @@ def test_process_tree_is_drawn_with_branches():
     ]
 
 
+def test_tree_spans_nodes_and_shows_restart_counts():
+    a, b = (each.peer for each in ROWS[:2])
+    lineage = Lineage("worker", 3, f"2@{a}", round(info(2).created * 1000))
+    stale = replace(lineage, child="", parent_time=-1)  # of an earlier process with that pid
+    found = {
+        a: [info(2)],
+        b: [replace(info(2), lineage=stale), replace(info(7), lineage=lineage), info(8, 7)],
+    }
+    (table,) = ProcessListing(ROWS[:2], {a: "a", b: "b"}, found, (), tree=True).output_blocks()
+    assert [cells[:5] for cells in table.rows] == [
+        ("a", "2", "1", "", ""),
+        ("b", "└─7", "2@a", "worker", "3"),
+        ("b", "  └─8", "7", "", ""),
+        ("b", "2", "2@a", "", ""),
+    ]
+
+
 @given(st.dictionaries(st.integers(2, 40), st.integers(0, 45), max_size=40))
 def test_tree_shows_each_process_once_despite_parent_cycles(parents):
     """A node may report any parents, including cycles."""
     infos = [info(pid, ppid) for pid, ppid in parents.items()]
-    assert sorted(i.pid for _, i in in_tree_order(infos)) == sorted(parents)
+    assert sorted(i.pid for _, _, i in in_tree_order({"a": infos})) == sorted(parents)
 
 
 def test_deep_tree_does_not_overflow_the_stack():
     infos = [info(pid, pid - 1) for pid in range(2, 5000)]
-    assert len(in_tree_order(infos)) == 4998
+    assert len(in_tree_order({"a": infos})) == 4998
 
 
 def listing(**changes):

@@ -31,7 +31,9 @@ PROCESS = {"secrets": {"KEY": "key"}, "isolation": "process"}
 DOCUMENTED = {
     JobSpec: COMMON | SOURCE | PROCESS | {"stdin": "inherit"},
     FunctionSpec: COMMON | SOURCE,
-    ServiceSpec: COMMON | PROCESS | {"args": ["a"], "serve": {"address": "127.0.0.1:0"}},
+    ServiceSpec: COMMON
+    | PROCESS
+    | {"args": ["a"], "executor": "cluster", "serve": {"address": "127.0.0.1:0"}},
 }
 
 
@@ -43,6 +45,11 @@ async def test_node_accepts_exactly_the_documented_arguments(kind):
     for name in others.keys() - DOCUMENTED[kind].keys():
         with pytest.raises(LocalError, match=f"cannot take `{name}`"):
             await resolve_spec(None, {name: others[name]}, kind)
+
+
+def test_service_cannot_have_a_node_wide_executor():
+    with pytest.raises(LocalError, match="invalid executor"):
+        read_stored_spec({"executor": "all"}, ServiceSpec)
 
 
 @pytest.mark.parametrize("kind", DOCUMENTED)

@@ -1210,7 +1210,7 @@ func (c Executor) Narrowed(ctx context.Context, params func(Executor_narrowed_Pa
 		},
 	}
 	if params != nil {
-		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 0}
+		s.ArgsSize = capnp.ObjectSize{DataSize: 8, PointerCount: 0}
 		s.PlaceArgs = func(s capnp.Struct) error { return params(Executor_narrowed_Params(s)) }
 	}
 
@@ -3192,12 +3192,12 @@ type Executor_narrowed_Params capnp.Struct
 const Executor_narrowed_Params_TypeID = 0xf2a3c8faea551b0e
 
 func NewExecutor_narrowed_Params(s *capnp.Segment) (Executor_narrowed_Params, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 0})
 	return Executor_narrowed_Params(st), err
 }
 
 func NewRootExecutor_narrowed_Params(s *capnp.Segment) (Executor_narrowed_Params, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 0})
 	return Executor_narrowed_Params(st), err
 }
 
@@ -3233,13 +3233,20 @@ func (s Executor_narrowed_Params) Message() *capnp.Message {
 func (s Executor_narrowed_Params) Segment() *capnp.Segment {
 	return capnp.Struct(s).Segment()
 }
+func (s Executor_narrowed_Params) Cluster() bool {
+	return capnp.Struct(s).Bit(0)
+}
+
+func (s Executor_narrowed_Params) SetCluster(v bool) {
+	capnp.Struct(s).SetBit(0, v)
+}
 
 // Executor_narrowed_Params_List is a list of Executor_narrowed_Params.
 type Executor_narrowed_Params_List = capnp.StructList[Executor_narrowed_Params]
 
 // NewExecutor_narrowed_Params creates a new list of Executor_narrowed_Params.
 func NewExecutor_narrowed_Params_List(s *capnp.Segment, sz int32) (Executor_narrowed_Params_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 0}, sz)
 	return capnp.StructList[Executor_narrowed_Params](l), err
 }
 
@@ -4910,12 +4917,12 @@ func (w SpawnRequest_program_Which) String() string {
 const SpawnRequest_TypeID = 0xf69d33cffa6b4459
 
 func NewSpawnRequest(s *capnp.Segment) (SpawnRequest, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 12})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 14})
 	return SpawnRequest(st), err
 }
 
 func NewRootSpawnRequest(s *capnp.Segment) (SpawnRequest, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 12})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 14})
 	return SpawnRequest(st), err
 }
 
@@ -5323,12 +5330,54 @@ func (s SpawnRequest) SetRetainStderr(v bool) {
 	capnp.Struct(s).SetBit(71, v)
 }
 
+func (s SpawnRequest) Node() (string, error) {
+	p, err := capnp.Struct(s).Ptr(12)
+	return p.Text(), err
+}
+
+func (s SpawnRequest) HasNode() bool {
+	return capnp.Struct(s).HasPtr(12)
+}
+
+func (s SpawnRequest) NodeBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(12)
+	return p.TextBytes(), err
+}
+
+func (s SpawnRequest) SetNode(v string) error {
+	return capnp.Struct(s).SetText(12, v)
+}
+
+func (s SpawnRequest) Lineage() (Lineage, error) {
+	p, err := capnp.Struct(s).Ptr(13)
+	return Lineage(p.Struct()), err
+}
+
+func (s SpawnRequest) HasLineage() bool {
+	return capnp.Struct(s).HasPtr(13)
+}
+
+func (s SpawnRequest) SetLineage(v Lineage) error {
+	return capnp.Struct(s).SetPtr(13, capnp.Struct(v).ToPtr())
+}
+
+// NewLineage sets the lineage field to a newly
+// allocated Lineage struct, preferring placement in s's segment.
+func (s SpawnRequest) NewLineage() (Lineage, error) {
+	ss, err := NewLineage(capnp.Struct(s).Segment())
+	if err != nil {
+		return Lineage{}, err
+	}
+	err = capnp.Struct(s).SetPtr(13, capnp.Struct(ss).ToPtr())
+	return ss, err
+}
+
 // SpawnRequest_List is a list of SpawnRequest.
 type SpawnRequest_List = capnp.StructList[SpawnRequest]
 
 // NewSpawnRequest creates a new list of SpawnRequest.
 func NewSpawnRequest_List(s *capnp.Segment, sz int32) (SpawnRequest_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 12}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 14}, sz)
 	return capnp.StructList[SpawnRequest](l), err
 }
 
@@ -5370,6 +5419,10 @@ func (p SpawnRequest_Future) Source() BytecodeCache {
 
 func (p SpawnRequest_Future) State() SavedState {
 	return SavedState(p.Future.Field(11, nil).Client())
+}
+
+func (p SpawnRequest_Future) Lineage() Lineage_Future {
+	return Lineage_Future{Future: p.Future.Field(13, nil)}
 }
 
 type SpawnRequest_Directory capnp.Struct

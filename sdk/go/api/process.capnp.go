@@ -4946,12 +4946,12 @@ type Info capnp.Struct
 const Info_TypeID = 0xc3153fa5a13d8a26
 
 func NewInfo(s *capnp.Segment) (Info, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 6})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 7})
 	return Info(st), err
 }
 
 func NewRootInfo(s *capnp.Segment) (Info, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 6})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 7})
 	return Info(st), err
 }
 
@@ -5163,12 +5163,36 @@ func (s Info) NewUsage() (Usage, error) {
 	return ss, err
 }
 
+func (s Info) Lineage() (Lineage, error) {
+	p, err := capnp.Struct(s).Ptr(6)
+	return Lineage(p.Struct()), err
+}
+
+func (s Info) HasLineage() bool {
+	return capnp.Struct(s).HasPtr(6)
+}
+
+func (s Info) SetLineage(v Lineage) error {
+	return capnp.Struct(s).SetPtr(6, capnp.Struct(v).ToPtr())
+}
+
+// NewLineage sets the lineage field to a newly
+// allocated Lineage struct, preferring placement in s's segment.
+func (s Info) NewLineage() (Lineage, error) {
+	ss, err := NewLineage(capnp.Struct(s).Segment())
+	if err != nil {
+		return Lineage{}, err
+	}
+	err = capnp.Struct(s).SetPtr(6, capnp.Struct(ss).ToPtr())
+	return ss, err
+}
+
 // Info_List is a list of Info.
 type Info_List = capnp.StructList[Info]
 
 // NewInfo creates a new list of Info.
 func NewInfo_List(s *capnp.Segment, sz int32) (Info_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 48, PointerCount: 6}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 48, PointerCount: 7}, sz)
 	return capnp.StructList[Info](l), err
 }
 
@@ -5184,6 +5208,125 @@ func (p Info_Future) Reason() ExitReason_Future {
 }
 func (p Info_Future) Usage() Usage_Future {
 	return Usage_Future{Future: p.Future.Field(5, nil)}
+}
+func (p Info_Future) Lineage() Lineage_Future {
+	return Lineage_Future{Future: p.Future.Field(6, nil)}
+}
+
+type Lineage capnp.Struct
+
+// Lineage_TypeID is the unique identifier for the type Lineage.
+const Lineage_TypeID = 0xbaff603e21424980
+
+func NewLineage(s *capnp.Segment) (Lineage, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 2})
+	return Lineage(st), err
+}
+
+func NewRootLineage(s *capnp.Segment) (Lineage, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 2})
+	return Lineage(st), err
+}
+
+func ReadRootLineage(msg *capnp.Message) (Lineage, error) {
+	root, err := msg.Root()
+	return Lineage(root.Struct()), err
+}
+
+func (s Lineage) String() string {
+	str, _ := text.Marshal(0xbaff603e21424980, capnp.Struct(s))
+	return str
+}
+
+func (s Lineage) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Lineage) DecodeFromPtr(p capnp.Ptr) Lineage {
+	return Lineage(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Lineage) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Lineage) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Lineage) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Lineage) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Lineage) Child() (string, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.Text(), err
+}
+
+func (s Lineage) HasChild() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Lineage) ChildBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.TextBytes(), err
+}
+
+func (s Lineage) SetChild(v string) error {
+	return capnp.Struct(s).SetText(0, v)
+}
+
+func (s Lineage) Restarts() uint32 {
+	return capnp.Struct(s).Uint32(0)
+}
+
+func (s Lineage) SetRestarts(v uint32) {
+	capnp.Struct(s).SetUint32(0, v)
+}
+
+func (s Lineage) Parent() (string, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.Text(), err
+}
+
+func (s Lineage) HasParent() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Lineage) ParentBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.TextBytes(), err
+}
+
+func (s Lineage) SetParent(v string) error {
+	return capnp.Struct(s).SetText(1, v)
+}
+
+func (s Lineage) ParentTime() int64 {
+	return int64(capnp.Struct(s).Uint64(8))
+}
+
+func (s Lineage) SetParentTime(v int64) {
+	capnp.Struct(s).SetUint64(8, uint64(v))
+}
+
+// Lineage_List is a list of Lineage.
+type Lineage_List = capnp.StructList[Lineage]
+
+// NewLineage creates a new list of Lineage.
+func NewLineage_List(s *capnp.Segment, sz int32) (Lineage_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 2}, sz)
+	return capnp.StructList[Lineage](l), err
+}
+
+// Lineage_Future is a wrapper for a Lineage promised by a client call.
+type Lineage_Future struct{ *capnp.Future }
+
+func (f Lineage_Future) Struct() (Lineage, error) {
+	p, err := f.Future.Ptr()
+	return Lineage(p.Struct()), err
 }
 
 type Usage capnp.Struct

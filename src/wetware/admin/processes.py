@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from wetware.admin.nodes import NodeRow
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["Usage", "compute_cpu_usage", "in_tree_order"]
+__all__ = ["Usage", "compute_cpu_usage", "in_tree_order", "supervision_json"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,31 +43,42 @@ def compute_cpu_usage(
     return sorted(usages, key=lambda usage: (-usage.share, usage.row.peer, usage.info.pid))
 
 
-def in_tree_order(infos: Iterable[ProcessInfo]) -> list[tuple[str, ProcessInfo]]:
-    """Return one node's processes in tree order, each with the branch lines to draw before its pid.
+def in_tree_order(found: Mapping[str, Sequence[ProcessInfo]]) -> list[tuple[str, str, ProcessInfo]]:
+    """Return the processes of all nodes in tree order, each after its branch lines and its node's peer id.
 
     A process whose parent is not in the list is shown as a root. This happens if the account is not allowed
     to see the parent.
     """
-    by_pid = {info.pid: info for info in infos}
-    children: dict[int, list[ProcessInfo]] = {}
+    by_address = {f"{info.pid}@{peer}": (peer, info) for peer, infos in found.items() for info in infos}
+    children: dict[str, list[str]] = {}
     roots = []
-    for info in by_pid.values():
-        if info.ppid in by_pid and info.ppid != info.pid:
-            children.setdefault(info.ppid, []).append(info)
+    for address, (peer, info) in by_address.items():
+        parent, lineage = f"{info.ppid}@{peer}", info.lineage
+        far = by_address.get(lineage.parent) if lineage else None
+        if lineage and far and round(far[1].created * 1000) == lineage.parent_time:
+            parent = lineage.parent
+        if parent in by_address and parent != address:
+            children.setdefault(parent, []).append(address)
         else:
-            roots.append(info)
-    out: list[tuple[str, ProcessInfo]] = []
-    waiting = [("", "", info) for info in reversed(roots)]
+            roots.append(address)
+    out: list[tuple[str, str, ProcessInfo]] = []
+    waiting = [("", "", address) for address in reversed(roots)]
     while waiting:
-        lead, below, info = waiting.pop()
-        out.append((lead, info))
-        mine = children.pop(info.pid, [])
+        lead, below, address = waiting.pop()
+        out.append((lead, *by_address[address]))
+        mine = children.pop(address, [])
         last = len(mine) - 1
         waiting += [
             (below + ("└─" if number == last else "├─"), below + ("  " if number == last else "│ "), child)
             for number, child in reversed(list(enumerate(mine)))
         ]
     # A faulty node could report a cycle of parents, which has no root. Show those processes too.
-    out += [("", info) for left in children.values() for info in left]
+    out += [("", *by_address[address]) for left in children.values() for address in left]
     return out
+
+
+def supervision_json(info: ProcessInfo) -> dict[str, object]:
+    """Return a process's name and restart count under its supervisor; None for both if it has none."""
+    if info.lineage is None or not info.lineage.child:
+        return {"child": None, "restarts": None}
+    return {"child": info.lineage.child, "restarts": info.lineage.restarts}

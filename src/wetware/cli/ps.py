@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.admin.processes import in_tree_order
+from wetware.admin.processes import in_tree_order, supervision_json
 from wetware.cli.app import json_option
 from wetware.cli.completing import complete_node
 from wetware.cli.connection_options import client_options, where_option
@@ -67,22 +67,34 @@ class ProcessListing:
         if self.line is not None:
             lines = [self.line(row, info) for row in self.rows for info in self.found.get(row.peer, ())]
             return [Text("\n".join(lines), clean=True)] if lines else []
-        rows = []
-        for row in self.rows:
-            infos = self.found.get(row.peer, ())
-            for lead, info in in_tree_order(infos) if self.tree else (("", info) for info in infos):
-                rows.append(
-                    (
-                        self.short[row.peer],
-                        f"{lead}{info.pid}",
-                        str(info.ppid),
-                        info.state if info.state != EXITED or not info.reason else str(info.reason),
-                        format_timestamp(info.created),
-                        short_cid(str(info.cid)),
-                        f"{info.name} [{' '.join(info.args)}]",
-                    )
-                )
-        return [Table("processes", ("Executor", "PID", "PPID", "State", "Creation", "CID", "Args"), rows)]
+        found = {row.peer: self.found.get(row.peer, ()) for row in self.rows}
+        listed = [("", peer, info) for peer, infos in found.items() for info in infos]
+        supervised = self.tree and any(info.lineage and info.lineage.child for _, _, info in listed)
+        rows = [
+            (
+                self.short[peer],
+                f"{lead}{info.pid}",
+                self._parent(info),
+                *(
+                    "" if each is None else str(each)
+                    for each in supervision_json(info).values()
+                    if supervised
+                ),
+                info.state if info.state != EXITED or not info.reason else str(info.reason),
+                format_timestamp(info.created),
+                short_cid(str(info.cid)),
+                f"{info.name} [{' '.join(info.args)}]",
+            )
+            for lead, peer, info in (in_tree_order(found) if self.tree else listed)
+        ]
+        extra = ("Child", "Restarts") if supervised else ()
+        return [
+            Table("processes", ("Executor", "PID", "PPID", *extra, "State", "Creation", "CID", "Args"), rows)
+        ]
+
+    def _parent(self, info: ProcessInfo) -> str:
+        pid, _, peer = (info.lineage.parent if info.lineage else "").partition("@")
+        return f"{pid}@{self.short[peer]}" if peer in self.short else str(info.ppid)
 
     def to_json(self) -> dict[str, object]:
         """Return all processes, and the nodes that did not respond."""
@@ -124,6 +136,8 @@ def process_json(row: NodeRow, info: ProcessInfo) -> dict[str, object]:
         "output": info.output,
         "reason": info.reason and {**info.reason.to_dict(), "text": str(info.reason)},
         "exit_code": info.reason and info.reason.exit_status,
+        "remote_parent": (info.lineage and info.lineage.parent) or None,
+        **supervision_json(info),
     }
 
 
@@ -132,7 +146,7 @@ def process_json(row: NodeRow, info: ProcessInfo) -> dict[str, object]:
 @click.option(
     "--quiet", "-q", is_flag=True, help="Print only addresses: ww kill $(ww ps -q --filter name=prog.wasm)"
 )
-@click.option("--tree", is_flag=True, help="Show processes as a tree.")
+@click.option("--tree", is_flag=True, help="Show processes as a tree across nodes, with restart counts.")
 @click.option(
     "--filter",
     "filters",

@@ -9,6 +9,7 @@ from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.runtime import Server
 from wetware.errors import LocalError
 from wetware.spawn.spec import capability_of
+from wetware.spawn.wire import REMOTE_CHILDREN_REVISION
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -20,7 +21,9 @@ COMMANDS_REVISION: Final = 2
 
 
 def check_protocol_revision(node: RemoteNode, spec: RemoteSpawnSpec) -> None:
-    """Raise `LocalError` if the request needs protocol revision 1, which the node does not support."""
+    """Raise `LocalError` if the request needs a protocol revision that the node does not support."""
+    if spec.get("executor") == "cluster" and node.session.local.revision < REMOTE_CHILDREN_REVISION:
+        raise LocalError(f'{node.name} is too old for executor="cluster": upgrade it')
     needs_revision = spec.get("usage") is not None or spec.get("capabilities")
     if not needs_revision or node.session.local.revision:
         return

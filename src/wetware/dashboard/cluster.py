@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, TypedDict
 
 from wetware.admin.nodes import parse_target
 from wetware.admin.plurals import pluralize
-from wetware.admin.processes import compute_cpu_usage, in_tree_order
+from wetware.admin.processes import compute_cpu_usage, in_tree_order, supervision_json
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.tokens.client import GatewayReport, TokenAdmin
@@ -60,17 +60,17 @@ class ClusterViews:
         errors = {each.row.peer: each.why for each in unreachable}
         processes = [
             {
-                "key": f"{info.pid}@{row.peer}",
+                "key": f"{info.pid}@{peer}",
                 "pid": info.pid,
-                "on": name(row.peer),
+                "on": name(peer),
                 "lead": lead,
                 "command": _shorten(" ".join((info.name, *info.args))),
                 "state": info.state,
-                "share": share.get((row.peer, info.pid), 0.0),
+                "share": share.get((peer, info.pid), 0.0),
                 "memory": info.memory,
+                **supervision_json(info),
             }
-            for row in rows
-            for lead, info in in_tree_order(found.get(row.peer, ()))
+            for lead, peer, info in in_tree_order({row.peer: found.get(row.peer, ()) for row in rows})
         ]
         nodes = [
             {

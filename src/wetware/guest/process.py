@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from wetware.capnp.rpc.exceptions import DisconnectedError
+from wetware.schema.process_capnp import ExitReason
 from wetware.spawn.process import Output, ProcessHandle
 
 if TYPE_CHECKING:
-    from wetware.schema.process_capnp import ExitReason, Info
+    from wetware.schema.process_capnp import Info
 
 __all__ = ["Ended", "Output", "Process"]
+
+_NODE_LOST_CODE: Final = 0xBFFFFFFF
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,13 +58,41 @@ class Ended:
 
 
 class Process(ProcessHandle):
-    """A guest's handle to a process: its child, a process that was granted to it, or itself."""
+    """A guest's handle to a process: its child, a process that was granted to it, or itself.
+
+    Attributes:
+        pid: The pid of a child; 0 for other processes.
+        peer: The peer id of its node if it was spawned on a named node or by placement; otherwise empty.
+        reason: How it ended, once `monitor` has returned; None until then.
+    """
+
+    pid = 0
+    peer = ""
+    reason: Ended | None = None
 
     capability = ProcessHandle.bootstrap
 
     async def monitor(self) -> Ended:
         """Wait until the process has ended and released its resources, and return how it ended."""
-        return Ended.of((await self.client.reason()).reason)
+        try:
+            self.reason = Ended.of((await self.client.reason()).reason)
+        except DisconnectedError:
+            if not self.peer:
+                raise
+            self.reason = self.reason or Ended.of(ExitReason.new(node_lost=self.peer))
+        return self.reason
+
+    async def wait(self) -> int:
+        """Wait until the process has ended, and return its exit code, or the number of its exit reason."""
+        try:
+            return await super().wait()
+        except DisconnectedError:
+            if not self.peer:
+                raise
+            return _NODE_LOST_CODE
+
+    def __repr__(self) -> str:
+        return f"<process {self.pid or '?'}{self.peer and '@'}{self.peer}>"
 
     async def info(self) -> Info:
         """Return a snapshot of the process's status."""

@@ -20,7 +20,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable
+import os
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from functools import cached_property
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack, cast, overload
 
 from wetware.capnp.pending import await_or_undo
@@ -46,6 +49,7 @@ from wetware.spawn.wire import new_spawn_request
 if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
+    from wetware.guest.cluster import GuestCluster
 
 __all__ = ["ChildSpec", "Host", "NotGrantedError", "connect", "granted"]
 
@@ -53,6 +57,7 @@ C = TypeVar("C", bound="Client")
 LOGIN_TIMEOUT_SECONDS: Final = 15.0
 """How long the host may take to respond to the login."""
 Handler = Callable[[], Awaitable[None] | None]
+ChildProgram = bytes | str | os.PathLike[str] | None
 
 
 class ChildSpec(SpawnSpec, total=False):
@@ -99,6 +104,18 @@ class Host:
             raise NotGrantedError("no executor was granted; the spawner of this program must grant one")
         return executor
 
+    @cached_property
+    def cluster(self) -> GuestCluster:
+        """The nodes. Raises `NotGrantedError` without `executor="cluster"`, or outside a cluster."""
+        from wetware.guest.cluster import GuestCluster
+
+        if not self.session.view:
+            raise NotGrantedError(
+                'this program cannot use other nodes: start it in a cluster, with executor="cluster" '
+                "(--grant cluster)"
+            )
+        return GuestCluster(self.session.view, self._spawn_on)
+
     @property
     def cap_store(self) -> Store:
         """The capability store. Raises `NotGrantedError` if it was not granted."""
@@ -142,32 +159,60 @@ class Host:
     # --- processes ---
     async def spawn(
         self,
-        program: bytes | None = None,
+        program: ChildProgram = None,
+        *,
+        node: str | None = None,
+        where: Sequence[str] | None = None,
         **spec: Unpack[ChildSpec],
     ) -> Process:
         """Start a child process, which gets only what is granted here.
 
         Args:
-            program: A module, component or archive. Without it or a `cid`, the child runs this same program.
+            program: A module, component or archive, or the path of one. Without it or a `cid`, the child runs
+                this same program.
+            node: The node to run on: its `name` metadata, host name or peer id. By default, this node.
+            where: Conditions such as `gpu=yes`. The child runs on the least loaded reachable node that meets
+                them; `[]` allows every node. With `node` or `where`, the child's node retains its output.
             **spec: The child's arguments, grants and limits; see `ChildSpec`.
 
         Raises:
-            NotGrantedError: This program was not granted an executor.
+            NotGrantedError: This program was not granted an executor, or lacks `executor="cluster"`.
+            NoNodeError: No node has that name, or meets the conditions.
             CallError: The program cannot be run; nothing was started.
             CancelledError: This task was cancelled. The child is killed if it had started.
         """
+        if node is None and where is None:
+            return await self._spawn_on("", program, spec)
+        from wetware.pool.core.placement import named
+        from wetware.pool.failover import FailoverSpawner
+
+        if node is None:
+            return await FailoverSpawner(self.cluster, program, where=where or (), **spec)()
+        if where is not None:
+            raise LocalError("a spawn has both `node` and `where`: pass only one of them")
+        return await self._spawn_on(named(await self.cluster.nodes(), node).peer, program, spec)
+
+    async def _spawn_on(self, peer: str, program: ChildProgram, spec: ChildSpec) -> Process:
         check_arguments(spec, ChildSpec)
+        if isinstance(program, str | os.PathLike):
+            spec.setdefault("name", Path(program).name)
+            program = Path(program).read_bytes()  # noqa: ASYNC240 - a guest's threads do not run in parallel
         if capabilities := spec.get("capabilities"):
             spec["capabilities"] = {
                 name: await resolve_granted_object(held) for name, held in capabilities.items()
             }
-        request = new_spawn_request(spec, self, output="inherit", inherits=True)
+        request = new_spawn_request(spec, self, output="null" if peer else "inherit", inherits=not peer)
+        if peer:
+            request.node = peer
         if program is not None:
             request.program.bytecode = program
         else:
             request.program.cid = spec.get("cid") or await self._own_program_cid()
         spawned = self.executor.spawn(request=request)
-        return Process((await await_or_undo(spawned, spawned.process.kill)).process)
+        results = await await_or_undo(spawned, spawned.process.kill)
+        child = Process(results.process)
+        child.pid, child.peer = results.started.pid, peer
+        return child
 
     def volume(self, name: str) -> Volume:
         """Return a granted volume by name, whether or not it was granted with the `volume:` prefix."""

@@ -115,12 +115,13 @@ class ClientSession:
     def release_executor(self) -> None:
         """Drop a reference to one of this session's executors.
 
-        Dropping the last reference kills every process that has no reference of its own.
+        Dropping the last reference kills every process that has no reference of its own. It also kills a
+        child of another node's process, or siblings that hold each other would outlive their parent.
         """
         self._executors -= 1
         if not self._executors:
             for process, holders in list(self._holders.items()):
-                if holders == 0:
+                if holders == 0 or (holders and process.lineage and process.lineage.parent):
                     self._kill_abandoned_process(process)
 
     def acquire_process(self, process: Process) -> None:

@@ -523,6 +523,7 @@ class Executor:
             output=fiber.output_used,
             reason=entry.reason or entry.cause,
             usage=usage,
+            lineage=process.lineage,
         )
 
     def info(self, process: Process) -> ProcessInfo:

@@ -91,6 +91,7 @@ class ExecutorFacade(Executor_Server):
     Attributes:
         root: the process whose session holds this executor; None if the holder is not a local process.
         whole: whether the holder can access every process of the node.
+        spans_nodes: whether its root can spawn on other nodes (`remote_children.py`).
         tenant: if set, `whole` gives access only to the processes of this account.
         client_session: the session of a holder that is a client or a guest of another node; else None.
         account: the account that the executor acts for on other nodes; None for this node itself.
@@ -99,7 +100,7 @@ class ExecutorFacade(Executor_Server):
 
     __slots__ = (
         *("_fetch_slots", "_guests", "_revocations", "_start_lock"),
-        *("account", "client_session", "owner", "root", "tenant", "whole"),
+        *("account", "client_session", "owner", "root", "spans_nodes", "tenant", "whole"),
     )
 
     METHODS: ClassVar = {**Executor_Server.METHODS, **Inheritable_Server.METHODS}
@@ -113,6 +114,7 @@ class ExecutorFacade(Executor_Server):
         client_session: ClientSession | None = None,
         account: PeerId | None = None,
         tenant: Owner | None = None,
+        spans_nodes: bool = False,
     ) -> None:
         self.tenant = tenant
         self._guests = guests
@@ -120,6 +122,7 @@ class ExecutorFacade(Executor_Server):
         self._fetch_slots = asyncio.Semaphore(MAX_CONCURRENT_FETCHES)
         self.root = root
         self.whole = whole or (root is None and client_session is None)
+        self.spans_nodes: bool = spans_nodes or self.whole
         self.client_session = client_session
         self.account = account if client_session is None else client_session.account
         self.owner: Owner | None = None if root is None else root.entry.owner
@@ -359,6 +362,8 @@ class ExecutorFacade(Executor_Server):
     # --- methods added by wetware ---
     async def spawn(self, *, request: SpawnRequest, context: Any) -> Any:
         guests, given, link = self._guests, non_null_fields(request), request.link
+        if "node" in given and request.node not in ("", self.remote_nodes.name):
+            return await self.remote_nodes.children.spawn(self, PeerId.parse(request.node), request)
         if "state" in given and request.state:
             program = await self._resumed_program(request)
         elif (requested := request.program).which == "cid":
@@ -446,7 +451,12 @@ class ExecutorFacade(Executor_Server):
         """Serve `Inheritable.inherit`."""
         self.check()
         create = partial(
-            ExecutorFacade, self._guests, whole=self.whole, account=self.account, tenant=self.tenant
+            ExecutorFacade,
+            self._guests,
+            whole=self.whole,
+            account=self.account,
+            tenant=self.tenant,
+            spans_nodes=self.spans_nodes,
         )
         return {"source": self._guests.inheritances.answer(bytes(token), self.account, create)}
 
@@ -467,12 +477,18 @@ class ExecutorFacade(Executor_Server):
             raise LocalError(f"process {pid} not found")
         return {"process": ProcessFacade(self, process)}
 
-    async def narrowed(self, *, context: Any) -> Any:
+    async def narrowed(self, *, cluster: bool = False, context: Any) -> Any:
         self.check()
+        if cluster and not self.spans_nodes:
+            raise FailedError('cannot grant executor="cluster": the spawner does not have that right')
         client_session = ClientSession() if self.client_session is None else self.client_session.narrowed()
         if self.root is not None:
-            return {"executor": ExecutorFacade(self._guests, self.root, account=self.account)}
-        return {"executor": ExecutorFacade(self._guests, None, client_session=client_session)}
+            return {
+                "executor": ExecutorFacade(self._guests, self.root, account=self.account, spans_nodes=cluster)
+            }
+        return {
+            "executor": ExecutorFacade(self._guests, None, client_session=client_session, spans_nodes=cluster)
+        }
 
     async def introduce(self, *, process: ProcessClient, context: Any) -> Any:
         self.check()

@@ -204,17 +204,24 @@ class Guests:
     def session(self, process: Process, plan: SpawnPlan) -> Session_Builder:
         """Build a process's session, with exactly the capabilities that its `SpawnPlan` lists."""
         cap_store, executor = plan.get("cap_store"), cast("Any", plan.get("executor"))
-        if executor is True or executor == "all":
+        # Only `Node.spawn` passes "cluster". Other spawners pass their own view, if they have one.
+        view = self.remote_nodes.view if executor == "cluster" else plan.get("view")
+        if executor is True or executor in ("cluster", "all"):
             account = plan.get("account")
             executor = ExecutorFacade(
-                self, process, whole=executor == "all", account=account, tenant=plan.get("tenant")
+                self,
+                process,
+                whole=executor == "all",
+                account=account,
+                tenant=plan.get("tenant"),
+                spans_nodes=executor == "cluster" or plan.get("spans_nodes", False),
             )
         elif isinstance(executor, InheritedExecutor):
             executor = executor.executor_of(process)
         return Session.new(
             local=cast("Any", plan.get("local") or {"host": self.host}),
             # A Go middleware guest would wait forever for the records of a null view.
-            view=plan.get("view") or (DeniedViewServer() if process.numbered else None),
+            view=view or (DeniedViewServer() if process.numbered else None),
             exec=executor or None,
             cap_store=self.cap_store.local_client() if cap_store is True else cap_store or None,
             extra=[{"name": name, "client": held} for name, held in (plan.get("capabilities") or {}).items()],
@@ -260,7 +267,7 @@ class Guests:
         if isinstance(handed, ExecutorFacade):  # leaving it in the plan would keep its processes alive
             handed.check()  # or the child would get a working copy of a revoked executor
             plan["executor"], plan["account"] = "all" if handed.whole else True, handed.account
-            plan["tenant"] = handed.tenant
+            plan["tenant"], plan["spans_nodes"] = handed.tenant, handed.spans_nodes
         if volumes:
             self._in_use.check_no_write_conflict(volume for _, volume in volumes)
         dirs = plan["dirs"] = [volume.open_directory(path) for path, volume in volumes]

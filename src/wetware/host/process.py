@@ -83,6 +83,7 @@ class Process:
             "fiber",
             "launch",
             "logs",
+            "lineage",
             "name",
             "root",
             "numbered",
@@ -123,6 +124,7 @@ class Process:
         self.direct_calls: DirectCalls | None = None
         self.site = None
         self.launch = plan.get("launch")
+        self.lineage = plan.get("lineage")
         self.root: Process | None = None  # set if this is a subprocess of that process's sandbox
         self.offer = Offer()
         self._buffers: BufferCharge | None = None

@@ -27,6 +27,7 @@ from wetware.host.dialled_sessions import DialledSessions
 from wetware.host.handoffs import fetch_export, fetch_export_by_handoff
 from wetware.host.links import Links
 from wetware.host.program_fetch import Fetcher
+from wetware.host.remote_children import RemoteChildren
 from wetware.host.resumption import Resumption
 from wetware.process.references import LINK_REFERENCE_BYTES, REFERENCE_BYTES, link_reference
 
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
     from wetware.host.executor import Executor
     from wetware.host.executor_capability import ProcessFacade
     from wetware.host.guest_sessions import TaskStarter
+    from wetware.schema.cluster_capnp import View_Server
     from wetware.schema.core_capnp import Session
     from wetware.schema.process_capnp import BytecodeCache
     from wetware.schema.process_capnp import Process as ProcessClient
@@ -51,12 +53,16 @@ class RemoteNodes:
 
     Attributes:
         cluster_peers: the other nodes; None outside a cluster.
+        view: the cluster view; None outside a cluster.
+        children: the children that local processes have on other nodes.
         links: the links between local and remote processes.
         resumption: restores programs' capabilities after a lost connection.
     """
 
     def __init__(self, executor: Executor, run: TaskStarter, blobs: NodeBlobs[PeerId], programs: Vat) -> None:
         self.cluster_peers: ClusterPeers | None = None
+        self.view: View_Server | None = None
+        self.children = RemoteChildren(run)
         self.links = Links(executor, self, run)
         self.resumption = Resumption(programs, run)
         self._dialled = DialledSessions()
@@ -78,6 +84,7 @@ class RemoteNodes:
     def leave(self) -> None:
         """Record that this node has left its cluster."""
         self.cluster_peers = self._fetcher.cluster_peers = None
+        self.view = None
         self._blobs.set_peers(None)
         self.resumption.join(None)
 

@@ -14,6 +14,7 @@ from wetware.base.private_paths import check_grantable
 from wetware.errors import LocalError
 from wetware.host.process import Process
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
+from wetware.spawn.lineage import Lineage, current_lineage
 from wetware.spawn.spec import SpawnSpec
 from wetware.wasm.wasi.setup import normalize_granted_directories
 
@@ -97,6 +98,8 @@ class SpawnPlan(ProcessSpec, total=False):
         requests: the channel that delivers HTTP requests to a web application's worker.
         application: the ASGI application that handles these requests.
         launch: set if the process is a subprocess in the sandbox of `parent` (`subprocesses.py`).
+        spans_nodes: whether the session's executor can spawn on other nodes.
+        lineage: the process's place in a supervision tree.
         usage, trace: as in `NodeSpawnSpec`.
     """
 
@@ -113,6 +116,8 @@ class SpawnPlan(ProcessSpec, total=False):
     requests: Channel
     application: str
     launch: Launch
+    spans_nodes: bool
+    lineage: Lineage | None
     usage: Usage | None
     trace: Callable[[str], None] | None
 
@@ -129,7 +134,7 @@ def build_spawn_plan(
         spec: the arguments.
         connect: gives a process its session. It is called with the process, the plan and `trace`.
     """
-    plan: SpawnPlan = {**cast("SpawnPlan", spec), "program": program}
+    plan: SpawnPlan = {**cast("SpawnPlan", spec), "program": program, "lineage": current_lineage()}
     if dirs := normalize_granted_directories(spec.get("dirs")):
         plan["dirs"] = dirs
         check_grantable(directory.host for directory in dirs)

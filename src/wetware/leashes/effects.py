@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from wetware.capnp.wire.message import MessageReader
     from wetware.schema.blobs_capnp import Blobs_FetchParams
     from wetware.schema.channel_capnp import Selectable_SelectParams
+    from wetware.schema.core_capnp import Executor_SpawnParams
     from wetware.schema.process_capnp import Process_LogParams
     from wetware.schema.store_capnp import Store_CommitParams
 
@@ -150,6 +151,11 @@ class Effect:
     http_method: str | None = None
     count: int = 1
 
+    @property
+    def required(self) -> tuple[str, ...]:
+        """The included methods that `only` must list too: allowing `spawn` does not open up other nodes."""
+        return self.included if self.method == "spawn" else ()
+
 
 class Interface:
     """What a leash knows about the objects of one interface.
@@ -230,6 +236,8 @@ def _argument_effects(info: MethodInfo, params: MessageReader) -> tuple[str, ...
         return (
             ("get",) if len(cast("Store_CommitParams", params.root(info.params)).transaction.expected) else ()
         )
+    if info.name == "spawn" and cast("Executor_SpawnParams", params.root(info.params)).request.node:
+        return ("dialPeer",)
     if info.name == "log":
         return ("readStderr" if cast("Process_LogParams", params.root(info.params)).stderr else "readStdout",)
     return ()

@@ -98,6 +98,7 @@ class Rules:
         if not self._allows(effect):
             granted = ", ".join(sorted(self._allowed_methods or ())) or "nothing"
             refused = effect.http_method if effect.http_method in HTTP_METHODS else effect.method
+            refused = " with ".join((refused, *effect.required))
             return f"{refused or 'the call'} was not granted; granted: {granted}"
         if self._approver_of_every_call is not None:
             return self._approver_of_every_call
@@ -139,7 +140,11 @@ class Rules:
 
     def _allows(self, effect: Effect) -> bool:
         allowed = self._allowed_methods
-        return allowed is None or effect.method in allowed or effect.http_method in allowed
+        if allowed is None:
+            return True
+        return (effect.method in allowed or effect.http_method in allowed) and allowed.issuperset(
+            effect.required
+        )
 
     def _counted_names(self, effect: Effect) -> tuple[str, ...]:
         # `{"spawn": 1, "exec": 0}` evidently allows one spawn.

@@ -41,6 +41,8 @@ from wetware.pool.core.supervision import (
     SupervisionFinished,
 )
 from wetware.process.reasons import Exited
+from wetware.spawn.last_lines import last_stderr_lines
+from wetware.spawn.lineage import starting_child
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -63,8 +65,8 @@ class GaveUpError(BrokenError):
 class RunningChild(Protocol):
     """A running child: a process, or another supervisor."""
 
-    async def monitor(self) -> ExitReason:
-        """Wait until the child has ended, and return its exit reason."""
+    async def monitor(self) -> object:
+        """Wait until the child has ended, and return its `ExitReason`, or its `Ended` in a guest."""
 
     def kill(self) -> Any:
         """Kill the child. If this method returns an awaitable, the supervisor awaits it."""
@@ -99,6 +101,7 @@ class Supervisor:
 
     Attributes:
         running: the children that run now, by name.
+        restarts: for each child that has run, how often it has been started again.
     """
 
     def __init__(
@@ -123,7 +126,6 @@ class Supervisor:
         )
         self._on_event = on_event or (lambda text: log.info("%s", text))
         self._child_runs: dict[str, _ChildRun] = {}
-        self._begun: set[str] = set()
         self._events: asyncio.Queue[Callable[[float], list[Instruction]]] = asyncio.Queue()
         self._task: asyncio.Task[None] | None = None
         self._outcome: SupervisionFinished | GaveUp | None = None
@@ -131,6 +133,7 @@ class Supervisor:
         self._complete = False
         self._unexpected_error: Exception | None = None
         self.running: dict[str, RunningChild] = {}
+        self.restarts: dict[str, int] = {}
 
     async def wait(self) -> None:
         """Wait until no child is running or due to be restarted.
@@ -284,8 +287,10 @@ class _ChildRun:
     async def run(self) -> None:
         """Start the child, and wait until it has ended."""
         name = self._child.name
+        restarts = self._supervisor.restarts.get(name, -1) + 1
         try:
-            process = await self._child.start()
+            with starting_child(name, restarts):
+                process = await self._child.start()
             if not (hasattr(process, "monitor") and hasattr(process, "kill")):
                 raise TypeError(
                     f"the start function of {name} returned {process!r} instead of a process or a supervisor"
@@ -299,6 +304,7 @@ class _ChildRun:
             why = f"could not be started ({str(error) or type(error).__name__})"
             self._supervisor.ended(name, why, normal=False, mistake=mistake)
             return
+        self._supervisor.restarts[name] = restarts
         self._supervisor.started(name, process)
         normal, why = False, "cannot be reached any more"
         try:
@@ -309,6 +315,8 @@ class _ChildRun:
                 stopping.cancel()
             if not watching.cancelled():
                 normal, why = watching.result()
+            if not (normal or self._stopped.is_set()) and (lines := await last_stderr_lines(process)):
+                why += f"; its last lines on stderr:\n{lines}"
         except asyncio.CancelledError:
             _fire_and_forget(process.kill())
             raise
@@ -325,7 +333,7 @@ class _ChildRun:
                 log.exception("failed to monitor a child")
             _fire_and_forget(process.kill())
             return False, f"cannot be watched any more ({error})"
-        return isinstance(reason, Exited) and reason.code == 0, str(reason)
+        return getattr(reason, "code", None) == 0, str(reason)
 
     async def _stop(self, process: RunningChild, watching: asyncio.Task[Any]) -> None:
         await self._stopped.wait()

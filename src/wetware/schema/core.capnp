@@ -29,7 +29,7 @@ struct Session {
     # The host name, as reported by the operating system.
     revision @7 :UInt16;
     # The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
-    # `wetware.guest.granted` in Python programs; 2 adds subprocesses.
+    # `wetware.guest.granted` in Python programs; 2 adds subprocesses; 3 adds children on other nodes.
     coreOnly @9 :Bool;
     # True if the node runs without the built-in features, such as the key-value store and jobs.
     maxOutput @10 :UInt64;
@@ -87,8 +87,9 @@ interface Executor {
   # Return a live or detached process that is visible to the caller; with `ended`, also any other that the
   # method `ended` lists.
 
-  narrowed @7 () -> (executor :Executor);
-  # Return an executor that can access only the processes spawned through it.
+  narrowed @7 (cluster :Bool) -> (executor :Executor);
+  # Return an executor that can access only the processes spawned through it. With `cluster`, it keeps the
+  # right to use `SpawnRequest.node`; the call fails if this executor lacks that right.
 
   introduce @8 (process :Process.Process) -> (capability :Capability);
   # Wait for the capability that a process provides (`Process.bootstrap`). If the process is on another node
@@ -177,6 +178,13 @@ struct SpawnRequest {
   retainStderr @24 :Bool;
   # If the stream is `null` or `inherit`, retain its last bytes for `Process.log`. Nothing is retained of a
   # stream that is inherited from a process which discards it. Older nodes ignore these fields.
+
+  node @25 :Text;
+  # The peer id of the node on which a process wants its child to run; by default its own. Another node needs
+  # an executor from `narrowed(cluster = true)` or a node-wide one, and excludes `detached`, `parent`, `state`
+  # and `dirs`. The child ends with the caller.
+  lineage @26 :Process.Lineage;
+  # With `lineage.parent`, the process ends when the `Executor` is released, even if its `Process` is held.
 
   struct Directory {
     path @0 :Text;

@@ -128,7 +128,7 @@ class Session_Local(_rt.StructReader, size=(4, 8), id=0xbce33359b4dd6c02):
     server: _rt.UInt64 = _rt.at(0, doc="""The random number that the node chose when it started.""")
     host: _rt.Text = _rt.at(1, doc="""The host name, as reported by the operating system.""")
     revision: _rt.UInt16 = _rt.at(4, doc="""The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
-    `wetware.guest.granted` in Python programs; 2 adds subprocesses.
+    `wetware.guest.granted` in Python programs; 2 adds subprocesses; 3 adds children on other nodes.
     """)
     core_only: _rt.Bool = _rt.at(80, doc="""True if the node runs without the built-in features, such as the key-value store and jobs.""")
     max_output: _rt.UInt64 = _rt.at(2)
@@ -330,6 +330,15 @@ class Executor_FindResults_Pipeline(_rt.Pipeline):
     process: _rt.Pipelined[process_capnp.Process] = _rt.pipelined(0)
 class Executor_FindResults_Promise(Executor_FindResults_Pipeline, _rt.PendingCall[Executor_FindResults]): __slots__ = ()
 
+class Executor_NarrowedParams(_rt.StructReader, size=(1, 0), id=0xf2a3c8faea551b0e):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Executor_NarrowedParams_Builder"
+    cluster: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Executor_NarrowedParams_Fields]) -> Executor_NarrowedParams_Builder:
+        return _rt.new_message(Executor_NarrowedParams_Builder, fields)
+class Executor_NarrowedParams_Builder(Executor_NarrowedParams, _rt.StructBuilder): __slots__ = ()
+
 class Executor_NarrowedResults(_rt.StructReader, size=(0, 1), id=0xddd83a30c333f22b):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Executor_NarrowedResults_Builder"
@@ -460,7 +469,7 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
     SpawnResults: _rt.TypeAlias = "Executor_SpawnResults"
     FindParams: _rt.TypeAlias = "Executor_FindParams"
     FindResults: _rt.TypeAlias = "Executor_FindResults"
-    NarrowedParams: _rt.TypeAlias = "_rt.Empty"
+    NarrowedParams: _rt.TypeAlias = "Executor_NarrowedParams"
     NarrowedResults: _rt.TypeAlias = "Executor_NarrowedResults"
     IntroduceParams: _rt.TypeAlias = "Executor_IntroduceParams"
     IntroduceResults: _rt.TypeAlias = "Executor_IntroduceResults"
@@ -513,8 +522,10 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
         """
         ...
     @_rt.method(7)
-    def narrowed(self) -> Executor_NarrowedResults_Promise:
-        """Return an executor that can access only the processes spawned through it."""
+    def narrowed(self, **params: _rt.Unpack[Executor_NarrowedParams_Fields]) -> Executor_NarrowedResults_Promise:
+        """Return an executor that can access only the processes spawned through it. With `cluster`, it keeps the
+        right to use `SpawnRequest.node`; the call fails if this executor lacks that right.
+        """
         ...
     @_rt.method(8)
     def introduce(self, **params: _rt.Unpack[Executor_IntroduceParams_Fields]) -> Executor_IntroduceResults_Promise:
@@ -577,7 +588,7 @@ class Executor_Server(_rt.Server, client=Executor):
     ) -> _rt.Returns[Executor_FindResults, Executor_FindResults_Fields]: ...
     @_rt.abstractmethod
     async def narrowed(
-        self, *, context: _rt.CallContext,
+        self, *, cluster: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Executor_NarrowedResults, Executor_NarrowedResults_Fields]: ...
     @_rt.abstractmethod
     async def introduce(
@@ -696,7 +707,7 @@ class SpawnRequest_Variable(_rt.StructReader, size=(0, 2), id=0x805d88f074c5aad7
 class SpawnRequest_Variable_Builder(SpawnRequest_Variable, _rt.StructBuilder): __slots__ = ()
 class SpawnRequest_Variable_Promise(_rt.PendingCall[SpawnRequest_Variable]): __slots__ = ()
 
-class SpawnRequest_Program(_rt.StructReader, size=(2, 12), id=0x966b0a5bb14ae084):
+class SpawnRequest_Program(_rt.StructReader, size=(2, 14), id=0x966b0a5bb14ae084):
     __slots__ = ()
     Builder: _rt.TypeAlias = "SpawnRequest_Program_Builder"
     which: _rt.Which[_rt.Literal["bytecode", "cid", "unknown"]] = _rt.at(0)
@@ -704,7 +715,7 @@ class SpawnRequest_Program(_rt.StructReader, size=(2, 12), id=0x966b0a5bb14ae084
     cid: _rt.Data = _rt.at(0, 1)
 class SpawnRequest_Program_Builder(SpawnRequest_Program, _rt.StructBuilder): __slots__ = ()
 
-class SpawnRequest(_rt.StructReader, size=(2, 12), id=0xf69d33cffa6b4459):
+class SpawnRequest(_rt.StructReader, size=(2, 14), id=0xf69d33cffa6b4459):
     __slots__ = ()
     Directory: _rt.TypeAlias = "SpawnRequest_Directory"
     Variable: _rt.TypeAlias = "SpawnRequest_Variable"
@@ -748,6 +759,12 @@ class SpawnRequest(_rt.StructReader, size=(2, 12), id=0xf69d33cffa6b4459):
     retain_stderr: _rt.Bool = _rt.at(71, doc="""If the stream is `null` or `inherit`, retain its last bytes for `Process.log`. Nothing is retained of a
     stream that is inherited from a process which discards it. Older nodes ignore these fields.
     """)
+    node: _rt.Text = _rt.at(12, doc="""The peer id of the node on which a process wants its child to run; by default its own. Another node needs
+    an executor from `narrowed(cluster = true)` or a node-wide one, and excludes `detached`, `parent`, `state`
+    and `dirs`. The child ends with the caller.
+    """)
+    lineage: _rt.Struct[process_capnp.Lineage, process_capnp.Lineage_Builder, process_capnp.Lineage_Fields] = _rt.at(13, doc="""With `lineage.parent`, the process ends when the `Executor` is released, even if its `Process` is held.""")
+    has_lineage = _rt.has("lineage")
     @staticmethod
     def new(**fields: _rt.Unpack[SpawnRequest_Fields]) -> SpawnRequest_Builder:
         return _rt.new_message(SpawnRequest_Builder, fields)
@@ -758,6 +775,7 @@ class SpawnRequest_Builder(SpawnRequest, _rt.StructBuilder):
     init_session: _rt.InitStruct[Session_Builder] = _rt.init("session")
     init_limits: _rt.InitStruct[Limits_Builder] = _rt.init("limits")
     init_dirs: _rt.InitList[SpawnRequest_Directory_Builder] = _rt.init("dirs")
+    init_lineage: _rt.InitStruct[process_capnp.Lineage_Builder] = _rt.init("lineage")
 class SpawnRequest_Pipeline(_rt.Pipeline):
     __slots__ = ()
     session: _rt.Pipelined[Session_Pipeline] = _rt.pipelined(4)
@@ -1103,6 +1121,9 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Executor_FindResults_Fields = _rt.TypedDict("Executor_FindResults_Fields", {
         "process": "process_capnp.Process | process_capnp.Process_Server | None",
     }, total=False)
+    Executor_NarrowedParams_Fields = _rt.TypedDict("Executor_NarrowedParams_Fields", {
+        "cluster": "bool",
+    }, total=False)
     Executor_NarrowedResults_Fields = _rt.TypedDict("Executor_NarrowedResults_Fields", {
         "executor": "Executor | Executor_Server | None",
     }, total=False)
@@ -1161,7 +1182,8 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "source": "process_capnp.BytecodeCache | process_capnp.BytecodeCache_Server | None",
         "dirs": "_rt.Iterable[SpawnRequest_Directory | SpawnRequest_Directory_Fields]", "numbered": "bool",
         "isolated": "bool", "soon": "bool", "state": "State | State_Server | None", "sandbox": "bool",
-        "retain_stdout": "bool", "retain_stderr": "bool",
+        "retain_stdout": "bool", "retain_stderr": "bool", "node": "str",
+        "lineage": "process_capnp.Lineage | process_capnp.Lineage_Fields",
     }, total=False)
     Started_Fields = _rt.TypedDict("Started_Fields", {
         "pid": "int", "time": "int", "cid": "_rt.Bytes",

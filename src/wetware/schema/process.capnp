@@ -106,6 +106,20 @@ struct Info {
   # The peer id of its node; empty if the node is not in a cluster.
   usage @12 :Usage;
   # The total usage of the process and its descendants. Null in listings, and from older nodes.
+  lineage @13 :Lineage;
+  # Null unless the process is supervised, or its parent is on another node.
+}
+
+struct Lineage {
+  # A process's place in a supervision tree, as reported by its spawner. It grants nothing.
+
+  child @0 :Text;
+  # The name by which its supervisor knows it.
+  restarts @1 :UInt32;
+  parent @2 :Text;
+  # `pid@peer id`, if its parent is on another node.
+  parentTime @3 :Int64;
+  # That parent's `Info.time`.
 }
 
 struct Usage {

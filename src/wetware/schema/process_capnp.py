@@ -541,7 +541,7 @@ class Process_Server(_rt.Server, client=Process):
         self, *, stderr: bool, offset: int, limit: int, wait: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Process_LogResults, Process_LogResults_Fields]: ...
 
-class Info(_rt.StructReader, size=(6, 6), id=0xc3153fa5a13d8a26):
+class Info(_rt.StructReader, size=(6, 7), id=0xc3153fa5a13d8a26):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Info_Builder"
     pid: _rt.UInt32 = _rt.at(0)
@@ -559,6 +559,8 @@ class Info(_rt.StructReader, size=(6, 6), id=0xc3153fa5a13d8a26):
     node: _rt.Text = _rt.at(4, doc="""The peer id of its node; empty if the node is not in a cluster.""")
     usage: _rt.Struct[Usage, Usage_Builder, Usage_Fields] = _rt.at(5, doc="""The total usage of the process and its descendants. Null in listings, and from older nodes.""")
     has_usage = _rt.has("usage")
+    lineage: _rt.Struct[Lineage, Lineage_Builder, Lineage_Fields] = _rt.at(6, doc="""Null unless the process is supervised, or its parent is on another node.""")
+    has_lineage = _rt.has("lineage")
     @staticmethod
     def new(**fields: _rt.Unpack[Info_Fields]) -> Info_Builder:
         return _rt.new_message(Info_Builder, fields)
@@ -567,7 +569,22 @@ class Info_Builder(Info, _rt.StructBuilder):
     init_argv: _rt.InitList[str] = _rt.init("argv")
     init_reason: _rt.InitStruct[ExitReason_Builder] = _rt.init("reason")
     init_usage: _rt.InitStruct[Usage_Builder] = _rt.init("usage")
+    init_lineage: _rt.InitStruct[Lineage_Builder] = _rt.init("lineage")
 class Info_Promise(_rt.PendingCall[Info]): __slots__ = ()
+
+class Lineage(_rt.StructReader, size=(2, 2), id=0xbaff603e21424980):
+    """A process's place in a supervision tree, as reported by its spawner. It grants nothing."""
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Lineage_Builder"
+    child: _rt.Text = _rt.at(0, doc="""The name by which its supervisor knows it.""")
+    restarts: _rt.UInt32 = _rt.at(0)
+    parent: _rt.Text = _rt.at(1, doc="""`pid@peer id`, if its parent is on another node.""")
+    parent_time: _rt.Int64 = _rt.at(1, doc="""That parent's `Info.time`.""")
+    @staticmethod
+    def new(**fields: _rt.Unpack[Lineage_Fields]) -> Lineage_Builder:
+        return _rt.new_message(Lineage_Builder, fields)
+class Lineage_Builder(Lineage, _rt.StructBuilder): __slots__ = ()
+class Lineage_Promise(_rt.PendingCall[Lineage]): __slots__ = ()
 
 class Usage(_rt.StructReader, size=(5, 0), id=0xcf89bbaec3905986):
     __slots__ = ()
@@ -724,6 +741,10 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "pid": "int", "ppid": "int", "cid": "_rt.Bytes", "argv": "_rt.Iterable[str]", "time": "int",
         "state": "State", "name": "str", "cpu": "float", "memory": "int", "output": "int",
         "reason": "ExitReason | ExitReason_Fields", "node": "str", "usage": "Usage | Usage_Fields",
+        "lineage": "Lineage | Lineage_Fields",
+    }, total=False)
+    Lineage_Fields = _rt.TypedDict("Lineage_Fields", {
+        "child": "str", "restarts": "int", "parent": "str", "parent_time": "int",
     }, total=False)
     Usage_Fields = _rt.TypedDict("Usage_Fields", {
         "cpu": "float", "memory": "int", "calls": "int", "requests": "int", "bytes": "int",

@@ -68,8 +68,8 @@ def _check_limits(given: Any) -> None:
 
 
 def _check_executor(given: Any) -> None:
-    if given not in (False, True, "all"):
-        raise LocalError(f"invalid executor {given!r}; choose True or 'all'")
+    if given not in (False, True, "cluster", "all"):
+        raise LocalError(f"invalid executor {given!r}; choose True, 'cluster' or 'all'")
 
 
 def _check_capabilities(given: Any) -> None:

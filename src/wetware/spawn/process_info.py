@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, get_args
 from wetware.base.records import record
 from wetware.process.reasons import Exited, Killed, Limit, Linked, NodeLost, Shutdown, Trapped
 from wetware.process.states import DisplayState
+from wetware.spawn.lineage import Lineage
 from wetware.spawn.usage import UsageTotals
 from wetware.wasm.loading.cid import Cid
 
@@ -55,6 +56,7 @@ class ProcessInfo:
         usage: The resources used by the process and its descendants; None in listings. If it is set, `cpu`
             and `memory` of a web application cover all of the application's processes. A listing shows those
             processes separately.
+        lineage: Its name and restart count under a supervisor, and its parent on another node; or None.
     """
 
     pid: int
@@ -70,6 +72,7 @@ class ProcessInfo:
     reason: ExitReason | None
     node: str = ""
     usage: UsageTotals | None = None
+    lineage: Lineage | None = None
 
 
 def is_crash(reason: ExitReason | None) -> bool:
@@ -158,6 +161,7 @@ def process_info_from_wire(wire: WireInfo) -> ProcessInfo:
         reason=reason_of(wire.reason, node) if wire.has_reason else None,
         node=node,
         usage=_usage_from_wire(wire.usage) if wire.has_usage else None,
+        lineage=Lineage.read(wire.lineage) if wire.has_lineage else None,
     )
 
 
@@ -196,4 +200,6 @@ def info_fields(info: ProcessInfo, node: str = "") -> Info_Fields:
         fields["reason"] = exit_reason_fields(info.reason)
     if (usage := info.usage) is not None:
         fields["usage"] = _usage_fields(usage)
+    if info.lineage is not None:
+        fields["lineage"] = info.lineage.fields()
     return fields

@@ -49,7 +49,8 @@ class SpawnSpec(TypedDict, total=False):
             file to write.
         stderr: The destination of standard error, with the same choices as `stdout`.
         executor: Whether to grant an executor, with which the process can spawn children and see its
-            descendants. With "all", it sees the same processes as the spawner.
+            descendants. With "cluster", it can also list the nodes and spawn its children on them. With
+            "all", it sees the same processes as the spawner.
         cap_store: The capability store to grant; True grants the spawner's own store.
         capabilities: Further capabilities to grant, by name: Python functions, objects and classes (see
             `exported`), Cap'n Proto clients and servers, and objects that wrap a client, such as a process or
@@ -64,7 +65,7 @@ class SpawnSpec(TypedDict, total=False):
     stdin: Literal["closed", "inherit", "pipe"] | bytes
     stdout: Literal["inherit", "capture", "pipe", "null"] | Path
     stderr: Literal["inherit", "capture", "pipe", "null"] | Path
-    executor: bool | Literal["all"]
+    executor: bool | Literal["cluster", "all"]
     cap_store: bool | CapStore
     capabilities: Mapping[str, Any] | None
 

@@ -18,6 +18,7 @@ from wetware.capnp.members import non_null_fields
 from wetware.errors import LocalError
 from wetware.schema.core_capnp import SpawnRequest
 from wetware.spawn.host_objects import as_capability
+from wetware.spawn.lineage import Lineage, current_lineage
 from wetware.spawn.spec import SpawnSpec, capability_of, is_isolated
 
 if TYPE_CHECKING:
@@ -26,10 +27,17 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import Executor, Limits_Fields, Session, SpawnRequest_Builder, Volume
     from wetware.wasm.limits import Limits
 
-__all__ = ["PROTOCOL_REVISION", "decode_spawn_arguments", "new_spawn_request", "session_arguments"]
+__all__ = [
+    "PROTOCOL_REVISION",
+    "REMOTE_CHILDREN_REVISION",
+    "decode_spawn_arguments",
+    "new_spawn_request",
+    "session_arguments",
+]
 
-PROTOCOL_REVISION: Final = 2
+PROTOCOL_REVISION: Final = 3
 """The protocol revision offered to clients and guests (`core.capnp:Session.local`)."""
+REMOTE_CHILDREN_REVISION: Final = 3
 
 _OUTPUT_MODES_TO_WIRE: Final = {
     "null": SpawnRequest.Output.NULL,
@@ -105,6 +113,8 @@ def new_spawn_request(
     for name in given.keys() - _TRANSLATED_ARGUMENTS:
         if given[name] is not None and hasattr(SpawnRequest, name):
             setattr(request, name, capability_of(given[name]))
+    if (lineage := current_lineage()) is not None:
+        request.lineage = lineage.fields()
     stdin = given.get("stdin", "closed")
     if isinstance(stdin, bytes):
         request.stdin, request.stdin_content = SpawnRequest.Input.CONTENT, stdin
@@ -114,8 +124,10 @@ def new_spawn_request(
         raise LocalError(f"unsupported stdin {stdin!r}; choose 'closed', 'pipe', or give bytes")
     if executor := given.get("executor"):
         held = spawner.executor
-        request.session.exec = held if executor == "all" else held.narrowed().executor
-    if given.get("view"):
+        request.session.exec = (
+            held if executor == "all" else held.narrowed(cluster=executor == "cluster").executor
+        )
+    if given.get("view") or executor == "cluster":
         if not own.view:
             raise LocalError("cannot grant the cluster view: the spawning program does not have it")
         request.session.view = own.view
@@ -201,6 +213,8 @@ def decode_spawn_arguments(request: SpawnRequest, inherited: Mapping[str, Any]) 
         "channel": _CHANNELS_FROM_WIRE.get(request.channel, "auto"),
         "numbered": request.numbered,
     }
+    if "lineage" in given:
+        arguments["lineage"] = Lineage.read(request.lineage)
     if (stdin := request.stdin) == SpawnRequest.Input.PIPE:
         arguments["stdin"] = "pipe"
     elif stdin == SpawnRequest.Input.CONTENT:

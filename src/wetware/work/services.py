@@ -94,8 +94,10 @@ class ServiceSpec(CommonWorkSpec, total=False):
         limits: the limits of each replica.
         serve: the address, `HOST:PORT`, at which each replica serves HTTP on its node; or a `Serve`.
         isolation: "process" to run each replica in its own operating-system process.
+        executor: True lets each replica spawn children on its node, and "cluster" on any node.
     """
 
+    executor: bool | Literal["cluster"]
     args: Sequence[str]
     env: Mapping[str, str]
     secrets: Mapping[str, str]

@@ -69,7 +69,7 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
         TypeError: an argument is not declared.
     """
     for name in ("http", "tcp", "executor", "cap_store", "on_output"):
-        if name in spec:
+        if name in spec and name not in declared.__annotations__:
             raise LocalError(
                 f"jobs, services and durable functions cannot take `{name}` as an argument, since they may "
                 "run after this program has exited: use `network=True` or `capabilities` instead"
@@ -171,6 +171,8 @@ def _check_types(spec: Mapping[str, Any]) -> None:
             raise LocalError(f"invalid {name} {given!r:.60}: use a list of strings")
     if spec.get("isolation", "shared") not in ("shared", "process"):
         raise LocalError(f"invalid isolation {spec['isolation']!r}: use 'shared' or 'process'")
+    if spec.get("executor", False) not in (False, True, "cluster"):
+        raise LocalError(f"invalid executor {spec['executor']!r:.60}: use True or 'cluster'")
     if not isinstance(spec.get("limits"), Limits | Mapping | None):
         raise LocalError(f"invalid limits {spec['limits']!r:.60}: use `Limits` or a mapping")
     if not isinstance(spec.get("stdin", ""), str | bytes):

@@ -17,7 +17,7 @@ import asyncio
 import sys
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
@@ -114,9 +114,9 @@ WAIT_NOTICE_DELAY_SECONDS = 1.0
 @click.option(
     "--grant",
     "granted",
-    type=click.Choice(["executor", "all"]),
+    type=click.Choice(["executor", "cluster", "all"]),
     help="Grant an executor for spawning programs, with access to its own processes or to all that you can "
-    "access.",
+    "access. With cluster, it can spawn its own processes on any node.",
 )
 @click.option("--cap-store", is_flag=True, help="Grant the node's capability store.")
 @click.option("--blobs", is_flag=True, help="Grant the node's blob store, with your access rights.")
@@ -186,7 +186,9 @@ class _RunOptions:
         self.volumes: tuple[VolumeGrant, ...] = given.pop("volumes")
         self.directories = UploadedDirectories(given.pop("directories"))
         self.original: bool = given.pop("original")
-        self.granted: str | None = given.pop("granted") or ("all" if self.original else None)
+        self.granted: Literal["executor", "cluster", "all"] | None = given.pop("granted") or (
+            "all" if self.original else None
+        )
         self.cap_store: bool = given.pop("cap_store") or self.original
         self.network: bool = given.pop("network")
         self.blobs: bool = given.pop("blobs")
@@ -364,7 +366,7 @@ async def _spawn(
                 **{each.guest: await _open_granted_volume(node, each) for each in job.volumes},
                 **await job.directories.upload_to(node, label),
             },
-            executor="all" if job.granted == "all" else job.granted is not None,
+            executor=True if job.granted == "executor" else job.granted or False,
             cap_store=job.cap_store,
             capabilities=(node.network if job.network else {})
             | ({"blobs": node.capability("blobs")} if job.blobs else {}),

@@ -90,6 +90,12 @@ _PROGRAM_OPTIONS = (
     ),
     serving_options,
     click.option("--isolated", is_flag=True, help="Run each replica in its own operating-system process."),
+    click.option(
+        "--grant",
+        "granted",
+        type=click.Choice(["executor", "cluster"]),
+        help="Let each replica spawn children: on its own node, or on any node of the cluster.",
+    ),
     limit_options,
     click.option(
         "--no-fetch",
@@ -195,6 +201,8 @@ async def _build_service_spec(client: ClusterClient, file: str, given: dict[str,
         **await pop_resource_options(client, given),
         "isolation": "process" if given.pop("isolated") else "shared",
     }
+    if granted := given.pop("granted"):
+        spec["executor"] = granted == "executor" or granted
     if (serve := pop_serving_options(given)) is not None:
         spec["serve"] = serve
     return {**spec, "limits": limit_arguments_from_options(given)}

@@ -19,11 +19,12 @@ function processButtons(process) {
   ];
 }
 
-function processTable(route, processes) {
+function processTable(route, processes, { tree = true } = {}) {
   return paged(route, processes, (rows) => table(rows, (row) => row.key, {
-    Process: (row) => h("span.nowrap", null, h("span.lead", null, row.lead), link(String(row.pid), ["process", row.key])),
+    Process: (row) => h("span.nowrap", null, h("span.lead", null, tree && row.lead), link(String(row.pid), ["process", row.key])),
     Node: nodeLink,
     Program: (row) => h("span.detail", null, row.command),
+    ...(processes.some((row) => row.child) && { Child: (row) => row.child, "#Restarts": (row) => row.child && number(row.restarts) }),
     State: stateBadge,
     "#CPU": (row) => percent(row.share),
     "#Memory": (row) => size(row.memory),
@@ -75,7 +76,7 @@ export async function node(route) {
     heading([link("Nodes", ["nodes"])], found.name),
     found.why && h("p.banner.error", null, found.why),
     facts({ Host: found.host, Version: found.version || "older", Addresses: found.addresses.join(" "), Store: storeRole(found), Metadata: found.meta.join(" "), "Peer id": found.peer }),
-    section("Processes", processTable(route, state.processes.filter((row) => row.key.endsWith(`@${found.peer}`)))),
+    section("Processes", processTable(route, state.processes.filter((row) => row.key.endsWith(`@${found.peer}`)), { tree: false })),
   ];
 }
 

@@ -42,6 +42,7 @@ __all__ = [
     "here",
     "least_loaded",
     "matching",
+    "named",
     "spread",
 ]
 
@@ -138,9 +139,19 @@ class Condition:
 def here(nodes: Iterable[Candidate], peer: str) -> Candidate:
     """Return the one node whose peer id equals or ends with `peer`, or raise `NoNodeError`."""
     found = [node for node in nodes if node.peer == peer or (peer and node.peer.endswith(peer))]
+    return _only(found, peer)
+
+
+def named(nodes: Sequence[Candidate], name: str) -> Candidate:
+    """Return the one node with this `name` metadata, host name or peer id, or raise `NoNodeError`."""
+    found = [node for node in nodes if name in (node.peer, node.host, *node.values("name"))]
+    return _only(found, name)
+
+
+def _only(found: Sequence[Candidate], name: str) -> Candidate:
     if len(found) != 1:
         what = "no node is" if not found else f"{len(found)} nodes are"
-        raise NoNodeError(f"{what} called {peer!r}; `ww ls` lists them")
+        raise NoNodeError(f"{what} called {name!r}; `ww ls` lists them")
     return found[0]
 
 

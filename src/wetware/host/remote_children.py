@@ -1,0 +1,208 @@
+"""Spawns the children of local processes on other nodes (`SpawnRequest.node`).
+
+Invariants:
+
+1. The parent never holds a session of the other node. It gets only the child's `Process`, through which no
+   unrelated process is visible.
+2. The child has the capabilities that its parent passes, at most its parent's limits, and at least its
+   isolation. The other node applies its policy for the parent's account as well.
+3. A restriction that cannot be enforced across nodes refuses the spawn.
+4. Only this node holds the executor that has spawned the child. The child ends when that is released
+   (`client_session.py`): when the parent ends, or when the connection between the nodes is lost.
+
+Tests: `tests/host/test_remote_children.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Final, cast
+
+from wetware.capnp.client import release
+from wetware.capnp.members import non_null_fields
+from wetware.capnp.rpc.exceptions import DisconnectedError
+from wetware.capnp.rpc.vat import local
+from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
+from wetware.host.spawn_limits import limits_as_fields
+from wetware.schema.core_capnp import SpawnRequest
+from wetware.spawn.lineage import Lineage
+from wetware.spawn.wire import REMOTE_CHILDREN_REVISION
+from wetware.wasm.limits import DEFAULT_LIMITS
+
+if TYPE_CHECKING:
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.host.executor_capability import ExecutorFacade
+    from wetware.host.guest_sessions import TaskStarter
+    from wetware.host.process import Process
+    from wetware.schema.core_capnp import (
+        Executor,
+        Executor_SpawnResults_Fields,
+        Limits_Fields,
+        SpawnRequest_Builder,
+    )
+    from wetware.schema.process_capnp import Process as ProcessClient
+
+__all__ = ["RemoteChildren"]
+
+_FORWARDED_FIELDS: Final = (
+    *("name", "args", "env", "stdin", "stdin_content", "stdout", "stderr"),
+    *("retain_stdout", "retain_stderr", "monitor", "channel", "numbered", "source"),
+)
+_LOCAL_FIELDS: Final = ("detached", "parent", "state", "dirs")
+
+
+class RemoteChildren:
+    """The children that this node's processes have on other nodes."""
+
+    def __init__(self, run: TaskStarter) -> None:
+        self._run = run
+        self._holds: dict[Process, set[asyncio.Task[None]]] = {}
+
+    async def spawn(
+        self, view: ExecutorFacade, peer: PeerId, request: SpawnRequest
+    ) -> Executor_SpawnResults_Fields:
+        """Spawn a child of the process that holds `view` on the node `peer`."""
+        parent = _checked_parent(view, request)
+        _reserve_child(parent)
+        holder: Executor | None = None
+        try:
+            executor = await _executor_at(view, peer)
+            holder = (await executor.narrowed()).executor
+            forwarded = await _forwarded_request(view, parent, request, executor)
+            spawned = await holder.spawn(request=forwarded)
+            if request.link:
+                await view.remote_nodes.links.link(view.guests.capability(parent), spawned.process)
+        except BaseException:
+            _release_child(parent, holder)
+            raise
+        self._hold(parent, holder, spawned.process)
+        return {"process": spawned.process, "isolated": spawned.isolated, "started": spawned.started}
+
+    def _hold(self, parent: Process, holder: Executor, child: ProcessClient) -> None:
+        """Keep `holder` until the parent or the child has ended."""
+        if parent not in self._holds:
+            self._holds[parent] = set()
+            self._run(lambda: self._release_at_exit(parent))
+        holds, task = self._holds[parent], self._run(lambda: _wait_for_exit(child))
+        holds.add(task)
+        task.add_done_callback(holds.discard)
+        task.add_done_callback(lambda _: _release_child(parent, holder))
+
+    async def _release_at_exit(self, parent: Process) -> None:
+        try:
+            await parent.monitor()
+        finally:
+            for task in self._holds.pop(parent):
+                task.cancel()
+
+
+async def _wait_for_exit(child: ProcessClient) -> None:
+    try:
+        await child.wait()
+    except BrokenError:
+        return
+    except WetwareError:  # a leash in the other node's policy hides the exit, so the child may still run
+        await asyncio.Event().wait()
+
+
+def _checked_parent(view: ExecutorFacade, request: SpawnRequest) -> Process:
+    view.check()
+    parent = view.root
+    if parent is None:
+        raise LocalError("only a process can name a node in a spawn: a client dials that node instead")
+    if not view.spans_nodes:
+        raise LocalError('cannot spawn on another node: start this program with executor="cluster"')
+    if not parent.entry.live:
+        raise LocalError(f"process {parent.pid} is ending and cannot spawn")
+    if parent.entry.budgets:
+        raise LocalError(
+            "cannot spawn on another node: this process is under a `total_*` limit, which only its own node "
+            "can enforce; use `children` and the limits for each process instead"
+        )
+    for name in _LOCAL_FIELDS:
+        if getattr(request, name):
+            raise LocalError(f"a child on another node cannot have `{name}`: spawn it without that")
+    return parent
+
+
+def _reserve_child(parent: Process) -> None:
+    """Take one place out of the parent's `children` limit, so that the process table counts it too."""
+    entry, allowed = parent.entry, parent.fiber.limits.children
+    if entry.max_children is None:
+        return
+    if len(entry.children or ()) >= entry.max_children:
+        raise LimitError(
+            f"process {parent.pid} has reached its limit of {allowed} children: end one, or raise the limit",
+            limit="children",
+            used=allowed,
+            allowed=allowed,
+        )
+    entry.max_children -= 1
+
+
+def _release_child(parent: Process, holder: Executor | None) -> None:
+    if parent.entry.max_children is not None:
+        parent.entry.max_children += 1
+    if holder is not None:
+        release(holder)
+
+
+async def _executor_at(view: ExecutorFacade, peer: PeerId) -> Executor:
+    """Return the account's executor on a node. Every error is `disconnected`, so that callers fail over."""
+    try:
+        session = await view.remote_nodes.session_at(peer, view.account)
+    except (BrokenError, RemoteError) as error:
+        raise DisconnectedError(f"cannot spawn on {peer}: {error}") from None
+    if not session.exec:
+        raise DisconnectedError(f"cannot spawn on {peer}: its policy grants no executor to this account")
+    if session.local.revision < REMOTE_CHILDREN_REVISION:
+        raise DisconnectedError(f"{peer} is too old to run the child of another node's process: upgrade it")
+    return session.exec
+
+
+async def _forwarded_request(
+    view: ExecutorFacade, parent: Process, request: SpawnRequest, executor: Executor
+) -> SpawnRequest_Builder:
+    """Build the request for the other node. It has no field that is not set here."""
+    forwarded = SpawnRequest.new(isolated=view.must_isolate(asked=request.isolated))
+    for name in _FORWARDED_FIELDS:
+        if value := getattr(request, name):
+            setattr(forwarded, name, value)
+    # Defaults are omitted, so that a node with a lower maximum applies that instead of refusing.
+    limits = limits_as_fields(view.effective_limits(request.limits))
+    if zero := [name for name, value in limits.items() if not value]:  # 0 would select the default
+        raise LocalError(f"a limit of 0 on {zero[0]} is not supported on another node: use a positive value")
+    forwarded.limits = cast(
+        "Limits_Fields",
+        {name: value for name, value in limits.items() if value != getattr(DEFAULT_LIMITS, name)},
+    )
+    label, address = Lineage.read(request.lineage), f"{parent.pid}@{view.remote_nodes.name}"
+    forwarded.lineage = Lineage(
+        label.child, label.restarts, address, int(parent.entry.created * 1000)
+    ).fields()
+    if request.program.which == "cid":
+        forwarded.program.cid = request.program.cid
+    else:
+        from wetware.services.blobs.program_source import ProgramSource
+
+        source = await asyncio.to_thread(ProgramSource, bytes(request.program.bytecode))
+        forwarded.program.cid, forwarded.source = source.cid.binary, source
+    if "session" in non_null_fields(request):
+        given, session = request.session, forwarded.session
+        session.view, session.cap_store = given.view, given.cap_store
+        session.extra = [{"name": each.name, "client": each.client} for each in given.extra]
+        if given.exec:
+            spans_nodes = _checked_executor(view, given.exec).spans_nodes
+            session.exec = (await executor.narrowed(cluster=spans_nodes)).executor
+    return forwarded
+
+
+def _checked_executor(view: ExecutorFacade, passed: Executor) -> ExecutorFacade:
+    """Return the executor that a parent passes on, if the other node can give the child an equal one."""
+    found = local(passed)
+    if not isinstance(found, type(view)) or found.root is not view.root or found.whole:
+        raise LocalError(
+            'a child on another node can have executor=True or "cluster", and only if its parent\'s own '
+            "executor is not on a leash: spawn the child on this node, or without an executor"
+        )
+    return found

@@ -1,0 +1,167 @@
+"""A process's children on other nodes: the right to spawn them, their limits, and their lifetime."""
+
+import asyncio
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+from tenant_cluster import SLEEPER, TENANT, tenant_cluster
+
+import wetware
+from wetware.errors import BrokenError, LimitError, RemoteError
+from wetware.guest import Host, NotGrantedError
+from wetware.pool.core.placement import NoNodeError
+from wetware.schema.core_capnp import Executor
+from wetware.spawn.wire import new_spawn_request
+
+TREE = Path(__file__).parents[1] / "guests" / "py" / "supervision_tree.py"
+MIB = 1 << 20
+
+
+@pytest.fixture
+async def cluster(tmp_path):
+    async with tenant_cluster(tmp_path, 2, ada=TENANT) as running:
+        running.ada, running.plans = await running.login("ada"), {}
+        for node in running.nodes:
+            node.guests.extensions.append(PlanRecorder(running.plans))
+        yield running
+
+
+class PlanRecorder(wetware.Extension):
+    def __init__(self, plans):
+        self.plans = plans
+
+    def start_process(self, plan):
+        self.plans["last"] = dict(plan)
+
+
+def acting_as(cluster, number, pid, client):
+    """Return the process that was spawned last, with the session that its node builds for it."""
+    guests = cluster.nodes[number].guests
+    process = guests.executor.find(pid)
+    session = guests.session(process, cluster.plans.pop("last"))
+    return SimpleNamespace(process=process, session=session, executor=session.exec, client=client)
+
+
+async def start_root(cluster, executor="cluster", **spec):
+    root = await cluster.ada.node.spawn(SLEEPER, executor=executor, **spec)
+    return acting_as(cluster, 0, root.pid, root.client)
+
+
+async def spawn(cluster, parent, number=1, /, **spec):
+    request = new_spawn_request(spec, parent, output="null", inherits=False)
+    request.program.bytecode, request.node = SLEEPER, cluster.clusters[number].me.text
+    answer = await parent.executor.spawn(request=request)
+    return acting_as(cluster, number, answer.started.pid, answer.process)
+
+
+async def test_remote_child_has_no_more_rights_than_its_parent(cluster):
+    unrelated = await (await cluster.login("ada", 1)).node.spawn(SLEEPER)
+    root = await start_root(cluster, limits={"memory": 8 * MIB, "cpu": 50, "subprocesses": 0})
+    child = await spawn(cluster, root, executor=True, limits={"memory": 64 * MIB})
+    limits = child.process.fiber.limits
+    assert (limits.memory, limits.cpu, limits.subprocesses) == (8 * MIB, 50, 0)
+    assert str(child.process.entry.owner.name) == cluster.ada.id
+    assert not any([child.session.view, child.session.cap_store, len(child.session.extra)])
+    assert [row.pid for row in (await child.executor.ps()).procs] == [child.process.pid]
+    for call, message in [
+        (lambda: root.executor.dial_peer(peer_id=cluster.clusters[1].me.binary), "cannot dial"),
+        (lambda: child.client.link_local(other=unrelated.pid), "not found"),
+        (lambda: child.executor.narrowed(cluster=True), "does not have that right"),
+        (lambda: spawn(cluster, child, 0), 'executor="cluster"'),
+        (lambda: spawn(cluster, root, detached=True), "cannot have `detached`"),
+        (lambda: spawn(cluster, root, parent=child.client), "cannot have `parent`"),
+    ]:
+        with pytest.raises(RemoteError, match=message):
+            await call()
+    with pytest.raises(RemoteError, match="total_"):
+        await spawn(cluster, await start_root(cluster, limits={"total_processes": 5}))
+
+
+async def test_children_limit_counts_children_on_all_nodes(cluster):
+    root = await start_root(cluster, limits={"children": 1})
+    child = await spawn(cluster, root)
+    for number in (0, 1):
+        with pytest.raises(LimitError, match="children"):
+            await spawn(cluster, root, number)
+    await child.client.kill()
+    await child.client.wait()
+    await spawn(cluster, root)
+
+
+@pytest.mark.slow
+async def test_remote_child_of_an_isolated_process_is_isolated(cluster):
+    assert (await spawn(cluster, await start_root(cluster, isolation="process"))).process.isolated
+
+
+async def test_leash_on_the_executor_also_holds_for_other_nodes(cluster):
+    root = await start_root(cluster)
+    own = root.executor
+    root.executor = wetware.leash(own, only=["spawn"]).client._as(Executor)
+    with pytest.raises(RemoteError, match="dialPeer"):
+        await spawn(cluster, root)
+    root.executor = wetware.leash(own, only=["spawn", "dialPeer", "narrowed"]).client._as(Executor)
+    await spawn(cluster, root)
+    with pytest.raises(RemoteError, match="on a leash"):
+        await spawn(cluster, root, executor=True)
+
+
+async def test_node_that_is_too_old_refuses_so_that_the_caller_fails_over(cluster, monkeypatch):
+    root = await start_root(cluster)
+    monkeypatch.setattr("wetware.host.account_sessions.PROTOCOL_REVISION", 2)
+    with pytest.raises(BrokenError, match="too old"):
+        await spawn(cluster, root)
+
+
+@pytest.mark.parametrize("cause", ["kill", "revoke", "link"])
+async def test_descendants_end_with_the_root_although_they_are_still_held(cluster, cause):
+    root = await start_root(cluster)
+    child = await spawn(cluster, root, executor="cluster")
+    sibling = await spawn(cluster, root, capabilities={"other": child.client}, link=cause == "link")
+    grandchild = await spawn(cluster, child, 0)
+    tree = [each.process for each in (root, child, sibling, grandchild)]
+    assert all(process.entry.live for process in tree)
+    if cause == "revoke":
+        cluster.nodes[0].guests.revoke(cluster.ada.id, "revoked")
+    else:
+        (root if cause == "kill" else sibling).process.kill()
+    await asyncio.gather(*(process.monitor() for process in tree))
+
+
+async def test_guest_sdk_restarts_a_child_elsewhere_when_its_node_is_lost(cluster):
+    with pytest.raises(NotGrantedError, match='executor="cluster"'):
+        await Host(Mock(), (await start_root(cluster, executor=True)).session).spawn(SLEEPER, where=[])
+    host = Host(Mock(), (await start_root(cluster)).session)
+    here, there = (each.me.text for each in cluster.clusters)
+    with pytest.raises(NoNodeError, match="nowhere"):
+        await host.spawn(SLEEPER, node="nowhere")
+    far = await host.spawn(SLEEPER, node=there)
+    children = [wetware.Child(name, wetware.FailoverSpawner(host.cluster, SLEEPER)) for name in "abcd"]
+    events = asyncio.Queue()
+    async with wetware.Supervisor(children, intensity=9, on_event=events.put_nowait) as tree:
+        await tree.ready()
+        restarts = {name: int(child.peer == there) for name, child in tree.running.items()}
+        assert set(restarts.values()) == {0, 1}
+        orphan = cluster.nodes[1].guests.executor.find(far.pid)
+        await cluster.clusters[1].__aexit__(None, None, None)
+        await orphan.monitor()
+        assert (await far.monitor()).kind == "node_lost"
+        while tree.restarts != restarts:
+            await events.get()
+        assert {child.peer for child in tree.running.values()} == {here}
+        listed = [row.lineage for row in await cluster.ada.node.ps() if row.lineage]
+        assert {each.child: each.restarts for each in listed} == restarts
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(400)
+@NEEDS_PYTHON_GUESTS
+async def test_supervisor_in_a_guest_reports_the_traceback_of_a_remote_child(cluster):
+    args = ["report", cluster.clusters[1].me.text]
+    root = await cluster.nodes[0].spawn(TREE, args=args, executor="cluster", stdout="capture")
+    output = (await root.stdout.read()).decode()
+    assert output.startswith("{'done': 0}\nthe supervisor gave up")
+    assert "ValueError: planted" in output
+    assert output.endswith("{'bad': 1}\n")
