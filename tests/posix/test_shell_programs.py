@@ -61,6 +61,7 @@ COMMANDS = {
         "sqlite3 d 'create table t(a); insert into t values (1), (2)'; sqlite3 d 'select sum(a) from t'": "3",
         "printf 'a,b\\nccc,d\\n' | column -ts, | tr ' ' _": "a____b ccc__d",
         "echo a >f; gzip -k f; zgrep a f f.gz; zip -q z f; unzip -p z.zip; xz -1 <f | unxz": "f:a f.gz:a a a",
+        "mkdir u; seq 99 >u/f; zip -qr u u; unzip u.zip -d out | grep -o 'out.*'": "out/u/ out/u/f",
         "echo é | iconv -t latin1 | od -An -tx1; echo é | iconv -t ascii; echo $?": "e9 0a 1",
         "mkdir d; echo a >d/f; echo b | diff d/f - | patch -sd d f; cat d/f": "b",
         "touch d; mv -v d e": "renamed 'd' -> 'e'",
