@@ -89,9 +89,10 @@ class QueueObject:
         priority: int = 0,
         delay: float | str = 0.0,
         files: dict[str, dict[str, bytes | str]] | None = None,
+        group: str | dict[str, str] | None = None,
     ) -> int:
         """Add jobs, and return how many of them are new."""
-        return await self._jobs.add(jobs, priority=priority, delay=delay, files=files)
+        return await self._jobs.add(jobs, priority=priority, delay=delay, files=files, group=group)
 
     add.max_argument_bytes = MAX_ADD_CALL_BYTES  # type: ignore[attr-defined]  # read by `exported`
 

@@ -23,17 +23,20 @@ from wetware.wasm.python.path_conflicts import check_paths_form_tree
 
 __all__ = [
     "MAX_KEY_BYTES",
+    "check_group",
     "check_integer",
     "check_key",
     "check_size",
     "parse_rate",
     "validate_files",
+    "validate_groups",
     "validate_job_items",
 ]
 __all__ += ["check_types", "distinct_keys", "source_of"]
 
 MAX_KEY_BYTES: Final = 940
 """The maximum combined size of a queue name and a job key. It leaves room for the account in store keys."""
+MAX_GROUP_LENGTH: Final = 256
 _MAX_INTEGER: Final = 2**53
 
 _log: Final = logging.getLogger("wetware.jobs")
@@ -83,6 +86,30 @@ def validate_job_items(queue: str, jobs: object) -> dict[str, Any]:
     for key, _ in pairs:
         check_key(queue, key)
     return dict(pairs)
+
+
+def check_group(group: object) -> None:
+    """Validate the name of a group of jobs."""
+    if not isinstance(group, str) or not 0 < len(group) <= MAX_GROUP_LENGTH:
+        raise LocalError(f"invalid group {group!r:.60}: use a string of 1 to {MAX_GROUP_LENGTH} characters")
+    try:
+        group.encode()
+    except UnicodeEncodeError:
+        raise LocalError(f"invalid group {group!a}: it is not valid Unicode") from None
+
+
+def validate_groups(items: Mapping[str, object], group: str | Mapping[str, str] | None) -> Mapping[str, str]:
+    """Validate the `group` argument of `add`, and return the groups by job key."""
+    if group is None:
+        return {}
+    groups = group if isinstance(group, Mapping) else dict.fromkeys(items, group)
+    for key, name in groups.items():
+        if key not in items:
+            raise LocalError(
+                f"`group` names {key!r:.60}, which this call does not add: use group={{KEY: GROUP}}"
+            )
+        check_group(name)
+    return groups
 
 
 def validate_files(files: object) -> dict[str, bytes]:

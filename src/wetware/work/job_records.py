@@ -68,6 +68,7 @@ def read_job_state(item: Item, runs: Item | None, reasons: Iterable[WaitingReaso
         done = read_result(item.key, item.version, item.value)
         state = JobState(key, "done" if done.ok else "failed", done.begun, done.reason)
         state.attempts = read_attempts(runs, item.version)
+        state.group = read_attempt_history(runs, item.version).group
         return state
     try:
         job = Job.read(item.value)
@@ -75,6 +76,7 @@ def read_job_state(item: Item, runs: Item | None, reasons: Iterable[WaitingReaso
         job, reasons = Job(), [WaitingReason(JOB_PREFIX, "", str(error))]
     state = JobState(key, "running" if job.holder else "waiting", job.begun)
     state.attempts = read_attempts(runs)[: job.begun]
+    state.group = job.group
     state.due = job.due if job.due >= 1 else 0.0  # smaller values only store the order of jobs
     state.waiting = () if job.holder else tuple(each for each in reasons if each.applies_to(JOB_PREFIX, key))
     return state

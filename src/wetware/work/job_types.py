@@ -100,12 +100,14 @@ class JobState(_JobFields):
             reason and the time at which the problem began.
         attempts: its attempts so far.
         due: the earliest start time of a job that was delayed or will be retried, in seconds since the epoch.
+        group: the group of the job; empty if it has none.
     """
 
     # These are not fields of the tuple, so that programs that unpack its four fields keep working.
     waiting: tuple[WaitingReason, ...] = ()
     attempts: tuple[Attempt, ...] = ()
     due: float = 0.0
+    group: str = ""
 
     def __repr__(self) -> str:
         fields = super().__repr__()

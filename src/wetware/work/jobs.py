@@ -35,6 +35,7 @@ from wetware.process.reasons import Killed
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.host_objects import exported
+from wetware.work.core.groups import GROUP_CLAIM_PREFIX
 from wetware.work.core.records import (
     ATTEMPT_HISTORY_PREFIX,
     DONE_PREFIX,
@@ -50,11 +51,11 @@ from wetware.work.core.records import (
     needs_newer_node,
 )
 from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
-from wetware.work.core.replicas import SERVICE_KEY
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable, normalize_cron_expression, start_timetable
 from wetware.work.core.waiting import WaitingReason
 from wetware.work.guest_objects import QueueObject
 from wetware.work.job_checks import (
+    check_group,
     check_integer,
     check_key,
     check_size,
@@ -63,6 +64,7 @@ from wetware.work.job_checks import (
     parse_rate,
     source_of,
     validate_files,
+    validate_groups,
     validate_job_items,
 )
 from wetware.work.job_files import may_be_data_only, storable_job_files
@@ -74,9 +76,9 @@ from wetware.work.job_records import (
     read_retention,
 )
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
-from wetware.work.queue_records import QueueRecords
+from wetware.work.pausable_queue import PausableQueue, is_paused
 from wetware.work.results import pack
-from wetware.work.stored_spec import duration_to_seconds, referenced_blobs, stored_spec
+from wetware.work.stored_spec import duration_to_seconds, stored_spec
 from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
@@ -107,7 +109,7 @@ _JOB_RECORD_KINDS: Final = (JOB_PREFIX, DONE_PREFIX, EXPIRY_PREFIX, ITEM_BLOB, A
 _log: Final = logging.getLogger("wetware.jobs")
 
 
-class Jobs(QueueRecords):
+class Jobs(PausableQueue):
     """A durable queue of jobs. Get one from `client.jobs(name)` or `node.jobs(name)`.
 
     Args:
@@ -138,12 +140,15 @@ class Jobs(QueueRecords):
         max_attempts: int = 1,
         concurrency: int | None = None,
         rate: float | str | None = None,
+        group_concurrency: int | None = None,
+        group_rate: float | str | None = None,
         keep: float | str | dt.timedelta | None = None,
         **spec: Unpack[JobSpec],
     ) -> None:
         """Set the program and the settings of the queue. They also apply to waiting jobs and stored results.
 
-        This call is idempotent. It logs a warning if the connected node would refuse the jobs.
+        This call is idempotent, and a paused queue stays paused. It logs a warning if the connected node
+        would refuse the jobs.
 
         Args:
             program: Python source, which reads the job's item from `item`; a plain function, which is called
@@ -153,6 +158,8 @@ class Jobs(QueueRecords):
                 retried if it fails or its node is lost, so it must be idempotent.
             concurrency: the maximum number of jobs that run at a time in the whole cluster.
             rate: the maximum number of starts per second, or a string such as "10/m".
+            group_concurrency: like `concurrency`, for each group of jobs (see `add`).
+            group_rate: like `rate`, for each group of jobs.
             keep: how long results are retained, such as "7 days"; by default, until they are removed.
             **spec: the inputs, rights and limits of each job: see `JobSpec`.
 
@@ -164,6 +171,8 @@ class Jobs(QueueRecords):
         check_integer("max_attempts", max_attempts, 1)
         if concurrency is not None:
             check_integer("concurrency", concurrency, 1)
+        if group_concurrency is not None:
+            check_integer("group_concurrency", group_concurrency, 1)
         validate_files(stored.get("files") or {})
         source, suffix = await source_of(program, stored)
         use = QueueConfig(
@@ -176,28 +185,23 @@ class Jobs(QueueRecords):
             0.0 if keep is None else duration_to_seconds(keep),
             named=needs_newer_node(stored, "capabilities"),
             grants="grants" in stored,
+            group_at_once=group_concurrency or 0,
+            group_rate=0.0 if group_rate is None else parse_rate(group_rate),
         )
-        content = use.content()
-        check_size("the program of a queue", content, MAX_PROGRAM_BYTES)
-        before = await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY)
+        check_size("the program of a queue", use.content(), MAX_PROGRAM_BYTES)
         self._program_just_set = True
         self.warn(await self._access.refusal_reason(stored))
-        if [item.value for item in before.values()] == [content]:
-            return
-        other = PROGRAM_KEY if use.kind == QUEUE_CONFIG_KEY else QUEUE_CONFIG_KEY
-        # Update the results first: if this call is interrupted, a retry still finds the old setting and
-        # finishes the work.
-        if use.keep != next((read_retention(item) for item in before.values()), None):
-            await self._set_result_expiry(use.keep)
-        change = partial(
-            Store.commit,
-            expect={SERVICE_KEY: 0},
-            put={use.kind: content},
-            delete=[other],
-            blobs=referenced_blobs(stored),
-        )
-        if not await self._send_request(change):
-            raise LocalError(f"{self.name!r} is the name of a service: choose another name for the queue")
+        while True:
+            before = await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY)
+            use = replace(use, paused=is_paused(before))
+            if [item.value for item in before.values()] == [use.content()]:
+                return
+            # Update the results first: if this call is interrupted, a retry still finds the old setting and
+            # finishes the work.
+            if use.keep != next((read_retention(item) for item in before.values()), None):
+                await self._set_result_expiry(use.keep)
+            if await self._replace_config(before, use):
+                return
 
     async def _set_result_expiry(self, keep: float) -> None:
         """Make each stored result expire `keep` seconds after its job ended. 0 disables expiry."""
@@ -229,6 +233,7 @@ class Jobs(QueueRecords):
         priority: int = 0,
         delay: float | str | dt.timedelta = 0.0,
         files: Mapping[str, Mapping[str, bytes | str]] | None = None,
+        group: str | Mapping[str, str] | None = None,
     ) -> int:
         """Add jobs, which start in this order. Return how many of them are new.
 
@@ -239,6 +244,8 @@ class Jobs(QueueRecords):
             delay: how long the jobs wait before they may start.
             files: additional files for individual jobs, by job key and then by file name. Each job also gets
                 the queue's files.
+            group: the group of all these jobs, such as a customer or a host, or the groups by job key. Groups
+                take turns, and each is limited by the queue's `group_concurrency` and `group_rate`.
 
         Raises:
             LocalError: an argument is invalid; no job was added.
@@ -246,6 +253,7 @@ class Jobs(QueueRecords):
                 says how many were added before the store filled up.
         """
         items = validate_job_items(self.name, jobs)
+        groups = validate_groups(items, group)
         check_integer("priority", priority)
         due = time.time() + seconds if (seconds := duration_to_seconds(delay)) else 0.0
         check_types(Mapping, files=files or {})
@@ -256,7 +264,12 @@ class Jobs(QueueRecords):
             )
         own = {key: validate_files(each) for key, each in (files or {}).items()}
         records = {
-            key: Job(item=item, priority=priority, due=due + position * _DUE_TIME_STEP_SECONDS)
+            key: Job(
+                item=item,
+                priority=priority,
+                due=due + position * _DUE_TIME_STEP_SECONDS,
+                group=groups.get(key, ""),
+            )
             for position, (key, item) in enumerate(items.items())
         }
         contents = {key: job.content() for key, job in records.items()}
@@ -363,7 +376,7 @@ class Jobs(QueueRecords):
         return [WaitingReason(JOB_PREFIX, "", "the queue has no program: set one with `use`")]
 
     async def retry(self, *keys: str) -> int:
-        """Requeue failed jobs with their original priority and files, and return how many were requeued.
+        """Requeue failed jobs with their priority, files and group, and return how many were requeued.
 
         Args:
             *keys: the keys of the jobs; by default, all failed jobs.
@@ -374,7 +387,7 @@ class Jobs(QueueRecords):
                 done := read_result(item.key, item.version, item.value)
             ).ok:
                 before = read_attempt_history(runs.get(key), item.version)
-                job = Job(item=done.item, priority=before.priority, files=before.files)
+                job = Job(item=done.item, priority=before.priority, files=before.files, group=before.group)
                 if job.files:
                     data_only = await self._access.blobs(partial(may_be_data_only, job.files))
                     job = replace(job, data_only=data_only)
@@ -400,7 +413,9 @@ class Jobs(QueueRecords):
                 for each in read_attempts(found.get(f"{ATTEMPT_HISTORY_PREFIX}{key}"))[: job.begun]
             ]
             put = {
-                f"{ATTEMPT_HISTORY_PREFIX}{key}": AttemptHistory(attempts, job.priority, job.files).content(),
+                f"{ATTEMPT_HISTORY_PREFIX}{key}": AttemptHistory(
+                    attempts, job.priority, job.files, group=job.group
+                ).content(),
                 f"{DONE_PREFIX}{key}": pack(
                     Killed(), BlobCid.parse(job.large) if job.large else job.item, begun=job.begun
                 ),
@@ -424,6 +439,7 @@ class Jobs(QueueRecords):
         zone: str | ZoneInfo = "UTC",
         priority: int = 0,
         skip_if_running: bool = False,
+        group: str | None = None,
     ) -> None:
         """Create or replace a schedule, which adds exactly one job to the queue at each run time.
 
@@ -438,17 +454,25 @@ class Jobs(QueueRecords):
             zone: the time zone of the cron expression.
             priority: as for `add`.
             skip_if_running: whether to skip a run if the schedule's previous job is still waiting or running.
+            group: the group of each job, as for `add`.
 
         Raises:
             LocalError: an argument is invalid.
         """
         check_key(self.name, key, reserve=_TIMESTAMP_LENGTH)
         check_integer("priority", priority)
+        if group is not None:
+            check_group(group)
         zone_name: Any = getattr(zone, "key", zone)
         check_types(str, cron=cron, zone=zone_name)
         seconds = 0.0 if every is None else duration_to_seconds(every)
         wanted = Timetable(
-            every=seconds, cron=normalize_cron_expression(cron), zone=zone_name, item=item, priority=priority
+            every=seconds,
+            cron=normalize_cron_expression(cron),
+            zone=zone_name,
+            item=item,
+            priority=priority,
+            group=group or "",
         )
         times = start_timetable(replace(wanted, skip_if_running=bool(skip_if_running)), time.time())
         check_size(f"the item of {key!r}", times.content(), MAX_INLINE_ITEM_BYTES)
@@ -491,7 +515,7 @@ class Jobs(QueueRecords):
         """
         await self._send_request(lambda store: store.delete(QUEUE_CONFIG_KEY, PROGRAM_KEY, QUEUE_CLAIM_KEY))
         # Schedules create jobs, and jobs create the other records, so each stage is listed after the last.
-        for kinds in ([SCHEDULE_PREFIX], _JOB_RECORD_KINDS[:1], _JOB_RECORD_KINDS[1:]):
+        for kinds in ([SCHEDULE_PREFIX], _JOB_RECORD_KINDS[:1], [*_JOB_RECORD_KINDS[1:], GROUP_CLAIM_PREFIX]):
             listings = await asyncio.gather(*map(self._list_records, kinds))
             await self._delete([item.key for items in listings for item in items])
 

@@ -3,6 +3,7 @@
     work/ACCOUNT/NAME/use           the program and the settings of a queue
     work/ACCOUNT/NAME/program       the same, if it has settings that commit `7f7c4464` does not know
     work/ACCOUNT/NAME/turn          serializes the claims in a queue with a concurrency or rate limit
+    work/ACCOUNT/NAME/turn/SHARD    the same for the limits of groups (`groups.py`)
     work/ACCOUNT/NAME/job/KEY       a job that has no result yet
     work/ACCOUNT/NAME/item/KEY      pins the blobs of a job's item and files
     work/ACCOUNT/NAME/done/KEY      the result of a job (`results.py`)
@@ -42,6 +43,7 @@ __all__ = [
     "JOBS_GRANT",
     "JOB_PREFIX",
     "LEASE_HOLDER_PREFIX",
+    "PAUSED_REASON",
     "PROGRAM_KEY",
     "QUEUE_CLAIM_KEY",
     "QUEUE_CONFIG_KEY",
@@ -64,6 +66,7 @@ DONE_PREFIX: Final = "done/"
 EXPIRY_PREFIX: Final = "old/"
 ITEM_PREFIX: Final = "item/"
 ATTEMPT_HISTORY_PREFIX: Final = "runs/"
+PAUSED_REASON: Final = "the queue is paused: resume it with `ww job resume`"
 
 _ACCEPTED_TYPES: Final[dict[type, tuple[type, ...]]] = {float: (int, float), type(None): (object,)}
 
@@ -165,12 +168,14 @@ class Job(Task):
         large: the CID of the blob with the item, if the item is large.
         files: the CID of the blob with the job's own files, if it has any. Older nodes skip such a job.
         data_only: True if these files are only data (`job_files.py`), so that nodes of format 5 skip the job.
+        group: the name of the group whose limits apply to the job, if any.
     """
 
     item: Any = None
     large: str = ""
     files: str = ""
     data_only: bool = False
+    group: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -182,7 +187,7 @@ class AttemptHistory(Record):
 
     Attributes:
         attempts: for each of the latest attempts, its number, node, start, end (0 if unknown) and error.
-        priority, files: the job's priority and files, which `retry` reuses.
+        priority, files, group: the job's priority, files and group, which `retry` reuses.
         trace: the W3C `traceparent` of the span that submitted the work, if that was traced.
     """
 
@@ -190,6 +195,7 @@ class AttemptHistory(Record):
     priority: int = 0
     files: str = ""
     trace: str = ""
+    group: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -206,6 +212,8 @@ class QueueConfig(Record):
         keep: how long results are retained, in seconds; 0 for no expiry.
         named: see `needs_newer_node`.
         grants: True if `spec` has durable capabilities, so that nodes of format 4 skip the queue.
+        group_at_once, group_rate: like `at_once` and `rate`, for each group of jobs.
+        paused: True if no job may start.
     """
 
     source: str | bytes = field(default="", metadata={"types": (str, bytes)})
@@ -217,6 +225,9 @@ class QueueConfig(Record):
     keep: float = 0.0
     named: bool = False
     grants: bool = False
+    group_at_once: int = 0
+    group_rate: float = 0.0
+    paused: bool = False
 
     @property
     def kind(self) -> str:
@@ -224,6 +235,8 @@ class QueueConfig(Record):
 
         A record that uses newer settings is stored under a different key, which older nodes do not read.
         """
+        if self.group_at_once or self.group_rate or self.paused:
+            return PROGRAM_KEY
         return PROGRAM_KEY if self.at_once or self.rate or self.keep or self.named else QUEUE_CONFIG_KEY
 
 

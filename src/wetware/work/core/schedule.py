@@ -23,6 +23,7 @@ Invariants:
 7. With `spread_delay`, a node that already runs tasks of a queue lets other nodes claim first. The further it
    is ahead of them, the longer it waits.
 8. A paused task or queue is not chosen.
+9. Jobs that belong to a group take turns with other groups, within the limits of their group (`groups.py`).
 
 Tests: `tests/work/test_schedule.py`, and `test_work_simulation.py` for whole clusters.
 """
@@ -36,17 +37,19 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sortedcontainers import SortedSet  # type: ignore[import-untyped]
 
+from wetware.work.core.groups import RATE_LIMIT_BURST_SECONDS, JobGroups, ReadyTask, group_id
+from wetware.work.core.records import Job
+
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from wetware.work.core.groups import GroupClaimUpdate
     from wetware.work.core.records import RecordKey, Task
 
 __all__ = ["ClaimCandidate", "QueueClaimUpdate", "QueueLimits", "TaskScheduler"]
 
 CANDIDATE_TASKS_PER_NODE: Final = 16
 """A node chooses at random among the first tasks of a queue: this many for each competing node."""
-RATE_LIMIT_BURST_SECONDS: Final = 0.1
-"""The burst allowance of a rate limit. Without bursts, a high rate would cost one claim per task."""
 
 MAX_BALANCING_DELAY_FACTOR: Final = 3
 """The maximum multiple of `spread_delay` that a node waits.
@@ -65,12 +68,15 @@ class QueueLimits(NamedTuple):
         spread_delay: a delay in seconds that balances the queue's tasks across nodes. If claiming a task
             would leave a node running N more tasks than the other nodes, the node first waits N times this
             delay.
+        group_at_once, group_rate: like `at_once` and `rate`, for each group of jobs.
     """
 
     tries: float = math.inf
     at_once: int = 0
     rate: float = 0.0
     spread_delay: float = 0.0
+    group_at_once: int = 0
+    group_rate: float = 0.0
 
 
 class QueueClaimUpdate(NamedTuple):
@@ -94,6 +100,7 @@ class ClaimCandidate(NamedTuple):
         holder: the lease of the task's previous node, which must have expired; 0 if there is none.
         last: True if the task has no attempts left, and must be marked as failed.
         queue_claim: the update of its queue's `QueueClaim` record; None if the queue has no limit.
+        group_claim: the same for the limits of its group.
     """
 
     place: RecordKey
@@ -101,6 +108,7 @@ class ClaimCandidate(NamedTuple):
     holder: int = 0
     last: bool = False
     queue_claim: QueueClaimUpdate | None = None
+    group_claim: GroupClaimUpdate | None = None
 
 
 class _TaskState(NamedTuple):
@@ -110,6 +118,7 @@ class _TaskState(NamedTuple):
     due: float
     priority: int
     order: tuple[int, float]
+    group: str
 
 
 class _QueueClaimState(NamedTuple):
@@ -131,6 +140,7 @@ class TaskScheduler:
         self._queue_claims: dict[str, _QueueClaimState] = {}
         self._pending_queue_claims: set[str] = set()  # queues whose `QueueClaim` record this node is writing
         self._ready: dict[str, dict[int, SortedSet[tuple[tuple[int, float], RecordKey]]]] = {}  # by priority
+        self._groups: dict[str, JobGroups] = {}  # of each queue that uses groups
         self._paused: set[RecordKey] = set()
         self._paused_queues: set[str] = set()
         self._sizes = Counter[str]()  # the number of tasks, by queue
@@ -154,6 +164,8 @@ class TaskScheduler:
         """Record that a node's lease has expired, so that other nodes can claim its tasks."""
         self._holders.discard(number)
         for place in self._held.pop(number, ()):
+            if group := self._tasks[place].group:
+                self._groups[place.queue].on_stopped(group)
             self._make_ready(place)
 
     def set_queue_limits(self, queue: str, bounds: QueueLimits | None) -> None:
@@ -162,6 +174,8 @@ class TaskScheduler:
             self._bounds.pop(queue, None)
         else:
             self._bounds[queue] = bounds
+            if queue in self._groups:
+                self._groups[queue].set_limits(bounds.group_at_once, bounds.group_rate)
             account = queue.split("/")[1]
             self._queues.setdefault(account, {})[queue] = None
             self._accounts[account] = None
@@ -174,6 +188,19 @@ class TaskScheduler:
         """Handle a change to a queue's `QueueClaim` record. Version 0 means that the record was deleted."""
         self._queue_claims[queue] = _QueueClaimState(version, until)
         self._pending_queue_claims.discard(queue)
+
+    def on_group_claim(self, place: RecordKey, content: bytes | None, version: int) -> None:
+        """Handle a change to a `GroupClaim` record. `content` is None if the record was deleted."""
+        self._groups_of(place.queue).on_claim_record(str(place), content, version)
+        if self._groups[place.queue].is_empty:
+            del self._groups[place.queue]
+
+    def _groups_of(self, queue: str) -> JobGroups:
+        if queue not in self._groups:
+            bounds = self._bounds.get(queue, QueueLimits())
+            self._groups[queue] = JobGroups(queue, self._offer, self._withdraw)
+            self._groups[queue].set_limits(bounds.group_at_once, bounds.group_rate)
+        return self._groups[queue]
 
     def set_creation_version(self, place: RecordKey, version: int) -> None:
         """Record the store version at which a task was created. Needed only if it has changed since.
@@ -209,12 +236,18 @@ class TaskScheduler:
         """Add a task, or update it after its record has changed."""
         before, created = self._tasks.get(place), self._created.pop(place, version)
         # Tasks that were added in one transaction differ in `due` by a microsecond each.
-        order = (created, task.due) if before is None else before.order
+        order = (created, max(0.0, task.due)) if before is None else before.order  # NaN cannot be sorted
+        if group := group_id(task.group) if isinstance(task, Job) else "":
+            self._groups_of(place.queue).add_job(group, version)
         self.remove(place)
-        self._tasks[place] = _TaskState(version, task.begun, task.holder, task.due, task.priority, order)
+        self._tasks[place] = _TaskState(
+            version, task.begun, task.holder, task.due, task.priority, order, group
+        )
         self._sizes[place.queue] += 1
         if task.holder in self._holders:
             self._held[task.holder].add(place)
+            if group:
+                self._groups[place.queue].on_started(group)
         elif not task.due:
             self._make_ready(place)
         elif task.due < math.inf:
@@ -226,29 +259,50 @@ class TaskScheduler:
         known = self._tasks.get(place)
         if known is None:
             return
-        if known.holder in self._held:
+        if place in self._held.get(known.holder, ()):
+            if known.group:
+                self._groups[place.queue].on_stopped(known.group)
             self._held[known.holder].discard(place)
             if not self._held[known.holder]:
                 del self._held[known.holder]
         self._remove_from_ready_tasks(place)
         del self._tasks[place]
+        if known.group:
+            self._groups[place.queue].remove_job(known.group)
+            if self._groups[place.queue].is_empty:
+                del self._groups[place.queue]
         self._sizes[place.queue] -= 1
         if not self._sizes[place.queue]:
             del self._sizes[place.queue]
 
     def _make_ready(self, place: RecordKey) -> None:
-        if place in self._paused:
-            return
-        known, levels = self._tasks[place], self._ready.setdefault(place.queue, {})
-        if known.priority not in levels:
-            levels[known.priority] = SortedSet()
-        levels[known.priority].add((known.order, place))
+        if place not in self._paused:
+            self._set_ready(place, ready=True)
 
     def _remove_from_ready_tasks(self, place: RecordKey) -> None:
+        self._set_ready(place, ready=False)
+
+    def _set_ready(self, place: RecordKey, *, ready: bool) -> None:
         known = self._tasks[place]
-        levels, priority = self._ready.get(place.queue, {}), known.priority
-        if (known.order, place) in levels.get(priority, ()):
-            levels[priority].remove((known.order, place))
+        task = ReadyTask(-known.priority, known.order, place)
+        if known.group:
+            self._groups[place.queue].set_ready(known.group, task, ready=ready)
+        elif ready:
+            self._offer(task)
+        else:
+            self._withdraw(task)
+
+    def _offer(self, task: ReadyTask) -> None:
+        levels, priority = self._ready.setdefault(task.place.queue, {}), -task.rank
+        if priority not in levels:
+            levels[priority] = SortedSet()
+        levels[priority].add((task.order, task.place))
+
+    def _withdraw(self, task: ReadyTask) -> None:
+        rank, order, place = task
+        levels, priority = self._ready.get(place.queue, {}), -rank
+        if (order, place) in levels.get(priority, ()):
+            levels[priority].remove((order, place))
             if not levels[priority]:
                 del levels[priority]
             if not levels:
@@ -268,6 +322,8 @@ class TaskScheduler:
             spare: returns the number of tasks that an account may start even if no slot is free.
         """
         self._make_due_tasks_ready(now)
+        for groups in self._groups.values():
+            groups.start_round(now)
         self._limit_lifts_at = math.inf
         chosen: list[ClaimCandidate] = []
         counts = Counter[str]()
@@ -276,20 +332,30 @@ class TaskScheduler:
         def may_start(account: str) -> bool:
             return len(chosen) < room or by_account[account] < spare(account)
 
-        while (queue := self._next_queue(now, counts, may_start)) is not None:
+        queue = self._next_queue(now, counts, may_start)
+        while queue is not None:
             levels, bounds = self._ready[queue], self._bounds[queue]
             ready = levels[max(levels)]
             # In a queue with a limit, the `QueueClaim` record already lets only one node claim at a time.
             rivals = 0 if bounds.at_once or bounds.rate else len(self._holders) - (self.me in self._holders)
             _, place = ready[pick(min(len(ready), CANDIDATE_TASKS_PER_NODE * rivals)) if rivals else 0]
             known = self._tasks[place]
+            if known.group and not self._groups[queue].admit(known.group, now):
+                if queue not in self._ready:  # otherwise the queue keeps its turn
+                    queue = self._next_queue(now, counts, may_start)
+                continue
+            group_claim = self._groups[queue].choose(known.group, now) if known.group else None
             by_account[place.account] += 1
             self._remove_from_ready_tasks(place)
             self._chosen_tasks.add(place)
             last = known.begun >= bounds.tries
             counts[queue] += 1
             queue_claim = self._queue_claim_update(queue, now, counts[queue])
-            chosen.append(ClaimCandidate(place, known.version, known.holder, last, queue_claim))
+            chosen.append(ClaimCandidate(place, known.version, known.holder, last, queue_claim, group_claim))
+            queue = self._next_queue(now, counts, may_start)
+        for groups in self._groups.values():
+            groups.end_round()
+            self._limit_lifts_at = min(self._limit_lifts_at, groups.next_deadline)
         self._pending_queue_claims.update(choice.place.queue for choice in chosen if choice.queue_claim)
         return chosen
 
@@ -383,14 +449,22 @@ class TaskScheduler:
         """
         self._pending_queue_claims.discard(choice.place.queue)
         self._chosen_tasks.discard(choice.place)
+        if choice.group_claim and choice.place.queue in self._groups:
+            self._groups[choice.place.queue].end_write(choice.group_claim.key)
         known = self._tasks.get(choice.place)
         if not changed and known is not None and known.version == choice.version:
             self._make_ready(choice.place)
 
     @property
+    def ready_queues(self) -> set[str]:
+        """The scheduled queues that have a due and unclaimed task, even if a limit holds it back."""
+        limited = (queue for queue, groups in self._groups.items() if groups.has_ready_jobs)
+        return {queue for queue in (*self._ready, *limited) if queue in self._bounds}
+
+    @property
     def has_ready_tasks(self) -> bool:
-        """Whether any task is due and has not been claimed by a node."""
-        return bool(self._ready)
+        """Whether any task of a scheduled queue is due and has not been claimed by a node."""
+        return any(queue in self._bounds for queue in self._ready)
 
     @property
     def next_deadline(self) -> float | None:

@@ -69,6 +69,8 @@ class Timetable(Task):
         item: the item of each job.
         skip_if_running: whether a run is skipped while the previous job has not finished.
         last: the run time of the previous job, as written in that job's key, if `skip_if_running` is set.
+        group: the group of each job.
+        paused: True if the schedule adds no jobs until it is resumed.
     """
 
     every: float = 0.0
@@ -77,6 +79,12 @@ class Timetable(Task):
     item: Any = None
     skip_if_running: bool = False
     last: str = ""
+    group: str = ""
+    paused: bool = False
+
+    def resumed(self, now: float) -> Timetable:
+        """Return this schedule without its pause, and without the run times that have passed."""
+        return replace(self, paused=False, due=self.due if self.due > now else self.next_run_after(now))
 
     def next_run_after(self, now: float) -> float:
         """Return the first scheduled time after `now`, in seconds since the epoch."""
@@ -115,11 +123,13 @@ class Timetable(Task):
     def keeping_next_run_of(self, before: Timetable) -> Timetable:
         """Return this schedule, with the progress of the schedule that it replaces (`before`) copied over.
 
-        If both have the same interval, cron expression and time zone, the next run time is kept.
+        If both have the same interval, cron expression and time zone, the next run time is kept. A pause is
+        always kept.
         """
+        times = replace(self, paused=before.paused)
         if (self.every, self.cron, self.zone) != (before.every, before.cron, before.zone):
-            return self
-        return replace(self, due=before.due, begun=before.begun, last=before.last * self.skip_if_running)
+            return times
+        return replace(times, due=before.due, begun=before.begun, last=before.last * self.skip_if_running)
 
     def fire(self, now: float) -> tuple[str, Job, Timetable]:
         """Trigger a schedule that is due.
@@ -128,7 +138,7 @@ class Timetable(Task):
         """
         at = dt.datetime.fromtimestamp(self._latest_run_time(now), dt.UTC)
         label = at.isoformat(timespec="seconds").replace("+00:00", "Z")
-        job = Job(item=self.item, priority=self.priority)
+        job = Job(item=self.item, priority=self.priority, group=self.group)
         last = label if self.skip_if_running else ""
         return label, job, replace(self, begun=self.begun + 1, due=self.next_run_after(now), last=last)
 

@@ -26,6 +26,7 @@ from wetware.sandbox.run import run
 from wetware.sandbox.source_text import mark_as_source
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.work.core.groups import GROUP_CLAIM_PREFIX
 from wetware.work.core.records import (
     ATTEMPT_HISTORY_PREFIX,
     DONE_PREFIX,
@@ -97,7 +98,7 @@ class JobRunner(TaskRunner[Job]):
     """
 
     kind: ClassVar[str] = JOB_PREFIX
-    follows: ClassVar[tuple[str, ...]] = (QUEUE_CLAIM_KEY, QUEUE_CONFIG_KEY, PROGRAM_KEY)
+    follows: ClassVar[tuple[str, ...]] = (QUEUE_CLAIM_KEY, GROUP_CLAIM_PREFIX, QUEUE_CONFIG_KEY, PROGRAM_KEY)
     record: ClassVar[type[Job]] = Job
 
     def __init__(
@@ -146,10 +147,12 @@ class JobRunner(TaskRunner[Job]):
         if (
             not task.begun and not tracing.is_enabled()
         ):  # before the first attempt, it has only the trace link
-            return AttemptHistory([], task.priority, task.files)
+            return AttemptHistory([], task.priority, task.files, group=task.group)
         stored = read_stored_attempts(await self.worker.read_record(place.sibling(ATTEMPT_HISTORY_PREFIX)))
         attempts = [each for each in stored.attempts if each[0] <= task.begun]
-        return mark_lost_attempts(AttemptHistory(attempts, task.priority, task.files, stored.trace))
+        return mark_lost_attempts(
+            AttemptHistory(attempts, task.priority, task.files, stored.trace, group=task.group)
+        )
 
     async def prepare_claim(self, place: RecordKey, task: Job) -> Claim:
         runs, claim = await self._stored_attempts(place, task), await super().prepare_claim(place, task)
@@ -163,9 +166,12 @@ class JobRunner(TaskRunner[Job]):
 
     def on_record(self, place: RecordKey, value: bytes | None, version: int) -> None:
         if place.kind == QUEUE_CLAIM_KEY:
-            self.schedule.on_queue_claim(
-                place.queue, 0.0 if value is None else QueueClaim.read(value).until, version
-            )
+            if value is None:  # a deletion has a version too, but the next claim must expect none
+                self.schedule.on_queue_claim(place.queue, 0.0, 0)
+            else:
+                self.schedule.on_queue_claim(place.queue, QueueClaim.read(value).until, version)
+        elif place.kind == GROUP_CLAIM_PREFIX:
+            self.schedule.on_group_claim(place, value, version)
         else:
             uses = self._queue_programs.setdefault(place.queue, {})
             uses.pop(place.kind, None)
@@ -174,7 +180,7 @@ class JobRunner(TaskRunner[Job]):
                     uses[place.kind] = QueueConfig.read(value)
             finally:
                 use = self._config_of_queue(place.queue)
-                bounds = None if use is None else QueueLimits(use.tries, use.at_once, use.rate)
+                bounds = None if use is None or use.paused else _limits_of(use)
                 self.schedule.set_queue_limits(place.queue, bounds)
                 self.end_postponement(
                     RecordKey(place.queue, JOB_PREFIX)
@@ -193,7 +199,7 @@ class JobRunner(TaskRunner[Job]):
     async def run_task(self, place: RecordKey, task: Job, version: int) -> None:
         use = self._config_of_queue(place.queue)
         runs = self._runs.pop(place, None) or await self._stored_attempts(place, task)
-        if use is None:  # it was removed meanwhile
+        if use is None or use.paused:  # it was removed or paused meanwhile
             await self._release_unstarted_job(place, version, task, runs)
             return
         if (full := self.worker.quota.exceeded_results_limit(place.account)) is not None:
@@ -350,6 +356,12 @@ class JobRunner(TaskRunner[Job]):
     async def _write_job_record(self, place: RecordKey, version: int, job: Job, runs: AttemptHistory) -> None:
         put = {str(place): job.content(), place.sibling(ATTEMPT_HISTORY_PREFIX): runs.content()}
         await self.worker.write_when_possible({str(place): version}, put)
+
+
+def _limits_of(use: QueueConfig) -> QueueLimits:
+    return QueueLimits(
+        use.tries, use.at_once, use.rate, group_at_once=use.group_at_once, group_rate=use.group_rate
+    )
 
 
 def _job_input(task: Job) -> Any:

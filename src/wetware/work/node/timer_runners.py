@@ -52,6 +52,9 @@ class ScheduleRunner(_TimerRunner[Timetable]):
     kind: ClassVar[str] = SCHEDULE_PREFIX
     record: ClassVar[type[Timetable]] = Timetable
 
+    def on_task(self, place: RecordKey, task: Timetable | None, version: int) -> None:
+        super().on_task(place, None if task is None or task.paused else task, version)
+
     async def prepare_claim(self, place: RecordKey, task: Timetable) -> Claim:
         if task.skip_if_running and task.last:
             previous = place._replace(kind=JOB_PREFIX, key=f"{place.key} {task.last}")

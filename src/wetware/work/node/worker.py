@@ -34,6 +34,7 @@ from wetware.kv.core.transaction import (
 )
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.work.answers import delete_messages
+from wetware.work.core.groups import GROUP_CLAIM_PREFIX, group_claim_records
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import LEASE_HOLDER_PREFIX, QUEUE_CLAIM_KEY, WORK_PREFIX, QueueClaim, RecordKey
 from wetware.work.core.waiting import waiting_reason_key
@@ -60,14 +61,20 @@ RETRY_DELAY_SECONDS: Final = 0.5
 LEASE_CHECK_INTERVAL_SECONDS: Final = 1.0
 """How often the node checks that it still has its lease."""
 MAX_RETRY_SECONDS_WHILE_STORE_FULL: Final = 30.0
-MAX_TASKS_PER_CLAIM: Final = MAX_TRANSACTION_KEYS // 8
-"""The maximum number of tasks in one claim, which uses up to seven keys for each, and one for the lease."""
+MAX_TASKS_PER_CLAIM: Final = MAX_TRANSACTION_KEYS // 9
+"""The maximum number of tasks in one claim, which uses up to nine keys for each, and one for the lease."""
 
 _log = logging.getLogger("wetware.jobs")
 
 
 class _LeaseLostError(Exception):
     """This node's lease has expired, so other nodes may have taken over its tasks."""
+
+
+def _serializes_claims(key: str) -> bool:
+    """Return whether a key is that of a `QueueClaim` or `GroupClaim` record."""
+    place = RecordKey.parse(key)
+    return place is not None and place.kind in (QUEUE_CLAIM_KEY, GROUP_CLAIM_PREFIX)
 
 
 class Worker:
@@ -247,7 +254,7 @@ class Worker:
                         # A `QueueClaim` record that is newer than the tasks loaded so far would let a claim
                         # exceed the queue's limit. The watch delivers it later, after the tasks that were
                         # claimed with it.
-                        if item.version <= since or not item.key.endswith(f"/{QUEUE_CLAIM_KEY}"):
+                        if item.version <= since or not _serializes_claims(item.key):
                             self._dispatch_change(item.key, item.value, item.version, item.created)
                 for runner in self._runners:
                     runner.on_synced()
@@ -374,6 +381,9 @@ class Worker:
                 for choice, _ in wanted.values()
                 if choice.queue_claim
             }
+            group_claims = [choice.group_claim for choice, _ in wanted.values() if choice.group_claim]
+            expect |= {update.key: update.version for update in group_claims}
+            puts |= group_claim_records(group_claims)
             expect |= {key: update.version for key, update in queue_claims.items()}
             puts |= {key: QueueClaim(update.until).content() for key, update in queue_claims.items()}
             outcome = await self._store.commit(expect=expect, put=puts, delete=deletes)
@@ -387,6 +397,10 @@ class Worker:
                 for key, (choice, claim) in wanted.items()
                 if versions.get(key) == choice.version
                 and f"{LEASE_HOLDER_PREFIX}{choice.holder}" not in versions
+                and (
+                    not choice.group_claim
+                    or versions.get(choice.group_claim.key, 0) == choice.group_claim.version
+                )
                 and (
                     not choice.queue_claim
                     or versions.get(f"{choice.place.queue}{QUEUE_CLAIM_KEY}", 0) == choice.queue_claim.version
