@@ -147,6 +147,22 @@ async def test_operator_can_cancel_retry_and_remove_a_job_of_another_account(pag
     assert (await ask(page, "/overview"))[1]["problems"] == []
 
 
+async def test_operator_can_pause_and_resume_a_queue_and_a_schedule(page, node):
+    jobs = await node.jobs("letters")
+    await jobs.use("item")
+    await jobs.schedule("yearly", cron="@yearly")
+    (row,) = (await ask(page, "/list?kind=schedules"))[1]["rows"]
+    subject = {name: row[name] for name in ("account", "queue", "name")}
+    for action, kind, expected in (
+        ("pause work", "queue", (True, False)),
+        ("pause work", "schedule", (True, True)),
+        ("resume work", "queue", (False, True)),
+        ("resume work", "schedule", (False, False)),
+    ):
+        assert await post(page, what=action, kind=kind, **subject) == (200, {})
+        assert (await jobs.is_paused(), (await jobs.schedules())["yearly"].paused) == expected
+
+
 async def test_output_files_of_a_job_are_served_only_at_a_signed_url_and_with_restrictive_headers(
     page, client
 ):
@@ -181,7 +197,7 @@ async def test_page_restricted_to_approvals_accepts_answers_and_rejects_other_ac
             assert "problems" not in overview
             for path in ("/state", "/work", "/list?kind=queues", "/detail", "/blobs", "/store", "/output?2"):
                 assert (await ask(page, path))[0] == 403
-            for action in ("kill", "retry", "take back"):
+            for action in ("kill", "retry", "pause work", "take back"):
                 assert (await post(page, what=action, process=str(process.pid), leash=""))[0] == 403
             approval, question = (each["key"] for each in overview["questions"])
             # For `ask`, a refusal with a reason would be a true value.

@@ -67,6 +67,23 @@ def test_job_that_fails_and_is_retried_is_counted_only_once_in_the_metrics(recor
     assert records.metric("jobs_finished_total")["failed"] == 1
 
 
+def test_pauses_are_listed_and_raise_no_alerts(records):
+    later = NOW + 86400
+    records.put("q/program", QueueConfig("1", paused=True))
+    records.put("q/job/a", Job())
+    records.put("q/every/beat", Timetable(due=NOW, every=60, paused=True))
+    assert (records.problems(later), records.metric("oldest_waiting_job_age_seconds", later)) == ({}, 0)
+    for kind in ("queues", "schedules"):
+        assert list_page(records.index, Query(kind, "ada"), later)["rows"][0]["paused"]
+    page = list_page(records.index, Query("jobs", "ada", "q"), later)
+    assert page["paused"]
+    assert "paused" in page["rows"][0]["detail"]
+    records.put("q/program", QueueConfig("1", at_once=1), later)
+    records.put("q/every/beat", Timetable(due=later + 60, every=60), later)
+    assert (records.problems(later), records.metric("schedule_runs_missed_total")) == ({}, 0)
+    assert "blocked" in records.problems(later + 1000)
+
+
 def test_cancelled_job_is_not_reported_as_a_problem(records):
     records.put("q/done/a", pack(Killed(), None, begun=0))
     assert (records.problems(), records.metric("jobs")["cancelled"]) == ({}, 1)

@@ -48,7 +48,7 @@ __all__ = ["WORK_ACTIONS", "NotFoundError", "WorkItemRef", "WorkViews"]
 
 T = TypeVar("T")
 
-WORK_ACTIONS: Final = ("retry", "retry all", "cancel", "remove", "run now")
+WORK_ACTIONS: Final = ("retry", "retry all", "cancel", "remove", "run now", "pause work", "resume work")
 MAX_VALUE_LENGTH: Final = 20_000
 MAX_COUNTED_JOBS: Final = 1000
 MAX_LISTED_ATTACHMENTS: Final = 200
@@ -73,7 +73,7 @@ class WorkItemRef(NamedTuple):
     """A job, function, service or schedule.
 
     Attributes:
-        kind: "job", "function", "service" or "schedule".
+        kind: "job", "function", "service" or "schedule"; for an action, also "queue".
         account: the peer id of its owner.
         queue: the queue of a job or schedule; otherwise empty.
         name: its key or name.
@@ -248,6 +248,7 @@ class WorkViews:
             raise NotFoundError(f"queue {subject.queue!r} has no job {subject.name!r}")
         view: dict[str, object] = {
             "state": state.state,
+            "group": state.group[:MAX_VALUE_LENGTH],
             "reasons": [self._describe_waiting_reason(each) for each in state.waiting],
             "attempts": self._describe_attempts(state.attempts),
         }
@@ -344,6 +345,7 @@ class WorkViews:
             "every": _finite_seconds(schedule.every),
             "cron": f"{schedule.cron} ({schedule.zone})",
             "next": _finite_seconds(schedule.due),
+            "paused": schedule.paused,
             "item": _format_value(schedule.item),
         }
 
@@ -402,10 +404,15 @@ class WorkViews:
                 changed = await Functions(self._account_access_for(subject)).cancel(name)
             case "function", "remove":
                 await Functions(self._account_access_for(subject)).remove(name)
+            case "queue" | "schedule", "pause work" | "resume work":
+                change = queue.pause if action == "pause work" else queue.resume
+                await change(schedule=name if subject.kind == "schedule" else None)
             case "schedule", "run now":
                 schedule = await self._read_timetable(subject)
                 key = f"{name} {dt.datetime.now(dt.UTC):%Y-%m-%dT%H:%M:%SZ}"
-                if not await queue.add({key: schedule.item}, priority=schedule.priority):
+                if not await queue.add(
+                    {key: schedule.item}, priority=schedule.priority, group=schedule.group or None
+                ):
                     raise LocalError(
                         f"this schedule already added the job {key!r} within the last second: try again"
                     )

@@ -23,6 +23,7 @@ from wetware.cli.render import note
 from wetware.cli.results import Block, Table, Text
 from wetware.cli.work.function_table import FunctionTable, PartialOutput
 from wetware.work.core.functions import FUNCTIONS_QUEUE
+from wetware.work.core.records import PAUSED_REASON
 from wetware.work.core.timetable import SCHEDULE_PREFIX
 
 if TYPE_CHECKING:
@@ -95,6 +96,7 @@ class QueueList:
     """The queues of this account, with the number of jobs in each state."""
 
     queues: Mapping[str, Counter[str]]
+    paused: Sequence[str] = ()
     output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -106,14 +108,21 @@ class QueueList:
         """Return a table of the queues."""
         states = ("waiting", "running", "done", "failed")
         rows = [
-            (name, *(str(count[state]) for state in states), _percent_finished(count))
+            (
+                f"{name} (paused)" if name in self.paused else name,
+                *(str(count[state]) for state in states),
+                _percent_finished(count),
+            )
             for name, count in self.queues.items()
         ]
         return [Table("queues", ("queue", *states, "progress"), rows)]
 
     def to_json(self) -> dict[str, object]:
         """Return the number of jobs by queue and state."""
-        return {"queues": {name: dict(count) for name, count in self.queues.items()}}
+        return {
+            "queues": {name: dict(count) for name, count in self.queues.items()},
+            "paused": list(self.paused),
+        }
 
 
 def describe_why_waiting(job: JobState) -> str:
@@ -137,6 +146,7 @@ class JobList:
     jobs: Sequence[JobState]
     schedules: Mapping[str, Timetable]
     waiting: Sequence[WaitingReason] = ()
+    paused: bool = False
     output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -156,10 +166,11 @@ class JobList:
             for job in self.jobs
         ]
         jobs = Table("jobs", ("key", "state", "tries", "end"), rows)
+        pause = [Text(PAUSED_REASON)] if self.paused else []
         if not self.schedules:
-            return [jobs]
+            return [jobs, *pause]
         times = [
-            (key, _describe_timetable(each), format_timestamp(each.due))
+            (key, _describe_timetable(each), "paused" if each.paused else format_timestamp(each.due))
             for key, each in self.schedules.items()
         ]
         held = [
@@ -167,14 +178,16 @@ class JobList:
             for each in self.waiting
             if each.task.startswith(SCHEDULE_PREFIX)
         ]
-        return [jobs, Table("schedules", ("key", "times", "next"), times), *held]
+        return [jobs, Table("schedules", ("key", "times", "next"), times), *held, *pause]
 
     def to_json(self) -> dict[str, object]:
         """Return the jobs and the schedules."""
         return {
+            "paused": self.paused,
             "jobs": [
                 {
                     "key": job.key,
+                    "group": job.group or None,
                     "state": job.state,
                     "tries": job.begun,
                     "waiting": [asdict(each) for each in job.waiting],
@@ -183,7 +196,7 @@ class JobList:
                 for job in self.jobs
             ],
             "schedules": [
-                {"key": key, "times": _describe_timetable(each), "next": each.due}
+                {"key": key, "times": _describe_timetable(each), "next": each.due, "paused": each.paused}
                 for key, each in self.schedules.items()
             ],
         }
@@ -211,7 +224,10 @@ def ls(*, queue: str | None, **options: Any) -> QueueList | JobList | FunctionTa
                 jobs = await client.jobs(queue)
                 await _warn_if_queue_is_missing(client, queue)
                 return JobList(
-                    [state async for state in jobs.states()], await jobs.schedules(), await jobs.waiting()
+                    [state async for state in jobs.states()],
+                    await jobs.schedules(),
+                    await jobs.waiting(),
+                    await jobs.is_paused(),
                 )
             found = {}
             for name in await client.queues():
@@ -219,7 +235,7 @@ def ls(*, queue: str | None, **options: Any) -> QueueList | JobList | FunctionTa
                 if name == FUNCTIONS_QUEUE:
                     states += [each.state async for each in client.functions.states()]
                 found[name] = Counter[str](states)
-            return QueueList(found)
+            return QueueList(found, [name for name in found if await (await client.jobs(name)).is_paused()])
 
     return asyncio.run(fetch())
 

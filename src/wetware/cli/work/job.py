@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
     from wetware.work.jobs import Attempt, JobResult, Jobs, JobState
 
-__all__ = ["add", "attempt_tables", "cancel", "job", "schedule", "show", "use"]
+__all__ = ["add", "attempt_tables", "call_with_queue", "cancel", "job", "schedule", "show", "use"]
 
 T = TypeVar("T")
 
@@ -59,6 +59,8 @@ class _Commands(LazyGroup):
         "retry": ("wetware.cli.work.commands", "retry", "Retry failed jobs."),
         "rm": ("wetware.cli.work.commands", "rm", "Remove jobs and their results."),
         "schedule": ("wetware.cli.work.job", "schedule", "Add a job at regular times."),
+        "pause": ("wetware.cli.work.job_pause", "pause", "Pause a queue or a schedule."),
+        "resume": ("wetware.cli.work.job_pause", "resume", "Resume a paused queue or schedule."),
     }
 
 
@@ -67,7 +69,9 @@ def job() -> None:
     """Durable jobs, which the cluster stores until they finish (docs/jobs.md)."""
 
 
-def _call_with_queue(queue: str, options: Mapping[str, Any], call: Callable[[Jobs], Awaitable[T]]) -> T:
+def call_with_queue(queue: str, options: Mapping[str, Any], call: Callable[[Jobs], Awaitable[T]]) -> T:
+    """Connect to the cluster with the command's options, and run `call` with the queue."""
+
     async def run() -> T:
         async with cluster_connection(
             reconnect=True, **{name: options[name] for name in _CONNECTION_OPTIONS}
@@ -77,6 +81,7 @@ def _call_with_queue(queue: str, options: Mapping[str, Any], call: Callable[[Job
     return asyncio.run(run())
 
 
+_group_option = click.option("--group", metavar="NAME", help="The group of the jobs, such as a customer.")
 _priority_option = click.option("--priority", type=int, default=0, help="Higher priorities start first.")
 
 
@@ -93,6 +98,8 @@ _priority_option = click.option("--priority", type=int, default=0, help="Higher 
 )
 @click.option("--concurrency", type=click.IntRange(1), help="The maximum number of jobs that run at a time.")
 @click.option("--rate", help="The maximum rate of starts, such as 10/m.")
+@click.option("--group-concurrency", type=click.IntRange(1), help="Like --concurrency, for each group.")
+@click.option("--group-rate", help="Like --rate, for each group (see `ww job add --group`).")
 @click.option("--keep", type=DURATION_TYPE, help="How long results are stored; by default until removed.")
 @secret_option
 @source_options
@@ -106,7 +113,10 @@ def use(*, queue: str, file: str, **given: Any) -> SilentResult:
     seconds.
     """
     options = {name: given.pop(name) for name in _CONNECTION_OPTIONS}
-    spec = {name: given.pop(name) for name in ("max_attempts", "concurrency", "rate", "keep")}
+    spec = {
+        name: given.pop(name)
+        for name in ("max_attempts", "concurrency", "rate", "group_concurrency", "group_rate", "keep")
+    }
     content = read_input(file)
     program = decode_text(content, file, python=True) if file == "-" or file.endswith(".py") else Path(file)
 
@@ -154,6 +164,8 @@ class AddResult(SilentResult):
 )
 @file_option
 @_priority_option
+@_group_option
+@click.option("--group-by", metavar="FIELD", help="The field of each item that holds its group.")
 @click.option("--delay", type=DURATION_TYPE, help="How long the jobs wait before they may start.")
 @client_options
 @json_option
@@ -164,15 +176,20 @@ def add(*, queue: str, keys: tuple[str, ...], source: str | None, **given: Any) 
     """
     if not keys and source is None:
         raise click.UsageError("no jobs were given: pass job keys, or a file with --from (- for stdin)")
+    if given["group"] is not None and given["group_by"] is not None:
+        raise click.UsageError("specify either --group or --group-by, but not both")
     items: dict[str, Any] = {key: key for key in keys}
     if source is not None:
         items |= read_items(
             read_input(source), "stdin" if source == "-" else source, given["form"], given["field"]
         )
+    group = given["group"] if given["group_by"] is None else _groups_by_field(items, given["group_by"])
     files = dict.fromkeys(items, read_file_options(given["files"]))
 
     async def add_all(jobs: Jobs) -> int:
-        added = await jobs.add(items, priority=given["priority"], delay=given["delay"] or 0, files=files)
+        added = await jobs.add(
+            items, priority=given["priority"], delay=given["delay"] or 0, files=files, group=group
+        )
         await jobs.warn_if_waiting()
         if not await jobs.has_program():
             note(
@@ -180,8 +197,21 @@ def add(*, queue: str, keys: tuple[str, ...], source: str | None, **given: Any) 
             )
         return added
 
-    added = _call_with_queue(queue, given, add_all)
+    added = call_with_queue(queue, given, add_all)
     return AddResult(added, len(items) - added)
+
+
+def _groups_by_field(items: Mapping[str, object], field: str) -> dict[str, str]:
+    groups = {}
+    for key, item in items.items():
+        group = item.get(field) if isinstance(item, dict) else None
+        if not isinstance(group, str | int) or group == "":
+            raise LocalError(
+                f"the item {key!r} has no text or integer in the field {field!r}: "
+                "give --group-by a field that every item has"
+            )
+        groups[key] = str(group)
+    return groups
 
 
 def attempt_tables(attempts: Sequence[Attempt]) -> list[Table]:
@@ -210,7 +240,12 @@ class JobDetails(SilentResult):
     def output_blocks(self) -> Sequence[Block]:
         """Return the fields, and a table of the attempts."""
         state, result = self.state, self.result
-        rows = [("key", state.key), ("state", state.state), ("waiting", describe_why_waiting(state))]
+        rows = [
+            ("key", state.key),
+            ("group", state.group),
+            ("state", state.state),
+            ("waiting", describe_why_waiting(state)),
+        ]
         if result is not None:
             files = "\n".join(f"{name} ({format_size(len(data))})" for name, data in result.files.items())
             rows += [("end", str(result.reason)), ("value", result.value_repr or repr(result.value))]
@@ -223,6 +258,7 @@ class JobDetails(SilentResult):
         value = plain_data.encode(result and result.value, large_numbers=True)
         return {
             "key": state.key,
+            "group": state.group or None,
             "state": state.state,
             "waiting": [asdict(each) for each in state.waiting],
             "attempts": [each._asdict() for each in state.attempts],
@@ -247,7 +283,7 @@ def show(*, queue: str, key: str, save: Path | None, **options: Any) -> JobDetai
             raise CommandError(f"{queue} has no job {key!r}", exit_code=ExitCode.NOT_FOUND, hint=hint)
         return JobDetails(state, await jobs.result(key))
 
-    shown = _call_with_queue(queue, options, read)
+    shown = call_with_queue(queue, options, read)
     if save is not None:
         if shown.result is None:
             raise CommandError(f"the job {key!r} is {shown.state.state}, and has no files yet")
@@ -288,7 +324,7 @@ def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> CancelledJob
         cancelled = [key for key in keys if await jobs.cancel(key)]
         return CancelledJobs(cancelled, [key for key in keys if key not in cancelled])
 
-    return _call_with_queue(queue, options, cancel_all)
+    return call_with_queue(queue, options, cancel_all)
 
 
 @click.command(
@@ -302,6 +338,7 @@ def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> CancelledJob
 @click.option("--zone", default="UTC", show_default=True, help="The time zone of the cron expression.")
 @click.option("--skip-if-running", is_flag=True, help="Skip a run while the previous job is unfinished.")
 @_priority_option
+@_group_option
 @click.option("--remove", is_flag=True, help="Remove the schedule.")
 @client_options
 @json_option
@@ -315,12 +352,12 @@ def schedule(*, queue: str, key: str, item: str | None, remove: bool, **given: A
 
     async def change(jobs: Jobs) -> None:
         if not remove:
-            names = ("every", "cron", "zone", "priority", "skip_if_running")
+            names = ("every", "cron", "zone", "priority", "skip_if_running", "group")
             await jobs.schedule(key, item, **{name: given[name] for name in names})
         elif key in await jobs.schedules():
             await jobs.unschedule(key)
         else:
             raise CommandError(f"{queue} has no schedule {key!r}", exit_code=ExitCode.NOT_FOUND)
 
-    _call_with_queue(queue, given, change)
+    call_with_queue(queue, given, change)
     return SilentResult()

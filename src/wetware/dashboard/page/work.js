@@ -16,9 +16,9 @@ const clamped = (text) => text && h("span.detail", null, text);
 /** Fetch the page of a list that the address selects, and show it with its filters. */
 async function list(route, query, columns, empty) {
   const { state, search } = route.query;
-  const { rows, total, counts } = await get("/list", { state, search, ...query, offset: offsetOf(route) });
+  const { rows, total, counts, paused } = await get("/list", { state, search, ...query, offset: offsetOf(route) });
   const content = [filters(route, counts), table(rows, rowKey, columns, state || search || total ? "Nothing matches." : empty), pager(route, total)];
-  return { content, counts };
+  return { content, counts, paused };
 }
 
 function reasonSection(reasons = []) {
@@ -63,11 +63,19 @@ function cancelOrRemove(subject, view, parent) {
   return button(label, () => confirmed(`${label} ${kind}`, `${label} ${kind} ${name}?`, text, run), { danger: true });
 }
 
+const pausedBadge = (paused) => paused && badge("paused");
+
+/** The button that pauses or resumes a queue or a schedule. */
+function pauseOrResume(kind, { account, name, queue = name }, paused) {
+  const [label, what] = paused ? ["Resume", "resume work"] : ["Pause", "pause work"];
+  return button(label, () => act({ what, kind, account, queue, name }, `${label}d ${name}.`), { about: name });
+}
+
 // --- jobs
 export async function queues(route) {
   const count = (state) => (row) => (row.counts[state] ? link(number(row.counts[state]), ["queue", row.account, row.name], { state }) : h("span.muted", null, "0"));
   const { content } = await list(route, { kind: "queues" }, {
-    Queue: (row) => [link(row.name, ["queue", row.account, row.name]), owner(row)],
+    Queue: (row) => [link(row.name, ["queue", row.account, row.name]), owner(row), row.paused && [" ", badge("paused")]],
     "#Waiting": count("waiting"),
     "#Running": count("running"),
     "#Done": count("done"),
@@ -89,7 +97,7 @@ const jobColumns = (queue) => ({
 
 export async function queue(route) {
   const [, account, name] = route.path;
-  const { content, counts } = await list(route, { kind: "jobs", account, name }, jobColumns(name), "The queue has no jobs.");
+  const { content, counts, paused } = await list(route, { kind: "jobs", account, name }, jobColumns(name), "The queue has no jobs.");
   if (!Object.values(counts).some(Boolean)) {
     const { rows, total } = await get("/list", { kind: "queues", account, search: name });
     if (total === rows.length && !rows.some((row) => row.name === name)) return [heading([link("Queues", ["queues"])], name), muted("There is no such queue.")];
@@ -97,7 +105,7 @@ export async function queue(route) {
   const count = plural(counts.failed + counts.cancelled, "job");
   const retry = () => act({ what: "retry all", kind: "job", account, queue: name }, "The jobs were added again.");
   const ask = () => confirmed("Retry", `Retry ${count} in ${name}?`, "All failed and cancelled jobs of the queue run again.", retry);
-  return [heading([link("Queues", ["queues"])], name, null, counts.failed > 0 && button("Retry all failed", ask)), content];
+  return [heading([link("Queues", ["queues"])], name, pausedBadge(paused), typeof paused === "boolean" && pauseOrResume("queue", { account, name }, paused), counts.failed > 0 && button("Retry all failed", ask)), content];
 }
 
 export async function job({ path: [kind, account, queue, name] }) {
@@ -106,7 +114,7 @@ export async function job({ path: [kind, account, queue, name] }) {
   const retry = ["failed", "cancelled"].includes(view.state) && button("Retry", () => act({ what: "retry", ...subject }, `Added ${name} again.`));
   return [
     heading([link("Queues", ["queues"]), link(queue, ["queue", account, queue])], name, badge(view.state), retry, cancelOrRemove(subject, view, address(["queue", account, queue]))),
-    facts({ ...usage(view), Due: view.due > Date.now() / 1000 && time(view.due) }),
+    facts({ ...usage(view), Group: view.group, Due: view.due > Date.now() / 1000 && time(view.due) }),
     reasonSection(view.reasons),
     errorSection(view),
     attemptSection(view),
@@ -209,9 +217,9 @@ export async function schedules(route) {
     Schedule: (row) => [link(row.name, ["schedule", row.account, row.queue, row.name]), owner(row)],
     Queue: (row) => link(row.queue, ["queue", row.account, row.queue]),
     Runs: timesOf,
-    "Next run": (row) => time(row.next),
+    "Next run": (row) => pausedBadge(row.paused) || time(row.next),
     "Last run": (row) => row.last && [link(time(Date.parse(row.last.name.slice(-20)) / 1000) || row.last.name, ["job", row.account, row.queue, row.last.name]), " ", badge(row.last.state)],
-    Actions: runNow,
+    Actions: (row) => [runNow(row), " ", pauseOrResume("schedule", row, row.paused)],
   }, ["There are no schedules. Add one with ", code("ww job schedule"), "."]);
   return [heading([], "Schedules"), content];
 }
@@ -223,8 +231,8 @@ export async function schedule(route) {
     get("/list", { kind: "runs", account, name: queue, search: name, offset: offsetOf(route) }),
   ]);
   return [
-    heading([link("Schedules", ["schedules"])], name, null, runNow({ account, queue, name })),
-    facts({ Queue: link(queue, ["queue", account, queue]), Runs: timesOf(view), "Next run": time(view.next) }),
+    heading([link("Schedules", ["schedules"])], name, pausedBadge(view.paused), runNow({ account, queue, name }), pauseOrResume("schedule", { account, queue, name }, view.paused)),
+    facts({ Queue: link(queue, ["queue", account, queue]), Runs: timesOf(view), "Next run": !view.paused && time(view.next) }),
     section("Last runs", table(runs.rows, rowKey, jobColumns(queue), "No run is stored."), pager(route, runs.total)),
     textSection("Item", view.item),
   ];

@@ -34,6 +34,7 @@ from wetware.work.core.records import (
     QUEUE_CONFIG_KEY,
     AttemptHistory,
     Job,
+    QueueConfig,
     RecordKey,
 )
 from wetware.work.core.replicas import (
@@ -157,6 +158,7 @@ class WorkGroup:
         self.functions = Table()
         self.attempts: dict[str, bytes] = {}  # decoded only for the jobs that are listed
         self.last_activity = 0.0
+        self.paused = False
         self.schedules: dict[str, Timetable] = {}
         self.last_runs: dict[str, str] = {}  # the key of each schedule's latest job
         self.reasons: dict[str, WaitingReason] = {}
@@ -325,6 +327,10 @@ class WorkIndex:
     def _apply_non_task_record(
         self, group: WorkGroup, place: RecordKey, value: bytes | None, now: float
     ) -> None:
+        if place.kind == PROGRAM_KEY:  # a paused queue always has this key
+            if group.paused:  # the pause does not count as a stall
+                group.paused, group.last_activity = False, now
+            group.paused = value is not None and QueueConfig.read(value).paused
         if place.kind == SERVICE_KEY:
             service = None if value is None else Service.read(value)
             # The numbers of all accounts are added up, so an absurd one would break everybody's metrics.
@@ -354,7 +360,7 @@ class WorkIndex:
                 group.last_runs.pop(place.key, None)
                 return
             after = group.schedules[place.key] = Timetable.read(value)
-            if before is not None and self.counters is not None:
+            if before is not None and not before.paused and self.counters is not None:
                 self.counters.missed_runs += _count_missed_runs(before, after)
 
     def finish_loading(self, counters: Counters) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.work.core.functions import FUNCTION_PREFIX
-from wetware.work.core.records import JOB_PREFIX
+from wetware.work.core.records import JOB_PREFIX, PAUSED_REASON
 from wetware.work.core.replicas import REPLICA_PREFIX
 from wetware.work.core.timetable import SCHEDULE_PREFIX
 from wetware.work.monitor.index import last_line
@@ -63,7 +63,7 @@ def find_problems(index: WorkIndex, account: str | None, now: float) -> list[Pro
         if group.functions.entries:
             problems += _function_problems(group)
         for key, schedule in group.schedules.items():
-            if schedule.due < now - OVERDUE_AFTER_SECONDS:
+            if not schedule.paused and schedule.due < now - OVERDUE_AFTER_SECONDS:
                 reason = _refusal_reason(group, SCHEDULE_PREFIX, key) or "no node has added its job"
                 target = "schedule", group.account, group.name, key
                 problems.append(Problem("overdue_schedule", f"Schedule {key} is overdue", reason, target))
@@ -78,6 +78,8 @@ def waiting_reason(group: WorkGroup, kind: str, key: str) -> str:
     """Return why a waiting job or function does not start, or "" if no reason is known."""
     if kind == JOB_PREFIX and not group.has_program:
         return "the queue has no program: set one with `ww job use`"
+    if kind == JOB_PREFIX and group.paused:
+        return PAUSED_REASON
     return _refusal_reason(group, kind, key)
 
 
@@ -119,6 +121,8 @@ def _queue_problems(group: WorkGroup, now: float) -> Iterator[Problem]:
         (key,) = jobs.keys("failed", 0, 1)
         title = f"{_plural(failed, 'job')} failed in {group.name}"
         yield Problem("failed_jobs", title, f"{key}: {jobs.entries[key].detail}", (*prefix, key))
+    if group.paused:  # its jobs wait on purpose
+        return
     # If jobs are running, a refusal by one node only means that the others do the work.
     if (oldest := jobs.longest_waiting_entry(now)) is not None and not jobs.count("running"):
         since, key = oldest

@@ -73,7 +73,11 @@ def work_metrics(index: WorkIndex, now: float) -> list[Metric]:
     """Return the metrics of all accounts' work."""
     totals, groups, counters = _work_totals_row(index, None), index.groups(None), index.counters
     assert counters is not None, "the index is loaded"
-    due = [oldest[0] for group in groups if (oldest := group.jobs.longest_waiting_entry(now))]
+    due = [
+        oldest[0]
+        for group in groups
+        if not group.paused and (oldest := group.jobs.longest_waiting_entry(now))
+    ]
     asked = [wait.since for group in groups for wait in group.approvals()]
     found = Counter(problem.kind for problem in find_problems(index, None, now))
     metrics = [
@@ -152,7 +156,8 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
             return page([each for each in keys if search in each[1].casefold()], _schedule_row)
         case "jobs" | "runs":
             tables = [(group, group.jobs) for group in groups if group.name == query.name]
-            return _task_page(index, tables, query, JOB_STATES)
+            paused = next((group.paused for group, _ in tables if group.has_program), None)
+            return _task_page(index, tables, query, JOB_STATES) | {"paused": paused}
         case "functions":
             tables = [(group, group.functions) for group in groups if group.functions.entries]
             return _task_page(index, tables, query, FUNCTION_STATES)
@@ -210,6 +215,7 @@ def _queue_row(group: WorkGroup, now: float) -> Row:
         "account": group.account,
         "name": group.name,
         "counts": _count_tasks_by_state([group.jobs], JOB_STATES),
+        "paused": group.paused,
         "oldest": 0.0 if oldest is None else oldest[0],
     }
 
@@ -239,5 +245,6 @@ def _schedule_row(found: tuple[WorkGroup, str]) -> Row:
         "every": _finite_time_or_zero(schedule.every),
         "cron": f"{schedule.cron} ({schedule.zone})"[:MAX_TEXT_LENGTH],
         "next": _finite_time_or_zero(schedule.due),
+        "paused": schedule.paused,
         "last": None if entry is None else {"name": last, "state": entry.state},
     }
