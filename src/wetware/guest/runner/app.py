@@ -168,7 +168,7 @@ import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
 from wetware.base.process_calls import RUN_AS_COMMAND  # noqa: E402
 from wetware.base.snippet_request import JOB_VARIABLE  # noqa: E402
-from wetware.guest import host, loop, threads, unstarted  # noqa: E402
+from wetware.guest import host, job, loop, threads, unstarted  # noqa: E402
 from wetware.guest.processes import pool_size, python_command, signals, spawning  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
     cpu_clocks,
@@ -417,6 +417,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         if environment and (JOB_VARIABLE, "1") in environment:
             environment.remove((JOB_VARIABLE, "1"))
             unstarted.watch()
+            job.take_info(environment)
         if environment:
             os.environ.update(environment)
             time_zone.refresh()
