@@ -72,7 +72,7 @@ class World:
         if self.full:
             raise LimitError("too many processes")
 
-    async def run(self, _node, _use, item):
+    async def run(self, _node, _use, item, *_):
         await self.check_capacity()
         self.running += 1
         try:

@@ -58,7 +58,7 @@ async def test_results_can_be_read_starting_after_a_given_version(jobs):
 
 
 async def test_failed_job_is_retried_and_its_last_result_is_stored(jobs, monkeypatch):
-    monkeypatch.setattr("wetware.work.node.job_runner.FIRST_RETRY_SECONDS", 0.01)
+    monkeypatch.setattr("wetware.work.core.retries.FIRST_RETRY_SECONDS", 0.01)
     await jobs.use("print('tried')\n1 / item", max_attempts=3)
     await jobs.add({"bad": 0, "good": 1})
     found = await all_of(jobs.results())
@@ -160,3 +160,36 @@ async def test_store_full_error_reports_how_many_jobs_were_added(jobs, monkeypat
     assert f"the first {batches[0]} new jobs were added" in str(caught.value)
     monkeypatch.setattr(type(jobs), "_add", add_batch)
     assert await jobs.add(keys) == 100 - batches[0]
+
+
+async def decide(item):
+    from wetware.guest import job
+
+    if item is None:
+        job.fail("no such\nuser")
+    if job.current().attempt == 1 or item == 0:
+        job.retry(item, "busy")
+    return list(job.current())
+
+
+async def test_job_reads_its_key_and_attempt_and_decides_about_retries(jobs):
+    await jobs.use(decide, max_attempts=2, backoff="1h")
+    await jobs.add({"bad": None, "Zoë": "10ms", "date": "Wed, 21 Oct 2015 07:28:00 GMT", "never": 0})
+    found = await all_of(jobs.results())
+    assert (found["Zoë"].value, found["date"].ok) == (["sums", "Zoë", 2, 2], True)
+    assert (found["bad"].begun, found["bad"].stderr) == (1, "ww-job: do not retry: no such user\n")
+    assert "max_attempts is 2" in found["never"].attempts[-1].error
+
+
+async def test_output_of_a_running_job_can_be_read_and_survives_cancelling(jobs):
+    await jobs.use("import time\nprint('charged')\ntime.sleep(3600)")
+    await jobs.add(["a"])
+    while not ((output := await jobs.output("a")) and output.stdout):  # noqa: ASYNC110 - there is no event
+        await asyncio.sleep(0.05)
+    await jobs.cancel("a")
+    assert (await jobs.result("a")).stdout == output.stdout == "charged\n"
+
+
+async def test_schedule_on_a_queue_without_a_program_warns(jobs, caplog):
+    await jobs.schedule("nightly", cron="@daily")
+    assert "has no program" in caplog.text

@@ -144,7 +144,7 @@ class Work(RuleBasedStateMachine):
         service = StoreService(lambda: self.store)
         service.keep = nothing
 
-        async def run_job(_node, _use, item):
+        async def run_job(_node, _use, item, *_):
             return result(code=item)
 
         async def spawn(program, *, env, **_spec):

@@ -35,7 +35,7 @@ async def history(seed, monkeypatch):
     service = StoreService(lambda: engine)
     runs = Counter()
 
-    async def do(_node, _use, item):
+    async def do(_node, _use, item, *_):
         runs[item] += 1
         await asyncio.sleep(chance.expovariate(3))
         if chance.random() < 0.1:

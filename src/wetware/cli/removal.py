@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, ClassVar, Literal
 
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import Block, Fields
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
 __all__ = ["Removal"]
 
@@ -20,6 +20,7 @@ class Removal:
 
     Attributes:
         KEY: the JSON key for the removed names.
+        states: for each missing name that exists, the state that kept the command from acting on it.
     """
 
     JSON_KEY: ClassVar[str]
@@ -27,6 +28,7 @@ class Removal:
     names: Sequence[str]
     missing: Sequence[str]
     output_stream: Literal["stdout", "stderr"] = "stderr"
+    states: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def exit_code(self) -> int:
@@ -35,8 +37,10 @@ class Removal:
 
     def output_blocks(self) -> Sequence[Block]:
         """Return a message for the names that were not found. If all were removed, there is no output."""
-        return [Fields([(name, "not found") for name in self.missing])] if self.missing else []
+        rows = [(name, self.states.get(name, "not found")) for name in self.missing]
+        return [Fields(rows)] if rows else []
 
     def to_json(self) -> dict[str, object]:
         """Return the removed and the missing names."""
-        return {self.JSON_KEY: list(self.names), "missing": list(self.missing)}
+        states = {"states": dict(self.states)} if self.states else {}
+        return {self.JSON_KEY: list(self.names), "missing": list(self.missing), **states}

@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from wetware.wasm.program import Program
     from wetware.wasm.wasi.setup import Directory
 
-__all__ = ["DEFAULT_DEADLINE_SECONDS", "DEFAULT_OUTPUT_BYTES", "RunSpec", "Spawner", "run"]
+__all__ = ["DEFAULT_DEADLINE_SECONDS", "DEFAULT_OUTPUT_BYTES", "RunSpec", "Spawner", "run", "run_observed"]
 
 DEFAULT_DEADLINE_SECONDS: Final = 30.0
 """The default wall-clock time limit. If a CPU time limit is set, it is added to this default."""
@@ -140,16 +140,31 @@ async def run(
     **spec: Unpack[RunSpec],
 ) -> Result:
     """Run Python source or a program to completion. See `Node.run` for arguments and errors."""
+    return await run_observed(node, source, spec, None)
+
+
+async def run_observed(
+    node: Spawner,
+    source: str | Path | Program | bytes,
+    spec: Mapping[str, object],
+    on_start: Callable[[ActiveRun], None] | None,
+) -> Result:
+    """Like `run`, but pass the started process to `on_start`, so that the caller can read its output."""
     check_names(spec, RunSpec, "run")
     options: dict[str, Any] = {**spec}
     with traced_run(node, options) as traced:
-        result = await _run(node, source, options)
+        result = await _run(node, source, options, on_start)
         if traced is not None:
             traced.ended(result.reason, ok=result.ok)
     return result
 
 
-async def _run(node: Spawner, source: str | Path | Program | bytes, options: dict[str, Any]) -> Result:
+async def _run(
+    node: Spawner,
+    source: str | Path | Program | bytes,
+    options: dict[str, Any],
+    on_start: Callable[[ActiveRun], None] | None,
+) -> Result:
     started = time.monotonic()
     given = Limits.of(options.get("limits"))
     limits = _fill_defaults(given)
@@ -171,6 +186,8 @@ async def _run(node: Spawner, source: str | Path | Program | bytes, options: dic
     start = _start_snippet if isinstance(source, str) else _start_program
     # `start` matches `source`
     running = await start(node, source, limits, on_output, options)  # type: ignore[arg-type]
+    if on_start is not None:
+        on_start(running)
     reason, info = await running.finish()
     output, errors = running.output, running.errors
     reply: dict[str, Any] = {}

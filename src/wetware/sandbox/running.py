@@ -126,6 +126,11 @@ class ActiveRun:
         except BrokenError:  # the node was lost after the run had ended
             return reason, None
 
+    def printed(self) -> tuple[bytes, bytes]:
+        """Return the standard output so far, up to the snippet's reply, and the standard error."""
+        output = self.output.partition(self.token.encode())[0] if self.token else self.output
+        return bytes(output), bytes(self.errors)
+
     def flush_output(self) -> None:
         """Pass the remaining output to `on_output`. The snippet's reply must already be removed from it."""
         if self._forwarders is not None:

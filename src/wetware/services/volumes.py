@@ -36,7 +36,14 @@ if TYPE_CHECKING:
 
     from wetware.wasm.wasi.setup import Directory
 
-__all__ = ["DirectoriesInUse", "VolumeServer", "local_volume_of", "local_volumes", "reserve_volume"]
+__all__ = [
+    "DirectoriesInUse",
+    "VolumeServer",
+    "is_directory_busy",
+    "local_volume_of",
+    "local_volumes",
+    "reserve_volume",
+]
 
 MAX_DIRECTORIES: Final = 16
 """The maximum number of directories per process."""
@@ -131,6 +138,15 @@ class MountingProcess(Protocol):
     def reason(self) -> object: ...
 
 
+_IN_USE_MESSAGE: Final = "the directory is already in use by "
+
+
+def is_directory_busy(error: BaseException) -> bool:
+    """Return whether a spawn has failed only because another process uses one of its directories."""
+    # RPC preserves only the kind and the text, and callers rely on the kind `failed`.
+    return isinstance(error, FailedError) and error.reason.startswith(f"{_IN_USE_MESSAGE}process ")
+
+
 class DirectoriesInUse:
     """Tracks the directories in use by a node's live processes."""
 
@@ -149,8 +165,7 @@ class DirectoriesInUse:
             for other, written, who in taken:
                 if (writable or written) and (place.is_relative_to(other) or other.is_relative_to(place)):
                     raise FailedError(
-                        f"the directory is already in use by {who}, and cannot be shared if either use is "
-                        "writable"
+                        f"{_IN_USE_MESSAGE}{who}, and cannot be shared if either use is writable"
                     )
             taken.append((place, writable, "the same process"))
 

@@ -36,6 +36,7 @@ from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.host_objects import exported
 from wetware.work.core.groups import GROUP_CLAIM_PREFIX
+from wetware.work.core.job_logs import LOG_REQUEST_PREFIX, LOGS_PREFIX, JobOutput
 from wetware.work.core.records import (
     ATTEMPT_HISTORY_PREFIX,
     DONE_PREFIX,
@@ -51,6 +52,7 @@ from wetware.work.core.records import (
     needs_newer_node,
 )
 from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
+from wetware.work.core.retries import mentions_job_api
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable, normalize_cron_expression, start_timetable
 from wetware.work.core.waiting import WaitingReason
 from wetware.work.guest_objects import QueueObject
@@ -68,6 +70,7 @@ from wetware.work.job_checks import (
     validate_job_items,
 )
 from wetware.work.job_files import may_be_data_only, storable_job_files
+from wetware.work.job_outputs import JobOutputs
 from wetware.work.job_records import (
     read_attempt_history,
     read_attempts,
@@ -89,7 +92,7 @@ if TYPE_CHECKING:
     from wetware.capnp.runtime import Server
     from wetware.work.access import Access
 
-__all__ = ["Attempt", "JobResult", "JobSpec", "JobState", "Jobs"]
+__all__ = ["Attempt", "JobOutput", "JobResult", "JobSpec", "JobState", "Jobs"]
 
 
 MAX_PROGRAM_BYTES: Final = 512 * 1024
@@ -103,13 +106,22 @@ _CONCURRENT_DELETIONS: Final = 8
 
 _DUE_TIME_STEP_SECONDS: Final = 1e-6
 """The offset between the due times of jobs that are added together. It preserves their order."""
+_NO_PROGRAM: Final = "the queue has no program: set one with `use`"
 _TIMESTAMP_LENGTH: Final = len(" 2026-12-23T03:00:00Z")
-_JOB_RECORD_KINDS: Final = (JOB_PREFIX, DONE_PREFIX, EXPIRY_PREFIX, ITEM_BLOB, ATTEMPT_HISTORY_PREFIX)
+_JOB_RECORD_KINDS: Final = (
+    JOB_PREFIX,
+    DONE_PREFIX,
+    EXPIRY_PREFIX,
+    ITEM_BLOB,
+    ATTEMPT_HISTORY_PREFIX,
+    LOGS_PREFIX,
+    LOG_REQUEST_PREFIX,
+)
 
 _log: Final = logging.getLogger("wetware.jobs")
 
 
-class Jobs(PausableQueue):
+class Jobs(PausableQueue, JobOutputs):
     """A durable queue of jobs. Get one from `client.jobs(name)` or `node.jobs(name)`.
 
     Args:
@@ -143,6 +155,8 @@ class Jobs(PausableQueue):
         group_concurrency: int | None = None,
         group_rate: float | str | None = None,
         keep: float | str | dt.timedelta | None = None,
+        backoff: float | str | dt.timedelta | None = None,
+        max_backoff: float | str | dt.timedelta | None = None,
         **spec: Unpack[JobSpec],
     ) -> None:
         """Set the program and the settings of the queue. They also apply to waiting jobs and stored results.
@@ -161,6 +175,8 @@ class Jobs(PausableQueue):
             group_concurrency: like `concurrency`, for each group of jobs (see `add`).
             group_rate: like `rate`, for each group of jobs.
             keep: how long results are retained, such as "7 days"; by default, until they are removed.
+            backoff: the delay before the first retry, by default one second. It doubles with each attempt.
+            max_backoff: the longest delay; by default five minutes, or `backoff` if that is longer.
             **spec: the inputs, rights and limits of each job: see `JobSpec`.
 
         Raises:
@@ -173,7 +189,7 @@ class Jobs(PausableQueue):
             check_integer("concurrency", concurrency, 1)
         if group_concurrency is not None:
             check_integer("group_concurrency", group_concurrency, 1)
-        validate_files(stored.get("files") or {})
+        files = validate_files(stored.get("files") or {})
         source, suffix = await source_of(program, stored)
         use = QueueConfig(
             source,
@@ -185,6 +201,9 @@ class Jobs(PausableQueue):
             0.0 if keep is None else duration_to_seconds(keep),
             named=needs_newer_node(stored, "capabilities"),
             grants="grants" in stored,
+            backoff=None if backoff is None else duration_to_seconds(backoff),
+            max_backoff=None if max_backoff is None else duration_to_seconds(max_backoff),
+            job_api=mentions_job_api(source, *files.values()),
             group_at_once=group_concurrency or 0,
             group_rate=0.0 if group_rate is None else parse_rate(group_rate),
         )
@@ -373,7 +392,7 @@ class Jobs(PausableQueue):
     async def _waiting_reasons(self) -> list[WaitingReason]:
         if await self.has_program():
             return await self.waiting()
-        return [WaitingReason(JOB_PREFIX, "", "the queue has no program: set one with `use`")]
+        return [WaitingReason(JOB_PREFIX, "", _NO_PROGRAM)]
 
     async def retry(self, *keys: str) -> int:
         """Requeue failed jobs with their priority, files and group, and return how many were requeued.
@@ -393,7 +412,10 @@ class Jobs(PausableQueue):
                     job = replace(job, data_only=data_only)
                 if isinstance(done.item, BlobCid):
                     job = replace(job, item=None, large=str(done.item))
-                gone = [f"{kind}{key}" for kind in (DONE_PREFIX, EXPIRY_PREFIX, ATTEMPT_HISTORY_PREFIX)]
+                gone = [
+                    f"{kind}{key}"
+                    for kind in (DONE_PREFIX, EXPIRY_PREFIX, ATTEMPT_HISTORY_PREFIX, LOGS_PREFIX)
+                ]
                 again += await self._put_job(key, job, {item.key: item.version}, gone)
         return again
 
@@ -408,6 +430,7 @@ class Jobs(PausableQueue):
             )
         ).get(f"{JOB_PREFIX}{key}"):
             job = Job.read(item.value)
+            output = await self._output_before_cancelling(key, job, item.version)
             attempts = [
                 [*each[:3], each.ended or time.time(), each.error or "cancelled"]
                 for each in read_attempts(found.get(f"{ATTEMPT_HISTORY_PREFIX}{key}"))[: job.begun]
@@ -417,7 +440,11 @@ class Jobs(PausableQueue):
                     attempts, job.priority, job.files, group=job.group
                 ).content(),
                 f"{DONE_PREFIX}{key}": pack(
-                    Killed(), BlobCid.parse(job.large) if job.large else job.item, begun=job.begun
+                    Killed(),
+                    BlobCid.parse(job.large) if job.large else job.item,
+                    begun=job.begun,
+                    stdout=output.stdout_bytes,
+                    stderr=output.stderr_bytes,
                 ),
             }
             if keep := read_retention(found.get(QUEUE_CONFIG_KEY) or found.get(PROGRAM_KEY)):
@@ -476,6 +503,8 @@ class Jobs(PausableQueue):
         )
         times = start_timetable(replace(wanted, skip_if_running=bool(skip_if_running)), time.time())
         check_size(f"the item of {key!r}", times.content(), MAX_INLINE_ITEM_BYTES)
+        if not await self.has_program():
+            self.warn(_NO_PROGRAM)
         at = f"{SCHEDULE_PREFIX}{key}"
         while True:
             found = (await self._get(at)).get(at)

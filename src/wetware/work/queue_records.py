@@ -88,7 +88,8 @@ class QueueRecords:
     async def warn_if_waiting(self) -> None:
         """Log a warning for each newly reported reason why this queue's work cannot start."""
         for each in await self.waiting():
-            self.warn(str(each))
+            if not each.is_routine:
+                self.warn(str(each))
 
     def warn(self, reason: str) -> None:
         """Log why this queue's work cannot start. Each reason is logged once, and an empty one is ignored."""

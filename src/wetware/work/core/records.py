@@ -214,6 +214,8 @@ class QueueConfig(Record):
         grants: True if `spec` has durable capabilities, so that nodes of format 4 skip the queue.
         group_at_once, group_rate: like `at_once` and `rate`, for each group of jobs.
         paused: True if no job may start.
+        backoff, max_backoff: the first and the longest delay of a retry, in seconds; None for the default.
+        job_api: True if the program uses `base/job_protocol.py`, so that nodes of format 5 skip the queue.
     """
 
     source: str | bytes = field(default="", metadata={"types": (str, bytes)})
@@ -228,6 +230,9 @@ class QueueConfig(Record):
     group_at_once: int = 0
     group_rate: float = 0.0
     paused: bool = False
+    backoff: float | None = None
+    max_backoff: float | None = None
+    job_api: bool = False
 
     @property
     def kind(self) -> str:
@@ -236,6 +241,8 @@ class QueueConfig(Record):
         A record that uses newer settings is stored under a different key, which older nodes do not read.
         """
         if self.group_at_once or self.group_rate or self.paused:
+            return PROGRAM_KEY
+        if self.job_api or self.backoff is not None or self.max_backoff is not None:
             return PROGRAM_KEY
         return PROGRAM_KEY if self.at_once or self.rate or self.keep or self.named else QUEUE_CONFIG_KEY
 

@@ -461,6 +461,17 @@ class TaskScheduler:
         limited = (queue for queue, groups in self._groups.items() if groups.has_ready_jobs)
         return {queue for queue in (*self._ready, *limited) if queue in self._bounds}
 
+    def is_at_concurrency_limit(self, queue: str) -> bool:
+        """Return whether a queue has unclaimed tasks, while it or one of its groups may run no more."""
+        bounds = self._bounds.get(queue, QueueLimits())
+        running = Counter(
+            self._tasks[place].group for held in self._held.values() for place in held if place.queue == queue
+        )
+        return running.total() < self._sizes[queue] and (
+            0 < bounds.at_once <= running.total()
+            or any(group and 0 < bounds.group_at_once <= count for group, count in running.items())
+        )
+
     @property
     def has_ready_tasks(self) -> bool:
         """Whether any task of a scheduled queue is due and has not been claimed by a node."""

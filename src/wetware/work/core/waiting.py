@@ -8,6 +8,7 @@ A node writes such a record once, under its lease, and deletes it when the obsta
 from __future__ import annotations
 
 import datetime as dt
+import errno
 from dataclasses import dataclass
 from enum import Enum, auto
 from hashlib import blake2b
@@ -17,6 +18,7 @@ from wetware.errors import BrokenError, ClosedError, LimitError, RemoteError
 from wetware.work.core.records import Record, RecordKey
 
 __all__ = [
+    "NO_FREE_SLOT",
     "WAITING_REASON_PREFIX",
     "RefusedError",
     "StartError",
@@ -26,6 +28,8 @@ __all__ = [
 ]
 
 WAITING_REASON_PREFIX: Final = "waiting/"
+NO_FREE_SLOT: Final = "no free slot"
+_SHORTAGES: Final = (errno.EAGAIN, errno.EDQUOT, errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOSPC)
 
 
 class RefusedError(RemoteError):
@@ -46,13 +50,16 @@ class StartError(Enum):
 def classify_start_error(error: BaseException) -> StartError:
     """Classify an error that was raised before the program started."""
     from wetware.services.blobs.store import NoBlobError  # clients read these records, and need no blob store
+    from wetware.services.volumes import is_directory_busy
 
     if isinstance(error, RefusedError):
         return StartError.REFUSED
     if isinstance(error, LimitError):
         # `run` checks the size of the files itself, and does so in the same way on every node.
         return StartError.INVALID if error.limit == "files" else StartError.BUSY
-    if isinstance(error, BrokenError | ClosedError | NoBlobError):
+    if isinstance(error, BrokenError | ClosedError | NoBlobError) or is_directory_busy(error):
+        return StartError.BUSY
+    if isinstance(error, OSError) and error.errno in _SHORTAGES:
         return StartError.BUSY
     return StartError.INVALID
 
@@ -72,6 +79,11 @@ class WaitingReason(Record):
     node: str = ""
     reason: str = ""
     since: float = 0.0
+
+    @property
+    def is_routine(self) -> bool:
+        """Whether the work only waits for its turn, which needs no warning."""
+        return self.reason.startswith(NO_FREE_SLOT)
 
     def applies_to(self, kind: str, key: str) -> bool:
         """Return whether this reason for waiting applies to the task with the given kind and key."""

@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from wetware.errors import LocalError
 from wetware.services.blobs.client import blobs_of
 from wetware.spawn.host_objects import exported
+from wetware.work.core.functions import FUNCTIONS_QUEUE
 from wetware.work.functions import Functions
-from wetware.work.guest_objects import StoreObject
+from wetware.work.guest_objects import FunctionsObject, QueueObject, StoreObject
 from wetware.work.jobs import Jobs
 from wetware.work.services import Service
 
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from wetware.capnp.runtime import Server
     from wetware.kv.client import Store
     from wetware.services.blobs.client import Blobs
+    from wetware.work.node.job_waits import JobWaits
     from wetware.work.node.names import AccountSession
 
 __all__ = ["capability_for_grant"]
@@ -46,9 +48,61 @@ class _SessionAccess:
         return ""  # a guest has no log to which a warning could go
 
 
-def capability_for_grant(node: AccountSession, grant: Any) -> Server:
+def _all_finished(states: list[dict[str, object]]) -> bool:
+    return all(each["state"] in ("done", "failed") for each in states)
+
+
+class _AwaitedQueue(QueueObject):
+    """A queue that notices when the job that holds it waits for it."""
+
+    def __init__(self, jobs: Jobs, waits: JobWaits) -> None:
+        super().__init__(jobs)
+        self._waits = waits
+
+    async def states(self, after: str = "") -> list[dict[str, object]]:
+        found = await super().states(after)
+        self._waits.on_poll(self._jobs.name, [after], finished=_all_finished(found))
+        return found
+
+    async def result(self, key: str) -> dict[str, object] | None:
+        found = await super().result(key)
+        self._waits.on_poll(self._jobs.name, key, finished=found is not None)
+        return found
+
+    async def next_result(self, after: int = 0) -> dict[str, object] | None:
+        with self._waits.blocked_on(self._jobs.name):
+            return await super().next_result(after)
+
+
+class _AwaitedFunctions(FunctionsObject):
+    """The same for durable functions, which may in turn wait for jobs."""
+
+    def __init__(self, functions: Functions, waits: JobWaits) -> None:
+        super().__init__(functions)
+        self._waits = waits
+
+    async def states(self, after: str = "") -> list[dict[str, object]]:
+        found = await super().states(after)
+        self._waits.on_poll(FUNCTIONS_QUEUE, [after], finished=_all_finished(found))
+        return found
+
+    async def result(self, name: str) -> dict[str, object] | None:
+        found = await super().result(name)
+        self._waits.on_poll(FUNCTIONS_QUEUE, name, finished=found is not None)
+        return found
+
+    async def wait(self, name: str) -> dict[str, object] | None:
+        with self._waits.blocked_on(FUNCTIONS_QUEUE):
+            return await super().wait(name)
+
+
+def capability_for_grant(node: AccountSession, grant: Any, waits: JobWaits | None = None) -> Server:
     """Return the capability for a stored grant. Raises `LocalError` if the node does not grant it."""
     match grant:
+        case {"kind": "queue", "name": str(name)} if waits is not None:
+            return exported(_AwaitedQueue(Jobs(_SessionAccess(node), name, data_only=True), waits))
+        case {"kind": "functions"} if waits is not None:
+            return exported(_AwaitedFunctions(Functions(_SessionAccess(node)), waits))
         case {"kind": "queue", "name": str(name)}:
             return Jobs(_SessionAccess(node), name).capability
         case {"kind": "service", "name": str(name)}:

@@ -6,27 +6,29 @@ A job runs with the rights that this node grants to its account at that moment.
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import sys
 import time
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from wetware.base import plain_data
-from wetware.base.backoff import exponential_delay
+from wetware.base.job_protocol import JOB_INFO_VARIABLE
 from wetware.base.private_paths import scratch_folder
 from wetware.base.snippet_request import JOB_VARIABLE
 from wetware.errors import LocalError, NodeLostError, WetwareError
-from wetware.process.reasons import NodeLost, Shutdown, Trapped
+from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
 from wetware.sandbox import tracing
 from wetware.sandbox.function_source import ITEM_VARIABLE
-from wetware.sandbox.run import run
+from wetware.sandbox.run import run, run_observed
 from wetware.sandbox.source_text import mark_as_source
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.core.groups import GROUP_CLAIM_PREFIX
+from wetware.work.core.job_logs import LOG_REQUEST_PREFIX
 from wetware.work.core.records import (
     ATTEMPT_HISTORY_PREFIX,
     DONE_PREFIX,
@@ -45,6 +47,7 @@ from wetware.work.core.records import (
     Task,
 )
 from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
+from wetware.work.core.retries import requested_delay, retry_delay
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.waiting import StartError, classify_start_error
 from wetware.work.job_files import decode_job_files
@@ -58,6 +61,9 @@ from wetware.work.node.attempts import (
     read_stored_attempts,
     start_attempt,
 )
+from wetware.work.node.job_attempt import JobAttempt
+from wetware.work.node.job_slots import JobSlots
+from wetware.work.node.job_waits import JobWaits
 from wetware.work.node.names import probe_capacity, read_single_file_blob, resolve_spec
 from wetware.work.node.result_batches import ResultBatches
 from wetware.work.node.task_runner import Claim, TaskRunner
@@ -65,7 +71,7 @@ from wetware.work.results import PackedResult, pack, pack_result
 from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
 
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.result import Result
@@ -74,10 +80,6 @@ if TYPE_CHECKING:
     from wetware.work.node.worker import Worker
 
 __all__ = ["JobRunner"]
-
-FIRST_RETRY_SECONDS: Final = 1.0
-"""The delay before the first retry of a failed job. It doubles with each further attempt."""
-MAX_RETRY_SECONDS: Final = 300.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +100,13 @@ class JobRunner(TaskRunner[Job]):
     """
 
     kind: ClassVar[str] = JOB_PREFIX
-    follows: ClassVar[tuple[str, ...]] = (QUEUE_CLAIM_KEY, GROUP_CLAIM_PREFIX, QUEUE_CONFIG_KEY, PROGRAM_KEY)
+    follows: ClassVar[tuple[str, ...]] = (
+        QUEUE_CLAIM_KEY,
+        GROUP_CLAIM_PREFIX,
+        QUEUE_CONFIG_KEY,
+        PROGRAM_KEY,
+        LOG_REQUEST_PREFIX,
+    )
     record: ClassVar[type[Job]] = Job
 
     def __init__(
@@ -110,6 +118,9 @@ class JobRunner(TaskRunner[Job]):
         self._writing_results: set[RecordKey] = set()
         self._batches = ResultBatches()
         self._runs: dict[RecordKey, AttemptHistory] = {}  # of the jobs that this node claims or runs
+        self._attempts: dict[RecordKey, JobAttempt] = {}
+        self._slot_use = JobSlots(self, self._slots)
+        self._node_is_stopping = False
 
     @property
     def free_slots(self) -> int:
@@ -119,6 +130,20 @@ class JobRunner(TaskRunner[Job]):
     @property
     def tasks_to_finish(self) -> list[asyncio.Task[None]]:
         return list(self.running.values())
+
+    @property
+    def tasks_without_slot(self) -> Collection[RecordKey]:
+        return self._slot_use.waiting
+
+    def on_node_stopping(self) -> None:
+        self._node_is_stopping = True
+        for attempt in self._attempts.values():
+            attempt.stop(Shutdown())
+
+    def retry_postponed(self, *, freed: bool = False) -> None:
+        super().retry_postponed(freed=freed)
+        if not freed:
+            self._slot_use.report_stalls()
 
     def decode_task(self, content: bytes) -> Job:
         try:
@@ -132,15 +157,24 @@ class JobRunner(TaskRunner[Job]):
     def check_queue(self, queue: str) -> None:
         if self.worker.admission is not None and (use := self._config_of_queue(queue)) is not None:
             self.worker.admission.check_queue(queue, use.spec)
+        self._slot_use.check_parents(queue)
 
     def on_task(self, place: RecordKey, task: Job | None, version: int) -> None:
         super().on_task(place, task, version)
         if task is None and place not in self._writing_results:  # it was cancelled or removed
+            self._stop_removed_job(place)
+        if task is None or (task.holder and task.holder != self.worker.mine):
+            self._runs.pop(place, None)
+
+    def _stop_removed_job(self, place: RecordKey) -> None:
+        if (attempt := self._attempts.get(place)) is None or not attempt.stop(Killed()):
             for (each, _), execution in self.running.items():
                 if each == place:
                     execution.cancel()
-        if task is None or (task.holder and task.holder != self.worker.mine):
-            self._runs.pop(place, None)
+
+    def _send_output(self, place: RecordKey) -> None:
+        if (attempt := self._attempts.get(place)) is not None:
+            attempt.on_output_requested()
 
     async def _stored_attempts(self, place: RecordKey, task: Job) -> AttemptHistory:
         """Return the previous attempts of a job."""
@@ -170,6 +204,9 @@ class JobRunner(TaskRunner[Job]):
                 self.schedule.on_queue_claim(place.queue, 0.0, 0)
             else:
                 self.schedule.on_queue_claim(place.queue, QueueClaim.read(value).until, version)
+        elif place.kind == LOG_REQUEST_PREFIX:
+            if value is not None:  # deferred, in case the claim has arrived in the same batch of changes
+                asyncio.get_running_loop().call_soon(self._send_output, place._replace(kind=JOB_PREFIX))
         elif place.kind == GROUP_CLAIM_PREFIX:
             self.schedule.on_group_claim(place, value, version)
         else:
@@ -197,9 +234,22 @@ class JobRunner(TaskRunner[Job]):
         return uses.get(QUEUE_CONFIG_KEY) or uses.get(PROGRAM_KEY)
 
     async def run_task(self, place: RecordKey, task: Job, version: int) -> None:
+        waits = JobWaits(partial(self._slot_use.set_awaited, place))
+        attempt = self._attempts[place] = JobAttempt(self.worker, place, version, task.begun, waits)
+        try:
+            await self._run_attempt(attempt, task)
+        finally:
+            if self._attempts.get(place) is attempt:
+                del self._attempts[place]
+            if attempt.answering is not None:
+                attempt.answering.cancel()
+
+    async def _run_attempt(self, attempt: JobAttempt, task: Job) -> None:
+        place, version = attempt.place, attempt.version
         use = self._config_of_queue(place.queue)
         runs = self._runs.pop(place, None) or await self._stored_attempts(place, task)
-        if use is None or use.paused:  # it was removed or paused meanwhile
+        attempt.started = runs.attempts[-1][2] if runs.attempts else 0.0
+        if use is None or use.paused or self._node_is_stopping:  # any of which happened after the claim
             await self._release_unstarted_job(place, version, task, runs)
             return
         if (full := self.worker.quota.exceeded_results_limit(place.account)) is not None:
@@ -208,7 +258,7 @@ class JobRunner(TaskRunner[Job]):
         try:
             with task_span(place, runs) as traced:
                 node, use, item = await self._load_run_inputs(place, task, use)
-                result = await _run(node, use, item)
+                result = await attempt.supervise(_run(node, use, item, attempt))
                 if traced is not None:
                     traced.ended(result.reason, ok=result.ok)
         except NodeLostError:  # this node is stopping, and another one takes over the job
@@ -223,21 +273,43 @@ class JobRunner(TaskRunner[Job]):
                 self.postpone(target, error, partial(self._check_can_start, place, task))
                 await self._release_unstarted_job(place, version, task, runs)
             return
-        if isinstance(result.reason, Shutdown | NodeLost):
-            return
+        if isinstance(attempt.stop_reason, Killed):  # unless the job was removed, the client wrote its result
+            if (done := await self.worker.read_record(place.sibling(DONE_PREFIX))) is not None:
+                await attempt.store_output({place.sibling(DONE_PREFIX): done.version})
+        elif not isinstance(result.reason, NodeLost):
+            await self._retry_or_finish(attempt, task, runs, result, use=use, node=node)
+
+    async def _retry_or_finish(
+        self,
+        attempt: JobAttempt,
+        task: Job,
+        runs: AttemptHistory,
+        result: Result,
+        *,
+        use: QueueConfig,
+        node: AccountSession,
+    ) -> None:
+        place, version = attempt.place, attempt.version
         self.retry_postponed(freed=True)
         self.on_task_started(place)
-        runs = end_attempt(
-            runs, "" if result.ok else describe_run_failure(result.reason, result.stderr), time.time()
-        )
-        if not result.ok and task.begun < use.tries:
-            due = time.time() + exponential_delay(task.begun - 1, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
+        delay, error = None, ""
+        if not result.ok:
+            delay = retry_delay(use, task.begun, result.reason, result.stderr_bytes)
+            error = describe_run_failure(result.reason, result.stderr)
+            if delay is None and requested_delay(result.reason, result.stderr_bytes) is not None:
+                error = f"not retried, because max_attempts is {use.tries}; {error}"
+        runs = end_attempt(runs, error, time.time())
+        if delay is not None or attempt.answering is not None:
+            await attempt.store_output({str(place): version})
+        if delay is not None:
+            due = time.time() + delay
             await self._write_job_record(place, version, replace(task, holder=0, due=due), runs)
             return
         packed = await pack_result(
             result, _job_input(task), begun=task.begun, blobs=lambda: blobs_of(node.session), name=place.key
         )
         unwritten = len(self.running) + len(self.claiming) - len(self._writing_results)
+        unwritten -= len(self.tasks_without_slot)
         await self._batches.wait_for_batch(unwritten, backlog=self.schedule.has_ready_tasks)
         await self._store_result(place, version, task, packed, runs)
 
@@ -374,17 +446,16 @@ async def _run_empty_program(node: AccountSession, use: QueueConfig) -> None:
     await (run(node, "None", **spec) if isinstance(use.source, str) else probe_capacity(node, spec))
 
 
-async def _run(node: AccountSession, use: QueueConfig, item: Any) -> Result:
+async def _run(node: AccountSession, use: QueueConfig, item: Any, attempt: JobAttempt) -> Result:
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
-    spec = await resolve_spec(node, use.spec, JobSpec)
+    spec, place = await resolve_spec(node, use.spec, JobSpec, waits=attempt.waits), attempt.place
+    info = {"queue": place.name, "key": place.key, "attempt": attempt.number, "max_attempts": use.tries}
+    spec["env"] = {**(spec.get("env") or {}), JOB_INFO_VARIABLE: json.dumps(info)}
     if isinstance(use.source, str) or use.suffix in (".py", ".pyz"):  # or a missing `await` would only warn
-        spec["env"] = {**(spec.get("env") or {}), JOB_VARIABLE: "1"}
+        spec["env"][JOB_VARIABLE] = "1"
     if isinstance(use.source, str):
-        return await run(
-            node,
-            mark_as_source(use.source),
-            **{**spec, "values": {**(spec.get("values") or {}), ITEM_VARIABLE: item}},
-        )
+        spec["values"] = {**(spec.get("values") or {}), ITEM_VARIABLE: item}
+        return await run_observed(node, mark_as_source(use.source), spec, attempt.on_start)
     arguments = [item] if isinstance(item, str) else item
     if not (isinstance(arguments, list) and all(isinstance(each, str) for each in arguments)):
         raise LocalError(
@@ -393,8 +464,10 @@ async def _run(node: AccountSession, use: QueueConfig, item: Any) -> Result:
         )
     name = f"job{use.suffix}"
     if use.suffix != ".py":  # only Python source is recognised by its file name
-        return await run(node, use.source, name=name, args=arguments, **spec)
+        return await run_observed(
+            node, use.source, {**spec, "name": name, "args": arguments}, attempt.on_start
+        )
     with scratch_folder() as folder:
         program = Path(folder, name)
         await asyncio.to_thread(program.write_bytes, use.source)
-        return await run(node, program, args=arguments, **spec)
+        return await run_observed(node, program, {**spec, "args": arguments}, attempt.on_start)

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from wetware.services.capstore.store import Store
     from wetware.serving.settings import Serve
     from wetware.work.core.quota import WorkQuota
+    from wetware.work.node.job_waits import JobWaits
     from wetware.work.sessions import ReplicaProcess
 
 __all__ = ["AccountSession", "Accounts", "probe_capacity", "read_single_file_blob", "resolve_spec"]
@@ -116,12 +117,15 @@ async def resolve_spec(
     spec: Mapping[str, Any],
     declared: type,
     number: Callable[[str, str, bytes, int], str] = lambda *_: "",
+    *,
+    waits: JobWaits | None = None,
 ) -> dict[str, Any]:
     """Convert stored arguments to spawn arguments, replacing names with this node's resources.
 
     `declared` is the `TypedDict` with the arguments that this kind of work may have.
     `number` is a function that returns a call's idempotency key, given the object's name and the call details
-    that `NamedObject` passes. Raises `WetwareError` if the account lacks a named resource.
+    that `NamedObject` passes. `waits` is notified if the program waits for other work.
+    Raises `WetwareError` if the account lacks a named resource.
     """
     found = read_stored_spec(spec, declared)
     timeout = found.pop("patience", DEFAULT_CALL_TIMEOUT_SECONDS)
@@ -132,7 +136,7 @@ async def resolve_spec(
     if grants := found.pop("grants", None):
         from wetware.work.node.grants import capability_for_grant  # it imports this module
 
-        held |= {variable: capability_for_grant(node, grant) for variable, grant in grants.items()}
+        held |= {variable: capability_for_grant(node, grant, waits) for variable, grant in grants.items()}
     if found.pop("network", False):
         held |= node.network
     if hosts := found.pop("secret_headers", None):
@@ -149,8 +153,8 @@ async def resolve_spec(
 
 
 async def probe_capacity(node: AccountSession, spec: Mapping[str, Any]) -> None:
-    """Run an empty program with the limits in `spec`. Raises `LimitError` if the node has no capacity."""
-    options: dict[str, Any] = {name: spec[name] for name in ("limits", "isolation") if spec.get(name)}
+    """Run an empty program with the limits and directories in `spec`. Raises the errors of a spawn."""
+    options: dict[str, Any] = {name: spec[name] for name in ("limits", "isolation", "dirs") if spec.get(name)}
     await (await node.spawn(_EMPTY_PROGRAM, name="probe", **options)).monitor()
 
 

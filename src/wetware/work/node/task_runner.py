@@ -29,7 +29,7 @@ from wetware.work.core.waiting import StartError, WaitingReason, classify_start_
 from wetware.work.node.cpu_load import CpuLoad
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Collection
 
     from wetware.work.core.records import RecordKey
     from wetware.work.core.schedule import ClaimCandidate
@@ -108,7 +108,12 @@ class TaskRunner(ABC, Generic[T]):
     @property
     def free_slots(self) -> int:
         """The number of tasks that can start now."""
-        return self._slots - len(self.running) - len(self.claiming)
+        return self._slots - len(self.running) - len(self.claiming) + len(self.tasks_without_slot)
+
+    @property
+    def tasks_without_slot(self) -> Collection[RecordKey]:
+        """The running tasks that have given up their slots."""
+        return ()
 
     def extra_slots_per_account(self) -> Callable[[str], int]:
         """Return a function that gives the number of tasks an account may start while all slots are taken.
@@ -118,6 +123,8 @@ class TaskRunner(ABC, Generic[T]):
         the whole limit.
         """
         active = Counter(place.account for place in (*(place for place, _ in self.running), *self.claiming))
+        if self.tasks_without_slot:
+            active -= Counter(place.account for place in self.tasks_without_slot)
 
         def spare(account: str) -> int:
             others = len(active) - (account in active)
@@ -134,7 +141,10 @@ class TaskRunner(ABC, Generic[T]):
         return []
 
     def on_node_stopping(self) -> None:
-        """Called when a graceful shutdown has stopped waiting for tasks, and is about to end processes."""
+        """Called when a graceful shutdown has stopped waiting for tasks, and is about to end processes.
+
+        `tasks_to_finish` then get a few more seconds to store why they have ended.
+        """
 
     # --- held work
     def check_queue(self, queue: str) -> None:
@@ -197,6 +207,13 @@ class TaskRunner(ABC, Generic[T]):
         if queue in self._holds and self._holds[queue].until <= time.time():
             self.end_postponement(queue)
 
+    def lacks_capacity_for(self, queue: str) -> bool:
+        """Return whether a task of a queue is postponed because its start found the node busy."""
+        return any(
+            target.queue == queue and hold.busy and not hold.refused_queue
+            for target, hold in self._holds.items()
+        )
+
     def has_queue(self, target: RecordKey) -> bool:
         """Return whether the queue that `target` belongs to still exists."""
         return self.schedule.has_task(target)
@@ -211,7 +228,7 @@ class TaskRunner(ABC, Generic[T]):
             if not (self.has_queue(target) if hold.refused_queue else self.schedule.has_task(target)):
                 self.end_postponement(target)
             elif hold.refused_queue:
-                if not freed:
+                if not freed or hold.busy:
                     self.accept_or_postpone_queue(target)
             elif hold.until and (hold.until <= now or (freed and hold.busy)):
                 hold.until = 0.0

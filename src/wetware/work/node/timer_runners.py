@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from wetware.errors import LimitError
+from wetware.work.core.job_logs import LOGS_PREFIX
 from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, EXPIRY_PREFIX, JOB_PREFIX, Task
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable
@@ -87,5 +88,5 @@ class ExpiryRunner(_TimerRunner[Task]):
     def claim(self, place: RecordKey, task: Task) -> tuple[dict[str, bytes], list[str]]:
         return {}, [
             str(place),
-            *(place.sibling(kind) for kind in (DONE_PREFIX, ATTEMPT_HISTORY_PREFIX)),
+            *(place.sibling(kind) for kind in (DONE_PREFIX, ATTEMPT_HISTORY_PREFIX, LOGS_PREFIX)),
         ]

@@ -60,6 +60,8 @@ RETRY_DELAY_SECONDS: Final = 0.5
 """The delay before a failed request to the store is retried."""
 LEASE_CHECK_INTERVAL_SECONDS: Final = 1.0
 """How often the node checks that it still has its lease."""
+LAST_WRITES_SECONDS: Final = 3.0
+"""How long a stopping node waits for the tasks that it has ended to store their output."""
 MAX_RETRY_SECONDS_WHILE_STORE_FULL: Final = 30.0
 MAX_TASKS_PER_CLAIM: Final = MAX_TRANSACTION_KEYS // 9
 """The maximum number of tasks in one claim, which uses up to nine keys for each, and one for the lease."""
@@ -156,6 +158,8 @@ class Worker:
                         break
         for runner in self._runners:
             runner.on_node_stopping()
+        if runs := [run for runner in self._runners for run in runner.tasks_to_finish]:
+            await asyncio.wait(runs, timeout=LAST_WRITES_SECONDS)
 
     def set_waiting_reason(self, target: RecordKey, waiting: WaitingReason | None) -> None:
         """Record why this node is not starting a task or a whole queue. None clears the reason."""
