@@ -14,15 +14,17 @@ import click
 from wetware.admin.command_error import CommandError
 from wetware.admin.plurals import pluralize
 from wetware.base.units import format_duration
-from wetware.cli.app import LazyGroup, json_option
+from wetware.cli.app import JSON_FLAG_KEY, LazyGroup, json_option
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
-from wetware.cli.results import Block, Table, Text
+from wetware.cli.results import Block, SilentResult, Table, Text
 from wetware.cli.work.function_table import FunctionTable, PartialOutput
+from wetware.cli.work.job_logs import AttemptLog, existing_state, follow_output
 from wetware.work.core.functions import FUNCTIONS_QUEUE
+from wetware.work.core.job_logs import JobOutput
 from wetware.work.core.records import PAUSED_REASON
 from wetware.work.core.timetable import SCHEDULE_PREFIX
 
@@ -242,7 +244,7 @@ def ls(*, queue: str | None, **options: Any) -> QueueList | JobList | FunctionTa
 
 @dataclass(frozen=True, slots=True)
 class Output:
-    """The output and the exit reason of a job."""
+    """The output and the exit reason of a durable function."""
 
     result: JobResult
     output_stream: Literal["stdout", "stderr"] = "stdout"
@@ -274,30 +276,48 @@ class Output:
 )
 @queue_argument
 @click.argument("key")
+@click.option("--attempt", type=click.IntRange(1), help="Show this attempt instead of the latest.")
+@click.option("--follow", "-f", is_flag=True, help="Keep printing output until the job has finished.")
 @client_options
 @json_option
-def logs(*, queue: str, key: str, **options: Any) -> Output | PartialOutput:
-    """Show the tail of stdout and stderr from the last attempt of job KEY, once the job has finished."""
+def logs(
+    *, queue: str, key: str, attempt: int | None, follow: bool, **options: Any
+) -> Output | PartialOutput | SilentResult:
+    """Show the last 64 KiB of stdout and of stderr of job KEY, which may still be running."""
+    if follow and click.get_current_context().meta.get(JSON_FLAG_KEY):
+        raise click.UsageError("--follow prints plain output: omit it or --json")
 
-    async def fetch() -> JobResult | PartialOutput | None:
+    async def fetch() -> Output | PartialOutput | SilentResult:
         async with cluster_connection(reconnect=True, **options) as client:
-            if queue == FUNCTIONS_QUEUE:
-                if (written := await client.functions.output(key)) is not None:
-                    return PartialOutput(*written)
-                if (result := await client.functions.result(key)) is not None:
-                    return result
-            return await (await client.jobs(queue)).result(key)
+            if queue == FUNCTIONS_QUEUE and (found := await _function_output(client, key)) is not None:
+                if follow or attempt:
+                    raise click.UsageError(f"{key!r} is a durable function: omit --follow and --attempt")
+                return found
+            jobs = await client.jobs(queue)
+            state = await existing_state(jobs, key)
+            if follow:
+                if state.state == "waiting":
+                    note(_describe_state(state))
+                await follow_output(jobs, state, attempt)
+                return SilentResult()
+            output = await jobs.output(key, attempt=attempt)
+            if output is None and state.reason is None:
+                hint = "--follow waits for its output"
+                raise CommandError(_describe_state(state), exit_code=ExitCode.NOT_FOUND, hint=hint)
+            return AttemptLog(state, output or JobOutput(0, 0.0))
 
-    result = asyncio.run(fetch())
-    if isinstance(result, PartialOutput):
-        return result
-    if result is None:
-        raise CommandError(
-            f"{queue} has no result for {key!r}",
-            exit_code=ExitCode.NOT_FOUND,
-            hint=f"`ww work ls {queue}` lists its jobs",
-        )
-    return Output(result)
+    return asyncio.run(fetch())
+
+
+async def _function_output(client: ClusterClient, name: str) -> Output | PartialOutput | None:
+    if (written := await client.functions.output(name)) is not None:
+        return PartialOutput(*written)
+    result = await client.functions.result(name)
+    return None if result is None else Output(result)
+
+
+def _describe_state(job: JobState) -> str:
+    return ": ".join(filter(None, [f"the job {job.key!r} is {job.state}", describe_why_waiting(job)]))
 
 
 @dataclass(frozen=True, slots=True)
@@ -333,9 +353,20 @@ def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult:
 
     async def fetch() -> RetryResult:
         async with _open_job_queue(queue, options) as jobs:
+            await _note_jobs_that_have_not_failed(jobs, keys)
             return RetryResult(await jobs.retry(*keys))
 
     return asyncio.run(fetch())
+
+
+async def _note_jobs_that_have_not_failed(jobs: Jobs, keys: Sequence[str]) -> None:
+    for key in keys:
+        if (state := await jobs.state(key)) is None:
+            note(f"{jobs.name} has no job {key!r}")
+        elif state.state != "failed":
+            note(f"the job {key!r} is {state.state}: only failed jobs are retried")
+    if not await jobs.has_program():
+        note(f"the queue {jobs.name} has no program; `ww job ls` lists the queues")
 
 
 class RemovedJobs(Removal):

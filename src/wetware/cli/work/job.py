@@ -100,6 +100,10 @@ _priority_option = click.option("--priority", type=int, default=0, help="Higher 
 @click.option("--rate", help="The maximum rate of starts, such as 10/m.")
 @click.option("--group-concurrency", type=click.IntRange(1), help="Like --concurrency, for each group.")
 @click.option("--group-rate", help="Like --rate, for each group (see `ww job add --group`).")
+@click.option(
+    "--backoff", type=DURATION_TYPE, help="The first retry delay, which then doubles; by default 1s."
+)
+@click.option("--max-backoff", type=DURATION_TYPE, help="The longest retry delay; by default 5m.")
 @click.option("--keep", type=DURATION_TYPE, help="How long results are stored; by default until removed.")
 @secret_option
 @source_options
@@ -115,7 +119,16 @@ def use(*, queue: str, file: str, **given: Any) -> SilentResult:
     options = {name: given.pop(name) for name in _CONNECTION_OPTIONS}
     spec = {
         name: given.pop(name)
-        for name in ("max_attempts", "concurrency", "rate", "group_concurrency", "group_rate", "keep")
+        for name in (
+            "max_attempts",
+            "concurrency",
+            "rate",
+            "group_concurrency",
+            "group_rate",
+            "keep",
+            "backoff",
+            "max_backoff",
+        )
     }
     content = read_input(file)
     program = decode_text(content, file, python=True) if file == "-" or file.endswith(".py") else Path(file)
@@ -322,7 +335,9 @@ def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> CancelledJob
 
     async def cancel_all(jobs: Jobs) -> CancelledJobs:
         cancelled = [key for key in keys if await jobs.cancel(key)]
-        return CancelledJobs(cancelled, [key for key in keys if key not in cancelled])
+        missing = [key for key in keys if key not in cancelled]
+        states = {key: f"already {found.state}" for key in missing if (found := await jobs.state(key))}
+        return CancelledJobs(cancelled, missing, states=states)
 
     return call_with_queue(queue, options, cancel_all)
 

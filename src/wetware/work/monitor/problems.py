@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.work.core.functions import FUNCTION_PREFIX
 from wetware.work.core.records import JOB_PREFIX, PAUSED_REASON
 from wetware.work.core.replicas import REPLICA_PREFIX
+from wetware.work.core.stalls import DEADLOCKS
 from wetware.work.core.timetable import SCHEDULE_PREFIX
 from wetware.work.monitor.index import last_line
 
@@ -70,17 +71,19 @@ def find_problems(index: WorkIndex, account: str | None, now: float) -> list[Pro
     return sorted(problems, key=lambda problem: PROBLEM_KINDS.index(problem.kind))
 
 
-def _refusal_reason(group: WorkGroup, kind: str, key: str) -> str:
-    return next((str(each) for each in group.reasons.values() if each.applies_to(kind, key)), "")
+def _refusal_reason(group: WorkGroup, kind: str, key: str, *, routine: bool = True) -> str:
+    reasons = [each for each in group.reasons.values() if each.applies_to(kind, key)]
+    reasons.sort(key=lambda each: each.is_routine)
+    return next((str(each) for each in reasons if routine or not each.is_routine), "")
 
 
-def waiting_reason(group: WorkGroup, kind: str, key: str) -> str:
+def waiting_reason(group: WorkGroup, kind: str, key: str, *, routine: bool = True) -> str:
     """Return why a waiting job or function does not start, or "" if no reason is known."""
     if kind == JOB_PREFIX and not group.has_program:
         return "the queue has no program: set one with `ww job use`"
     if kind == JOB_PREFIX and group.paused:
         return PAUSED_REASON
-    return _refusal_reason(group, kind, key)
+    return _refusal_reason(group, kind, key, routine=routine)
 
 
 def _plural(count: int, noun: str) -> str:
@@ -124,9 +127,10 @@ def _queue_problems(group: WorkGroup, now: float) -> Iterator[Problem]:
     if group.paused:  # its jobs wait on purpose
         return
     # If jobs are running, a refusal by one node only means that the others do the work.
-    if (oldest := jobs.longest_waiting_entry(now)) is not None and not jobs.count("running"):
+    stuck = not jobs.count("running") or any(each.reason in DEADLOCKS for each in group.reasons.values())
+    if (oldest := jobs.longest_waiting_entry(now)) is not None and stuck:
         since, key = oldest
-        reason = jobs.entries[key].detail or waiting_reason(group, JOB_PREFIX, key)
+        reason = jobs.entries[key].detail or waiting_reason(group, JOB_PREFIX, key, routine=False)
         if not reason and now > max(since, group.last_activity) + STALLED_AFTER_SECONDS:
             reason = "no node has started a job for 15 minutes: check the queue's rate and the nodes' load"
         if reason:
