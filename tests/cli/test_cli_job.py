@@ -23,6 +23,10 @@ ROWS = {"7": {"id": "7", "name": "Zoë"}}
         ("a.json", json.dumps(ROWS).encode(), ROWS),
         ("excel.csv", "sep=;\r\nid;name\r\n7;Zoë\r\n\x1a".encode(), ROWS),
         ("long.csv", b"id,text\n7," + b"x" * 200_000, {"7": {"id": "7", "text": "x" * 200_000}}),
+        ("blank.csv", "  \nid;name\n \t\n7;Zoë\n ; ; \n".encode(), ROWS),
+        ("blank.json", json.dumps([{}, {"name": " "}, ROWS["7"], None]).encode(), ROWS),
+        ("typed.csv", b"id, a\n7,x", {"7": {"id": "7", " a": "x", "a": "x"}}),
+        ("alike.csv", b"id,a, a\n7,x,y", {"7": {"id": "7", "a": "x", " a": "y"}}),
         ("empty.csv", b"", {}),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
@@ -35,6 +39,7 @@ def test_items_are_read_from_common_file_formats(name, content, items):
     ("content", "problem"),
     [
         (b"a,b\n1,2\n1,3", "have the same key '1'"),
+        (b"a,b\n ,2", "no key in the field 'a'"),
         (b"a\n1,2", "more fields"),
         (b"a\n\xe9", "save it as UTF-8"),
         (b'id,name\n1,a\n2,"open\n3,b\n', "line 3 .* not valid CSV"),
@@ -46,6 +51,18 @@ def test_items_are_read_from_common_file_formats(name, content, items):
 def test_error_for_an_unusable_item_file_states_the_cause(content, problem):
     with pytest.raises(LocalError, match=problem):
         read_items(content, "a.csv", None, None)
+
+
+def test_rows_that_start_with_different_fields_need_a_key_option():
+    content = b'{"id": "A1", "name": "Ada"}\n{"name": "Bob", "id": "B2"}'
+    with pytest.raises(LocalError, match=r"item 2 .* 'name', .* 'id': .* --key"):
+        read_items(content, "a.jsonl", None, None)
+    assert list(read_items(content, "a.jsonl", None, "id")) == ["A1", "B2"]
+
+
+@pytest.mark.parametrize("key", ["id", " id"])
+def test_key_column_is_found_by_its_trimmed_name_and_as_typed(key):
+    assert list(read_items(b"name, id\nAda,7", "a.csv", None, key)) == ["7"]
 
 
 @pytest.mark.slow

@@ -6,6 +6,7 @@ import csv
 import io
 import json
 import re
+from collections import Counter
 from itertools import zip_longest
 from typing import Any, Final
 
@@ -25,7 +26,7 @@ def read_items(content: bytes, name: str, form: str | None, key: str | None) -> 
         content: the file's bytes.
         name: its name, whose suffix gives the default format.
         form: one of `FORMATS`.
-        key: the field that holds the job's key; by default the first one.
+        key: the field that holds the job's key; by default the first one, which must be the same in all rows.
     """
     if content.startswith(_SPREADSHEET_SIGNATURES):
         raise LocalError(f"{name} is a spreadsheet or an archive: save it as CSV")
@@ -45,17 +46,55 @@ def read_items(content: bytes, name: str, form: str | None, key: str | None) -> 
     elif form == "jsonl":
         rows = [_parse_json(line, f"line {number} of {name}") for number, line in lines]
     elif form == "csv" and lines:
-        rows = _parse_csv(text.lstrip("\n"), name)
+        rows = _parse_csv(text, name)
+    numbered = [(number, row) for number, row in enumerate(rows, 1) if not _is_blank_row(row)]
+    key = key or _common_first_field(numbered, name)
     items: dict[str, Any] = {}
-    for number, row in enumerate(rows, 1):
-        found = row.get(key or next(iter(row), "")) if isinstance(row, dict) else row
-        if not isinstance(found, str | int) or found == "":
-            raise LocalError(f"item {number} of {name} has no key: select the key field with --key")
+    for number, row in numbered:
+        found = row.get(key) if isinstance(row, dict) else row
+        if _is_blank(found):
+            raise LocalError(
+                f"item {number} of {name} has no key in the field {key!r}: select the key field with --key"
+            )
+        if not isinstance(found, str | int):
+            raise LocalError(
+                f"item {number} of {name} has the key {found!r:.80}, which is not text or an integer: "
+                "select another field with --key"
+            )
         if items.setdefault(str(found), row) != row:
             raise LocalError(
                 f"two items of {name} have the same key {found!r}: choose a unique field with --key"
             )
     return items
+
+
+def _is_blank(value: object) -> bool:
+    return value is None or (isinstance(value, str) and not value.strip())
+
+
+def _is_blank_row(row: object) -> bool:
+    return all(map(_is_blank, row.values())) if isinstance(row, dict) else _is_blank(row)
+
+
+def _common_first_field(rows: list[tuple[int, object]], name: str) -> str:
+    """Return the field with which all numbered rows start. Raises `LocalError` if they disagree."""
+    firsts: list[tuple[int, str]] = [
+        (number, next(iter(row))) for number, row in rows if isinstance(row, dict)
+    ]
+    expected = firsts[0][1] if firsts else ""
+    for number, field in firsts:
+        if field != expected:
+            raise LocalError(
+                f"item {number} of {name} starts with the field {field!r}, but earlier items start with "
+                f"{expected!r}: select the key field with --key"
+            )
+    return expected
+
+
+def _trimmed_names(header: list[str]) -> dict[str, str]:
+    """Map the trimmed name of each column to its name as typed, unless that would be ambiguous."""
+    counts = Counter(column.strip() for column in header)
+    return {name: column for column in header if (name := column.strip()) and counts[name] == 1}
 
 
 def _parse_json(text: str, name: str) -> Any:
@@ -66,9 +105,9 @@ def _parse_json(text: str, name: str) -> Any:
 
 
 def _parse_csv(text: str, name: str) -> list[dict[str, str]]:
-    first, _, rest = text.partition("\n")
+    first = next(line for line in text.split("\n") if line.strip())
     if declared := re.fullmatch(r'"?sep=(.)"?', first, re.IGNORECASE):  # Excel's hint
-        delimiter, text = declared[1], f"\n{rest}"
+        delimiter, text = declared[1], text.replace(first, "", 1)
     else:  # spreadsheets use semicolons in locales that have a decimal comma
         delimiter = max(",;\t", key=first.count)
     csv.field_size_limit(max(len(text), csv.field_size_limit()))
@@ -78,11 +117,12 @@ def _parse_csv(text: str, name: str) -> list[dict[str, str]]:
     rows, line = [], 1
     try:
         for fields in reader:
-            if any(fields) and not header:
+            filled = not all(map(_is_blank, fields))
+            if filled and not header:
                 header = fields
                 if repeated := [each for each in header if each and header.count(each) > 1]:
                     raise LocalError(f"{name} has several columns called {repeated[0]!r}: rename them")
-            elif any(fields):
+            elif filled:
                 if len(fields) > len(header):
                     raise LocalError(f"line {line} of {name} has more fields than the header")
                 if sum(bool(value) for column, value in zip(header, fields, strict=False) if not column) > 1:
@@ -96,4 +136,5 @@ def _parse_csv(text: str, name: str) -> list[dict[str, str]]:
             line = reader.line_num + 1
     except csv.Error as error:
         raise LocalError(f"line {line} of {name} is not valid CSV: {error}; check its quotes") from None
-    return rows
+    trimmed = _trimmed_names(header)
+    return [row | {alias: row[column] for alias, column in trimmed.items()} for row in rows]
