@@ -43,6 +43,15 @@ async def test_health_checks_pass_on_a_healthy_cluster_and_fail_if_a_job_cannot_
     )
 
 
+async def test_queues_whose_results_never_expire_are_named_largest_first(health):
+    for name, keys, settings in [("few", "a", {}), ("many", "ab", {}), ("tidy", "abc", {"keep": "1h"})]:
+        jobs = await health.fleet.client.jobs(name)
+        await jobs.use("item", **settings)
+        await jobs.add(list(keys), delay="1h")
+        await jobs.cancel(*keys)
+    assert (await CLUSTER_CHECKS["job results"](health))[1].endswith(": many (2), few (1)")
+
+
 async def test_tenant_without_a_list_of_packages_is_reported(tmp_path):
     entries = {"root": 'grant = "all"', "ada": 'grant = "tenant"', "bob": 'grant = "tenant"\npackages = []'}
     async with tenant_cluster(tmp_path, **entries) as cluster:

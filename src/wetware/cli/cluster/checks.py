@@ -77,6 +77,21 @@ async def _check_for_stuck_work(health: ClusterHealth) -> Outcome:
     return "wrong" if stuck else "ok", found, "ww ui" if stuck or others else ""
 
 
+async def _check_result_expiry(health: ClusterHealth) -> Outcome:
+    page = await health.list_work_page(kind="unexpiring")
+    if not page["rows"]:
+        return "ok", "no queue has results without `keep`", ""
+    queues = [
+        f"{row['name']} ({row['results']:,}{row['owner'] and ', account '}{row['owner']})"
+        for row in page["rows"]
+    ]
+    if more := page["total"] - len(queues):
+        queues.append(f"{more} more queues")
+    # This is the default, so it is only advice. The check of the store fails when space gets short.
+    found = f"results without `keep` stay in the store until they are removed: {', '.join(queues)}"
+    return "ok", found, "ww job use --keep for new results, and ww job rm for these"
+
+
 async def _check_tenant_packages(health: ClusterHealth) -> Outcome:
     if names := await health.tenants_without_package_list():
         listed = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
@@ -90,6 +105,7 @@ CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] 
     "node clocks": _check_clocks,
     "node versions": _check_versions,
     "work": _check_for_stuck_work,
+    "job results": _check_result_expiry,
     "tenant packages": _check_tenant_packages,
 }
 

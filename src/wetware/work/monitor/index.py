@@ -28,6 +28,7 @@ from wetware.work.core.functions import (
 from wetware.work.core.records import (
     ATTEMPT_HISTORY_PREFIX,
     DONE_PREFIX,
+    EXPIRY_PREFIX,
     JOB_PREFIX,
     LEASE_HOLDER_PREFIX,
     PROGRAM_KEY,
@@ -157,6 +158,7 @@ class WorkGroup:
         self.jobs = Table()
         self.functions = Table()
         self.attempts: dict[str, bytes] = {}  # decoded only for the jobs that are listed
+        self.expiring = set[str]()  # the keys of the results that have an expiry
         self.last_activity = 0.0
         self.paused = False
         self.schedules: dict[str, Timetable] = {}
@@ -180,6 +182,11 @@ class WorkGroup:
     def is_queue(self) -> bool:
         """True if this is a job queue."""
         return bool(self.jobs.entries or self.schedules) or self.has_program
+
+    @property
+    def unexpiring_results(self) -> int:
+        """The number of results that were stored without `keep`."""
+        return sum(map(self.jobs.count, OUTCOMES)) - len(self.expiring)
 
     def last_attempt(self, key: str) -> tuple[str, float, str]:
         """Return the node, time and error of a job's last attempt, if known.
@@ -259,6 +266,8 @@ class WorkIndex:
             group = groups[place.name] = WorkGroup(place.account, place.name)
         if place.kind in (JOB_PREFIX, DONE_PREFIX, FUNCTION_PREFIX, RESULT_PREFIX):
             self._apply_task_record(group, place, value, version, now)
+        elif place.kind == EXPIRY_PREFIX:
+            (group.expiring.discard if value is None else group.expiring.add)(place.key)
         elif place.kind == ATTEMPT_HISTORY_PREFIX:
             _set_or_remove(group.attempts, place.key, value)
         elif place.kind in (

@@ -32,7 +32,8 @@ class Query(NamedTuple):
     """A request for one page of a list.
 
     Attributes:
-        kind: "queues", "jobs", "services", "functions", "schedules", "runs" or "problems".
+        kind: "queues", "jobs", "services", "functions", "schedules", "runs", "problems", or "unexpiring" for
+            the queues with results that never expire.
         account: list only this account's work; None lists the work of all accounts.
         name: the name of the queue, when listing jobs or runs.
         state: only jobs or functions in this state, or problems of this kind.
@@ -148,6 +149,12 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
         case "queues":
             queues = [group for group in groups if group.is_queue and search in group.name.casefold()]
             return page(queues, lambda group: _queue_row(group, now))
+        case "unexpiring":
+            counts = [(group, count) for group in groups if (count := group.unexpiring_results) > 0]
+            counts.sort(key=lambda each: -each[1])
+            return page(
+                counts, lambda each: {"account": each[0].account, "name": each[0].name, "results": each[1]}
+            )
         case "services":
             services = [group for group in groups if group.service and search in group.name.casefold()]
             return page(services, lambda group: _service_row(index, group))
