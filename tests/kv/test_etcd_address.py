@@ -32,4 +32,4 @@ def test_error_for_an_invalid_address_does_not_reveal_the_password(text):
 
 def test_compaction_is_off_by_default_and_enabling_it_does_not_enable_tls():
     assert EtcdAddress.parse("etcd://host").retention is None
-    assert EtcdAddress.parse("etcd://host?compact=1h") == (("host:2379",), None, None, 3600)
+    assert EtcdAddress.parse("etcd://host?compact=1h") == (("host:2379",), None, None, 3600, 0)

@@ -167,7 +167,7 @@ class Model:
         self.items, self.log, self.revision, self.leases = {}, [], 0, set()
 
     def commit(self, transaction):
-        expected, puts, deletes, lease = transaction
+        expected, puts, deletes, lease, _ = transaction
         if any((self.items[k].version if k in self.items else 0) != v for k, v in expected.items()):
             return (False, self.revision, tuple(self.items[k] for k in expected if k in self.items))
         if lease and lease not in self.leases:

@@ -29,7 +29,8 @@ def words(builder):
 @pytest.mark.seeds(range(20))
 def test_transaction_decoder_reads_the_same_values_as_the_generated_classes(seed):
     message = MessageReader([words(generated(random.Random(seed)))]).root(Transaction)
-    (expected, puts, deletes, lease), blobs = read_transaction(message, "p/")
+    (expected, puts, deletes, lease, space), blobs = read_transaction(message, "p/")
+    assert space == 0  # no message can select the reserve
     assert expected == {f"p/{each.key}": each.version for each in message.expected}
     assert puts == {f"p/{each.key}": bytes(each.value) for each in message.puts}
     assert deletes == tuple(f"p/{key}" for key in message.deletes)
@@ -38,7 +39,7 @@ def test_transaction_decoder_reads_the_same_values_as_the_generated_classes(seed
 
 def test_an_empty_message_is_an_empty_transaction():
     message = MessageReader([bytes(8)]).root(Transaction)
-    assert read_transaction(message, "") == (({}, {}, (), 0), [])
+    assert read_transaction(message, "") == (({}, {}, (), 0, 0), [])
 
 
 @pytest.mark.parametrize("names", ["expected", "puts"])
@@ -56,7 +57,7 @@ def test_damaged_transaction_is_rejected_or_decodes_as_it_does_with_the_generate
         damaged = bytearray(whole)
         damaged[rng.randrange(len(damaged))] ^= 1 << rng.randrange(8)
         try:
-            (_, puts, _, _), _ = read_transaction(MessageReader([bytes(damaged)]).root(Transaction), "")
+            (_, puts, *_), _ = read_transaction(MessageReader([bytes(damaged)]).root(Transaction), "")
         except WetwareError:
             continue
         message = MessageReader([bytes(damaged)]).root(Transaction)

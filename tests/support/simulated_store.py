@@ -42,7 +42,7 @@ class SimulatedStore:
         await self._wait()
         return [item for key in keys if (item := self.keyspace.get(key))], self.keyspace.revision
 
-    async def page(self, prefix, after, limit):
+    async def page(self, prefix, after, limit, since=0):
         await self._wait()
         return *self.keyspace.page(prefix, after, limit), self.keyspace.revision
 

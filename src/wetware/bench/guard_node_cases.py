@@ -143,8 +143,9 @@ class _MemoryEngine:
         self._traffic.messages += 1
         return [item for key in keys if (item := self.keyspace.get(key))], self.keyspace.revision
 
-    async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
+    async def page(self, prefix: str, after: str, limit: int, since: int = 0) -> tuple[list[Item], bool, int]:
         self._traffic.messages += 1
+        del since  # the caller filters
         return *self.keyspace.page(prefix, after, limit), self.keyspace.revision
 
     async def commit(self, transaction: Transaction) -> Committed:

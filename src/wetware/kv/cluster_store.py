@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.engine import Engine
+    from wetware.kv.etcd.quota import EtcdQuota
     from wetware.kv.session_replicas import SessionReplicas
     from wetware.schema.store_capnp import Member
     from wetware.services.blobs.server import NodeBlobs
@@ -203,6 +204,11 @@ class ClusterStore:
         if self._etcd is not None:
             return ReplicaState(ETCD_STORE_ID, 0, empty=False)
         return self.own.state
+
+    @property
+    def etcd_quota(self) -> EtcdQuota | None:
+        """The use of etcd's quota; None unless this node uses an etcd whose address states one."""
+        return None if self._etcd_engine is None else self._etcd_engine.quota
 
     @property
     def exists(self) -> bool:
@@ -452,9 +458,9 @@ class ClusterStore:
         """See `Engine.get`."""
         return await self._read(lambda engine: engine.get(keys))
 
-    async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
+    async def page(self, prefix: str, after: str, limit: int, since: int = 0) -> tuple[list[Item], bool, int]:
         """See `Engine.page`."""
-        return await self._read(lambda engine: engine.page(prefix, after, limit))
+        return await self._read(lambda engine: engine.page(prefix, after, limit, since))
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """See `Engine.events`. Waits indefinitely, also while the store is unreachable."""

@@ -16,7 +16,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.wire.builder import MessageBuilder, root_template
 from wetware.errors import OutcomeUnknownError
+from wetware.kv.changed_items import ChangedItems
 from wetware.kv.core.entries import (
+    OPEN_RESERVE_ENTRY,
     NewerEntryError,
     apply,
     encode_commit_entry,
@@ -30,7 +32,7 @@ from wetware.kv.core.entries import (
 from wetware.kv.core.keyspace import Keyspace
 from wetware.kv.watches import AwaitedWatch, Watches
 from wetware.raft.core import NO_NODE, EntryType, Snapshot
-from wetware.raft.node import CannotApplyError, RaftNode
+from wetware.raft.node import CannotApplyError, Options, RaftNode
 from wetware.raft.node.core.replica import encode_snapshot_sessions
 from wetware.raft.node.deferred_answers import DeferredAnswer
 from wetware.raft.node.node import result_of
@@ -46,7 +48,6 @@ if TYPE_CHECKING:
     from wetware.kv.core.keyspace import State
     from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
     from wetware.raft.node import Item as RaftItem
-    from wetware.raft.node import Options
     from wetware.raft.node.store import Store as Log
     from wetware.raft.sessions import Answer
     from wetware.schema.raft_capnp import Raft
@@ -61,6 +62,8 @@ __all__ = [
     "encode_initial_snapshot",
 ]
 
+MAX_SNAPSHOT_BYTES: Final = 4 << 30
+"""The snapshot of a full store also holds the reserve, the events, and 30 bytes for each key."""
 _COMMIT_RESULTS_PREFIX: Final = root_template(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
 _COMMIT_RESULTS_SUFFIX: Final = bytes(8)
 """The constant bytes that precede and follow the revision in a `Store.CommitResults` message."""
@@ -71,6 +74,7 @@ class _StoreStateMachine:
 
     def __init__(self) -> None:
         self.keyspace = Keyspace()
+        self.changed = ChangedItems(self.keyspace)
         self.restored = asyncio.Event()
         self.watches = Watches()
 
@@ -111,7 +115,7 @@ class _StoreStateMachine:
                     await asyncio.sleep(0)
             except StopIteration as end:
                 keyspace.restore(end.value)
-        self.keyspace = keyspace
+        self.keyspace, self.changed = keyspace, ChangedItems(keyspace)
         self.restored.set()
         self.answer_watches()
 
@@ -216,6 +220,7 @@ class EmbeddedEngine:
             log.flush(step)
             log.publish_batch(step)
         self._first_write_index_at_start = _first_write_index(log)
+        options = options or Options(max_snapshot_size=MAX_SNAPSHOT_BYTES)
         self.node = RaftNode(member, lookup, machine=self._machine, store=log, options=options)
         self.node.before_responses = self._machine.answer_watches
         self.watches = self._machine.watches
@@ -273,9 +278,11 @@ class EmbeddedEngine:
         found = [item for key in keys if (item := self.keyspace.get(key)) is not None]
         return found, self.keyspace.revision
 
-    async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
+    async def page(self, prefix: str, after: str, limit: int, since: int = 0) -> tuple[list[Item], bool, int]:
         """See `Engine.page`."""
         await self.node.barrier()
+        if since:
+            return await self._machine.changed.page(prefix, after, limit, since)
         items, more = self.keyspace.page(prefix, after, limit)
         return items, more, self.keyspace.revision
 
@@ -303,6 +310,10 @@ class EmbeddedEngine:
             return await watch.future
         finally:
             self.watches.discard(watch)
+
+    async def open_reserve(self) -> None:
+        """Open the reserve on all replicas. Every member must support it (`core/reserve.py`)."""
+        await self._commit_log_entry(OPEN_RESERVE_ENTRY)
 
     async def grant_lease(self, lease: Lease) -> int:
         """See `Engine.grant_lease`."""

@@ -25,8 +25,11 @@ class Engine(Protocol):
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
         """Return the items for the given keys, omitting missing keys, and the store's revision."""
 
-    async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
-        """Return a page of the items with `prefix`, whether more follow, and the store's revision."""
+    async def page(self, prefix: str, after: str, limit: int, since: int = 0) -> tuple[list[Item], bool, int]:
+        """Return a page of the items with `prefix`, whether more follow, and the store's revision.
+
+        The engine may omit the items whose version is at most `since`.
+        """
 
     async def commit(self, transaction: Transaction) -> Committed:
         """Commit a transaction that has passed `Transaction.check`.

@@ -117,13 +117,16 @@ class KvExtension(Extension):
 
     def metadata(self) -> Sequence[str]:
         from wetware.kv.core.group import REPLICA_META_KEY, VOTER_META_ENTRY
+        from wetware.kv.core.reserve import RESERVE_META_ENTRY
 
         voter, replica = [VOTER_META_ENTRY] if self.store.own.is_voter else [], self.store.replica_state
-        return voter if replica is None else [*voter, f"{REPLICA_META_KEY}={replica}"]
+        return voter if replica is None else [*voter, RESERVE_META_ENTRY, f"{REPLICA_META_KEY}={replica}"]
 
     async def metrics(self) -> Sequence[Metric]:
         from wetware.kv.metrics import store_metrics
 
+        if (quota := self.store.etcd_quota) is not None:
+            await quota.refresh()
         return store_metrics(self.store, self._cluster.members())
 
     async def drain(self) -> None:

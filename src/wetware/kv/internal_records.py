@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from wetware.kv.client import Store
-from wetware.kv.core.transaction import Event, Transaction
+from wetware.kv.core.transaction import Event, Space, Transaction
 from wetware.kv.server import RESERVED_PREFIX
 
 if TYPE_CHECKING:
@@ -28,14 +28,21 @@ _PREFIX_LENGTH = len(RESERVED_PREFIX)
 class InternalRecords(Store):
     """Lets the node read and write the store's internal keys directly.
 
-    It is equivalent to the handle from `StoreService.internal_handle("")`, without RPC messages.
+    It is equivalent to the handle from `StoreService.internal_handle("")`, without RPC messages. Its
+    writes may fill the store as far as `space` allows.
     """
 
-    __slots__ = ("_engine",)
+    __slots__ = ("_engine", "_service", "_space")
 
-    def __init__(self, service: StoreService[Any]) -> None:
-        super().__init__(service.internal_handle(""))
+    def __init__(self, service: StoreService[Any], space: Space = Space.NEW_DATA) -> None:
+        super().__init__(service.internal_handle("", amend=lambda wanted: wanted._replace(space=space)))
         self._engine = service.engine
+        self._service = service
+        self._space = space
+
+    def with_space(self, space: Space) -> InternalRecords:
+        """Return a handle for the same records, whose writes use `space`."""
+        return InternalRecords(self._service, space)
 
     async def get_all(self, keys: Iterable[str]) -> list[Item]:
         """Return the items for the given keys, omitting missing keys."""
@@ -62,6 +69,7 @@ class InternalRecords(Store):
             },
             tuple(RESERVED_PREFIX + key for key in delete),
             0 if lease is None else lease.number,
+            self._space,
         )
         transaction.check()
         outcome = await self._engine().commit(transaction)

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from wetware.errors import WetwareError
 from wetware.kv.core import group
 from wetware.kv.core.group import ReplicaState, next_change
+from wetware.kv.core.reserve import ReserveSupport, eligible_replicas
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -50,6 +51,9 @@ class Neighbours(Protocol):
 
     def replicas(self) -> Mapping[str, ReplicaState]:
         """Return the replicas of all live nodes with a data directory, including this one, by peer id."""
+
+    def supporting_reserve(self) -> set[str]:
+        """Return the live nodes that support the store's reserve."""
 
     def zones(self) -> Mapping[str, str]:
         """Return the zone of each node that has one, by peer id."""
@@ -84,6 +88,7 @@ class Leader:
         self._history = history
         self._arrival_times: dict[str, float] = {}
         self._join_refusals: dict[str, float] = {}
+        self._reserve = ReserveSupport()
         self._store = store
         self._engine = engine
         self._neighbours = neighbours
@@ -98,6 +103,7 @@ class Leader:
                 self._arrival_times = {
                     peer: self._arrival_times.get(peer, now) for peer in self._neighbours.replicas()
                 }
+                await self._open_reserve_if_needed()
                 if self._engine.node.member.is_leader():
                     self._watch_lease_owners()
                     try:
@@ -117,6 +123,20 @@ class Leader:
         self._home_watchers.clear()
 
     # --- membership
+    def _members(self) -> set[int]:
+        status = self._engine.node.status()
+        return {*status.voters, *status.learners}
+
+    async def _open_reserve_if_needed(self) -> None:
+        engine, members = self._engine, self._members()
+        self._reserve.observe(members, self._neighbours.replicas(), self._neighbours.supporting_reserve())
+        if engine.node.member.is_leader() and self._reserve.should_open(engine.keyspace, members):
+            with contextlib.suppress(WetwareError):  # repeated at the next check
+                await engine.node.barrier()  # the previous leader may have added a member
+                if self._members() == members:
+                    await engine.open_reserve()
+                    log.warning("the store is nearly full, and has opened its reserve for accepted work")
+
     async def _adjust_raft_membership(self) -> None:
         status, copies = self._engine.node.status(), self._neighbours.replicas()
         now = asyncio.get_running_loop().time()
@@ -140,6 +160,7 @@ class Leader:
             peer: at for peer, at in self._join_refusals.items() if now - at < _JOIN_BACKOFF_SECONDS
         }
         copies = {peer: copy for peer, copy in copies.items() if peer not in self._join_refusals}
+        copies = eligible_replicas(self._engine.keyspace, copies, self._neighbours.supporting_reserve())
         zones = self._neighbours.zones()
         change = next_change(self._store, status.voters, status.learners, copies, silent, zones)
         if change is None:

@@ -34,7 +34,8 @@ def store_metrics(store: ClusterStore, members: Iterable[Record]) -> list[Metric
     ]
     engine = store.own.engine
     if engine is None:
-        return metrics
+        quota = store.etcd_quota
+        return metrics if quota is None else [*metrics, *_size_metrics(quota.size, quota.limit)]
     status, keyspace = engine.node.status(), engine.keyspace
     live = {
         replica.member
@@ -54,6 +55,12 @@ def store_metrics(store: ClusterStore, members: Iterable[Record]) -> list[Metric
         Metric("store_committed_index", "The last log entry known to be committed.", status.committed),
         Metric("store_applied_index", "The last log entry that the replica has applied.", status.applied),
         Metric("store_keys", "Keys in the replica.", len(keyspace)),
-        Metric("store_size_bytes", "Size of all keys and values in the replica.", keyspace.size),
-        Metric("store_size_max_bytes", "Size at which the store rejects writes.", MAX_STORE_BYTES),
+        *_size_metrics(keyspace.size, MAX_STORE_BYTES),
+    ]
+
+
+def _size_metrics(size: int, limit: int) -> list[Metric]:
+    return [
+        Metric("store_size_bytes", "Size of all keys and values, or of etcd's data.", size),
+        Metric("store_size_max_bytes", "Size at which the store rejects new data.", limit),
     ]

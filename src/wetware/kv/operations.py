@@ -14,6 +14,7 @@ from wetware.kv.core.group import (
     choose_route,
     next_change,
 )
+from wetware.kv.core.reserve import eligible_replicas, space_problems
 from wetware.kv.etcd import EtcdEngine
 
 if TYPE_CHECKING:
@@ -43,7 +44,10 @@ class Operations:
         own = self._store.own
         space = None if own.engine is None else own.engine.keyspace
         sizes = {} if space is None else {"revision": space.revision, "keys": len(space), "bytes": space.size}
-        return {**sizes, "problems": [*own.problems(), *self._neighbours.policy_problems()]}
+        problems = [*own.problems(), *self._neighbours.policy_problems()]
+        if own.engine is not None and own.engine.node.member.is_leader():  # all replicas have the same size
+            problems += space_problems(own.engine.keyspace)
+        return {**sizes, "problems": problems}
 
     async def _query(self, peer: str) -> tuple[dict[str, Any], Any]:
         """Return a node's row in the status report, and its Raft status if it has a replica."""
@@ -129,6 +133,7 @@ class Operations:
         assert isinstance(engine, EtcdEngine), "the store is in etcd"
         try:
             problems += filter(None, [await engine.compactor.history_growth_warning()])
+            problems += [] if engine.quota is None else await engine.quota.problems()
         except WetwareError as error:
             problems.append(str(error))
         health, current = await engine.keys.connection.health(), engine.keys.connection.current
@@ -243,6 +248,8 @@ class Operations:
             copies = self._neighbours.replicas()
             learners = [row["member"] for row in rows if row["role"] == "learner"]
             store = next((each.store for each in copies.values() if each.member in voters), "")
+            if own.engine is not None:
+                copies = eligible_replicas(own.engine.keyspace, copies, self._neighbours.supporting_reserve())
             silent = dict.fromkeys(lost, VOTER_LOST_AFTER_SECONDS)
             change = next_change(store, voters, learners, copies, silent)
             if change is not None and change.goal != "gone":

@@ -77,9 +77,11 @@ class RemoteEngine:
         response = await self._read(lambda store: store.get(keys=keys))
         return list(map(item_from_message, response.items)), response.revision
 
-    async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
+    async def page(self, prefix: str, after: str, limit: int, since: int = 0) -> tuple[list[Item], bool, int]:
         """See `Engine.page`."""
-        response = await self._read(lambda store: store.list(prefix=prefix, after=after, limit=limit))
+        response = await self._read(
+            lambda store: store.list(prefix=prefix, after=after, limit=limit, since=since)
+        )
         return list(map(item_from_message, response.items)), response.more, response.revision
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:

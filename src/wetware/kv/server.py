@@ -363,18 +363,20 @@ class StoreHandle(Store_Server):
             )
         return {"items": self._item_fields(found), "revision": revision}
 
-    async def list(self, *, prefix: str, after: str, limit: int, context: Any) -> Any:
+    async def list(self, *, prefix: str, after: str, limit: int, since: int, context: Any) -> Any:
         after, prefix = self._prefix + after if after else "", self._prefix + prefix
         engine = self._engine([prefix])
         while True:
             found, more, revision = await engine.page(
-                prefix, after, min(limit or MAX_PAGE_ITEMS, MAX_PAGE_ITEMS)
+                prefix, after, min(limit or MAX_PAGE_ITEMS, MAX_PAGE_ITEMS), since
             )
-            items = [item for item in found if self._is_visible(item.key)]
+            items = [item for item in found if item.version > since and self._is_visible(item.key)]
             if items or not more:
                 return {"items": self._item_fields(items), "more": more, "revision": revision}
-            internal = next(each for each in _INTERNAL_PREFIXES if found[-1].key.startswith(each))
-            after = f"{internal}\U0010ffff"  # skip all internal records with this prefix
+            after = found[-1].key
+            if not self._is_visible(after):
+                internal = next(each for each in _INTERNAL_PREFIXES if after.startswith(each))
+                after = f"{internal}\U0010ffff"  # skip all internal records with this prefix
 
     async def watch(self, *, prefix: str, since: int, context: Any) -> Any:
         prefix = self._prefix + prefix

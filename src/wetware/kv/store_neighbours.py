@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core.group import ReplicaState
+from wetware.kv.core.reserve import RESERVE_META_ENTRY
 from wetware.kv.remote import ReplicaConnector
 from wetware.schema.store_capnp import Member
 
@@ -185,6 +186,11 @@ class StoreNeighbours:
     def record_replica(self, peer: str, copy: ReplicaState) -> None:
         """See `leader.Neighbours`."""
         self._reported_states[peer] = copy, asyncio.get_running_loop().time()
+
+    def supporting_reserve(self) -> set[str]:
+        """See `leader.Neighbours`."""
+        reported = (each.beat.peer.text for each in self._records() if RESERVE_META_ENTRY in each.beat.meta)
+        return {self.me, *reported}
 
     def zones(self) -> Mapping[str, str]:
         """See `leader.Neighbours`."""

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.capnp.wire.list_at import list_at
 from wetware.capnp.wire.pointers import blob_at, text_of
 from wetware.errors import LimitError, LocalError
-from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS, Transaction
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS, Space, Transaction
 
 if TYPE_CHECKING:
     from wetware.capnp.wire.list_at import ListLocation
@@ -82,7 +82,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
             o += step
     lease: int = _U64.unpack_from(segment, data)[0] if data + 8 <= first else 0
     # twice as fast as calling the class
-    return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease)), blobs
+    return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease, Space.NEW_DATA)), blobs
 
 
 def _locate_list_field(m: Any, s: Segment, p: int, end: int, depth: int) -> ListLocation | None:

@@ -10,9 +10,11 @@ interface Store {
   get @0 (keys :List(Text)) -> (items :List(Item), revision :UInt64);
   # Return the items for the keys that exist. The read is linearizable.
 
-  list @1 (prefix :Text, after :Text, limit :UInt32) -> (items :List(Item), more :Bool, revision :UInt64);
+  list @1 (prefix :Text, after :Text, limit :UInt32, since :UInt64)
+      -> (items :List(Item), more :Bool, revision :UInt64);
   # List the items whose keys start with `prefix` and sort after `after`, by key: at most `limit`, up to 1000.
   # `more` is true if another page follows. Use `watch` to get the changes made since the first page.
+  # Items with a version up to `since` are omitted, except by nodes of earlier versions.
 
   commit @2 (transaction :Transaction) -> (done :Bool, revision :UInt64, found :List(Item));
   # Apply a transaction atomically. If an expected version does not match, nothing is written, and `found`

@@ -40,12 +40,13 @@ class Store_GetResults_Builder(Store_GetResults, _rt.StructBuilder):
     init_items: _rt.InitList[Item_Builder] = _rt.init("items")
 class Store_GetResults_Promise(_rt.PendingCall[Store_GetResults]): __slots__ = ()
 
-class Store_ListParams(_rt.StructReader, size=(1, 2), id=0xdb6287fd48392d83):
+class Store_ListParams(_rt.StructReader, size=(2, 2), id=0xdb6287fd48392d83):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Store_ListParams_Builder"
     prefix: _rt.Text = _rt.at(0)
     after: _rt.Text = _rt.at(1)
     limit: _rt.UInt32 = _rt.at(0)
+    since: _rt.UInt64 = _rt.at(1)
     @staticmethod
     def new(**fields: _rt.Unpack[Store_ListParams_Fields]) -> Store_ListParams_Builder:
         return _rt.new_message(Store_ListParams_Builder, fields)
@@ -224,6 +225,7 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
     def list(self, **params: _rt.Unpack[Store_ListParams_Fields]) -> Store_ListResults_Promise:
         """List the items whose keys start with `prefix` and sort after `after`, by key: at most `limit`, up to 1000.
         `more` is true if another page follows. Use `watch` to get the changes made since the first page.
+        Items with a version up to `since` are omitted, except by nodes of earlier versions.
         """
         ...
     @_rt.method(2)
@@ -276,7 +278,7 @@ class Store_Server(_rt.Server, client=Store):
     ) -> _rt.Returns[Store_GetResults, Store_GetResults_Fields]: ...
     @_rt.abstractmethod
     async def list(
-        self, *, prefix: str, after: str, limit: int, context: _rt.CallContext,
+        self, *, prefix: str, after: str, limit: int, since: int, context: _rt.CallContext,
     ) -> _rt.Returns[Store_ListResults, Store_ListResults_Fields]: ...
     @_rt.abstractmethod
     async def commit(
@@ -756,7 +758,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "items": "_rt.Iterable[Item | Item_Fields]", "revision": "int",
     }, total=False)
     Store_ListParams_Fields = _rt.TypedDict("Store_ListParams_Fields", {
-        "prefix": "str | None", "after": "str | None", "limit": "int",
+        "prefix": "str | None", "after": "str | None", "limit": "int", "since": "int",
     }, total=False)
     Store_ListResults_Fields = _rt.TypedDict("Store_ListResults_Fields", {
         "items": "_rt.Iterable[Item | Item_Fields]", "more": "bool", "revision": "int",

@@ -5,6 +5,7 @@ The access goes either through a client's connection or directly to a local node
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
 from wetware.base import plain_data
@@ -90,10 +91,14 @@ class NodeAccess:
     """An `Access` for a node's own account. Raises `LocalError` if the node is not in a cluster."""
 
     def __init__(self, service: StoreService[Any], blobs: Blobs, check: _Check | None = None) -> None:
+        from wetware.kv.server import RESERVED_PREFIX  # clients need not load the server
+        from wetware.work.core.signals import with_signal_space
+
         self.account = service.home.partition("/")[0]
         if not self.account:
             raise LocalError("jobs, services and functions need a cluster: open one with `Cluster(node)`")
-        self._work = Store(service.internal_handle(f"{WORK_PREFIX}{self.account}/"))
+        amend = partial(with_signal_space, RESERVED_PREFIX)
+        self._work = Store(service.internal_handle(f"{WORK_PREFIX}{self.account}/", amend=amend))
         self._blobs = blobs
         self._check = check
 

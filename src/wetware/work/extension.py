@@ -113,10 +113,11 @@ class WorkExtension(Extension):
         return reason and f"node {self._cluster.heartbeat().peer}: {reason}"
 
     def _record_store(self) -> Store | None:
-        from wetware.kv.client import Store
+        from wetware.kv.core.transaction import Space
+        from wetware.kv.internal_records import InternalRecords
 
         store = self._kv.store
-        return Store(store.service.internal_handle("")) if store.exists else None
+        return InternalRecords(store.service, Space.SIGNAL) if store.exists else None
 
     async def open(self, cluster: ClusterContext) -> None:
         from wetware.work.node.accounts import WorkAccounts

@@ -31,6 +31,8 @@ T = TypeVar("T")
 
 _BATCHING_THRESHOLD_JOBS: Final = 32
 """The number of unfinished jobs above which `results` fetches changes in batches."""
+_MAX_LISTED_TASKS: Final = 100
+"""How much of a backlog `results` reads at a time. It only needs to know whether any task is left."""
 BATCHING_INTERVAL_SECONDS: Final = 0.05
 """The time between two requests for changes. One response per change would slow the node down."""
 
@@ -58,9 +60,28 @@ class QueueRecords:
     async def _send_request(self, request: Callable[[Store], Awaitable[T]]) -> T:
         return await self._access.call_with_record_store(lambda work: request(work.narrowed(f"{self.name}/")))
 
-    async def _list_records(self, prefix: str) -> list[Item]:
+    async def _list_records(self, prefix: str, since: int = 0) -> list[Item]:
+        """Return the records with a prefix whose version is above `since`."""
+
         async def listed(store: Store) -> list[Item]:
-            return [item async for item in store.items(prefix)]
+            found: list[Item] = []
+            more = True
+            while more:
+                page = await store.capability.list(
+                    prefix=prefix, after=found[-1].key if found else "", since=max(since, 0)
+                )
+                found += map(item_from_message, page.items)
+                more = page.more
+            return [item for item in found if item.version > since]  # older nodes send all
+
+        return await self._send_request(listed)
+
+    async def _some_unfinished(self) -> tuple[set[str], bool]:
+        """Return the keys of some unfinished tasks, and whether there are more."""
+
+        async def listed(store: Store) -> tuple[set[str], bool]:
+            page = await store.capability.list(prefix=self._tasks, limit=_MAX_LISTED_TASKS)
+            return {item.key for item in page.items}, page.more
 
         return await self._send_request(listed)
 
@@ -74,8 +95,8 @@ class QueueRecords:
 
         return await self._send_request(get)
 
-    async def _records_by_key(self, kind: str) -> dict[str, Item]:
-        return {item.key.removeprefix(kind): item for item in await self._list_records(kind)}
+    async def _records_by_key(self, kind: str, since: int = 0) -> dict[str, Item]:
+        return {item.key.removeprefix(kind): item for item in await self._list_records(kind, since)}
 
     async def waiting(self) -> list[WaitingReason]:
         """Return the reasons that nodes have reported for not starting this queue's jobs or schedules."""
@@ -116,15 +137,15 @@ class QueueRecords:
         """
         loop, revision = asyncio.get_running_loop(), await self._send_request(Store.revision)
         while True:
-            unfinished = {item.key for item in await self._list_records(self._tasks)}
+            unfinished, more = await self._some_unfinished()
             # A listing is not a snapshot: it could include a new result and miss an older one, which a caller
             # that resumes from the newer version would never see. So results after `since` are left to the
             # watch.
             since = await self._send_request(Store.revision)
             listed = [
-                item for item in await self._list_records(self._results) if after < item.version <= since
+                item for item in await self._list_records(self._results, after) if item.version <= since
             ]
-            runs = await self._records_by_key(self._attempts) if listed else {}
+            runs = await self._records_by_key(self._attempts, after) if listed else {}
             for item in sorted(listed, key=lambda item: item.version):
                 after = item.version
                 yield await self._load_result_with_attempts(item, runs.get(item.key.partition("/")[2]))
@@ -150,7 +171,9 @@ class QueueRecords:
                             )
                         elif key.startswith(self._tasks):
                             (unfinished.discard if value is None else unfinished.add)(key)
-                    if len(unfinished) > _BATCHING_THRESHOLD_JOBS and not _may_be_full_page(events):
+                    if more and not unfinished:
+                        unfinished, more = await self._some_unfinished()
+                    if (more or len(unfinished) > _BATCHING_THRESHOLD_JOBS) and not _may_be_full_page(events):
                         await asyncio.sleep(requested + BATCHING_INTERVAL_SECONDS - loop.time())
             # The caller may have added jobs while it handled a result, so list again after any change.
             watched, revision = revision, await self._send_request(Store.revision)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from wetware.errors import LimitError
 from wetware.kv.core import keyspace
-from wetware.kv.core.transaction import key_size
+from wetware.kv.core.transaction import Space, key_size
 from wetware.kv.embedded import encode_initial_snapshot
 
 if TYPE_CHECKING:
@@ -53,12 +53,12 @@ class EmbeddedRestore:
         for item in items:
             self._rows[item.key] = keyspace.ROW_HEADER.pack(item.version, item.created, 0) + item.value
             self._size += key_size(item.key) + len(item.value)
-        if self._size > keyspace.MAX_STORE_BYTES:
+        if self._size > (allowed := keyspace.size_limit(Space.FINISH)):
             raise LimitError(
-                f"the backup exceeds the store's limit of {keyspace.MAX_STORE_BYTES} bytes: use etcd",
+                f"the backup exceeds the store's limit of {allowed} bytes: use etcd",
                 limit="store",
                 used=self._size,
-                allowed=keyspace.MAX_STORE_BYTES,
+                allowed=allowed,
             )
 
     async def commit(self, floor: int) -> None:

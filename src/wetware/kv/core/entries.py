@@ -8,7 +8,10 @@ Invariants:
 
 1. The first byte of an entry or a snapshot is its format version. A member that does not know the version
    stops, because it would otherwise diverge from the other members.
-2. An entry uses the lowest format that can express it, which makes rolling upgrades possible.
+2. An entry uses the lowest format that can express it, which makes rolling upgrades possible. Only the
+   entry that opens the reserve, and the snapshots after it, have format 2.
+3. A transaction may end with a byte for its `Space`. Earlier versions do not read that byte, and it has no
+   effect until the reserve is open.
 
 Integers are little-endian; text and bytes are length-prefixed. Cap'n Proto messages would take ten times as
 long to encode and decode, and every write waits for both.
@@ -21,7 +24,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError, LimitError, RemoteError
 from wetware.kv.core.keyspace import ROW_HEADER, State
-from wetware.kv.core.transaction import Committed, Item, Lease, Transaction
+from wetware.kv.core.transaction import Committed, Item, Lease, Space, Transaction
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable, Iterator, Sequence
@@ -29,6 +32,7 @@ if TYPE_CHECKING:
     from wetware.kv.core.keyspace import Keyspace
 
 __all__ = [
+    "OPEN_RESERVE_ENTRY",
     "NewerEntryError",
     "apply",
     "encode_commit_entry",
@@ -41,10 +45,12 @@ __all__ = [
 ]
 
 FORMAT_VERSION: Final = 1
+_RESERVE_FORMAT_VERSION: Final = 2
 # the kinds of entries
 _COMMIT: Final = 0
 _GRANT: Final = 1
 _END: Final = 2
+_OPEN_RESERVE: Final = 3
 # the kinds of outcomes
 _DONE: Final = 0
 _VERSION_MISMATCH: Final = 1
@@ -53,6 +59,7 @@ _FULL: Final = 3
 _ENTRY_HEADER: Final = struct.Struct("<BB")  # format, kind
 _ENTRY_HEADER_BYTES: Final = _ENTRY_HEADER.size
 _COMMIT_ENTRY_HEADER: Final = _ENTRY_HEADER.pack(FORMAT_VERSION, _COMMIT)
+OPEN_RESERVE_ENTRY: Final = _ENTRY_HEADER.pack(_RESERVE_FORMAT_VERSION, _OPEN_RESERVE)
 _TRANSACTION_HEADER: Final = struct.Struct("<QBBB")  # lease; numbers of expected keys, puts and deletes
 _TRANSACTION_HEADER_BYTES: Final = _TRANSACTION_HEADER.size
 _EXPECTED_VERSION_HEADER: Final = struct.Struct("<HQ")  # key length, version
@@ -85,7 +92,7 @@ class NewerEntryError(InternalError):
 # --- entries
 def encode_commit_entry(transaction: Transaction) -> bytes:
     """Encode the log entry that commits a transaction."""
-    expected, puts, deletes, lease = transaction
+    expected, puts, deletes, lease, space = transaction
     parts = [_COMMIT_ENTRY_HEADER, _TRANSACTION_HEADER.pack(lease, len(expected), len(puts), len(deletes))]
     for key, version in expected.items():
         name = key.encode()
@@ -96,6 +103,8 @@ def encode_commit_entry(transaction: Transaction) -> bytes:
     for key in deletes:
         name = key.encode()
         parts += [_DELETE_HEADER.pack(len(name)), name]
+    if space:
+        parts.append(bytes([space]))
     return b"".join(parts)
 
 
@@ -118,7 +127,9 @@ def _decode_transaction(entry: bytes, at: int) -> Transaction:
         (size,) = _DELETE_HEADER.unpack_from(entry, at)
         at += _DELETE_HEADER.size + size
         deletes.append(entry[at - size : at].decode())
-    return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease))  # twice as fast as the class
+    space = min(entry[at], Space.FINISH) if at < len(entry) else Space.NEW_DATA
+    # twice as fast as calling the class
+    return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease, space))
 
 
 def encode_grant_lease_entry(lease: Lease) -> bytes:
@@ -142,7 +153,7 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
         NewerEntryError: this version does not know the entry's format.
     """
     version, kind = _ENTRY_HEADER.unpack_from(entry)
-    if version != FORMAT_VERSION or kind > _END:
+    if (version != FORMAT_VERSION or kind > _END) and entry != OPEN_RESERVE_ENTRY:
         raise NewerEntryError(
             "the store's log has an entry written by a newer version of wetware: upgrade this node"
         )
@@ -155,6 +166,8 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
         elif kind == _GRANT:
             (seconds,) = _LEASE_DURATION_FORMAT.unpack_from(entry, at)
             keyspace.grant_lease(Lease(seconds, entry[at + _LEASE_DURATION_FORMAT.size :].decode()))
+        elif kind == _OPEN_RESERVE:
+            keyspace.has_reserve = True
         else:
             keyspace.revoke_leases([number for (number,) in _UINT64.iter_unpack(entry[at:])])
     except LimitError as error:
@@ -215,8 +228,9 @@ def _decode_items(data: bytes) -> tuple[Item, ...]:
 # --- snapshots
 def encode_snapshot_parts(state: State) -> Iterator[bytes]:
     """Encode a snapshot in parts, so that the event loop can run between them."""
-    revision, _, leases, rows, (compacted, events) = state
-    head = [_SNAPSHOT_HEADER.pack(FORMAT_VERSION, revision, compacted, len(leases), len(rows), len(events))]
+    revision, _, leases, rows, (compacted, events), has_reserve = state
+    form = _RESERVE_FORMAT_VERSION if has_reserve else FORMAT_VERSION
+    head = [_SNAPSHOT_HEADER.pack(form, revision, compacted, len(leases), len(rows), len(events))]
     for number, lease in leases.items():
         home = lease.home.encode()
         head += [_LEASE_HEADER.pack(number, lease.seconds, len(home)), home]
@@ -257,7 +271,8 @@ def read_snapshot(data: bytes, start: int = 0) -> Generator[None, None, State]:
     Raises:
         RemoteError: the snapshot is damaged or incomplete.
     """
-    if data[start : start + 1] != bytes([FORMAT_VERSION]):
+    form = data[start] if start < len(data) else 0
+    if form not in (FORMAT_VERSION, _RESERVE_FORMAT_VERSION):
         raise RemoteError("the store's snapshot was written by a newer version of wetware: upgrade this node")
     leases: dict[int, Lease] = {}
     events: list[tuple[str, bytes | None, int]] = []
@@ -289,7 +304,7 @@ def read_snapshot(data: bytes, start: int = 0) -> Generator[None, None, State]:
         raise RemoteError("the store's snapshot is damaged or truncated") from None
     if at != len(data) or len(rows) != item_count:
         raise RemoteError("the store's snapshot is damaged: its length does not match its header")
-    return State(revision, total, leases, rows, (compacted, events))
+    return State(revision, total, leases, rows, (compacted, events), form == _RESERVE_FORMAT_VERSION)
 
 
 def _read_rows(data: bytes, at: int, count: int, rows: dict[str, bytes]) -> int:

@@ -10,6 +10,9 @@ Invariants:
    needs older ones fails; it never skips events.
 5. The same changes in the same order give the same state and results on every member. Nothing here depends on
    time: the end of a lease is an ordinary change.
+6. A transaction that makes the store grow must fit below a limit. Until `has_reserve` is set, there is one
+   limit, and deletions do not count, as in earlier versions. Afterwards, the net growth must fit below the
+   limit of the transaction's `Space`. Logs are replayed with these limits, so they must never change.
 
 No I/O. Tests: `tests/kv/test_keyspace.py`.
 """
@@ -18,6 +21,7 @@ from __future__ import annotations
 
 import struct
 from bisect import bisect_right
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # the package has no types
@@ -38,13 +42,23 @@ from wetware.kv.core.transaction import (
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-__all__ = ["MAX_EVENTS", "MAX_EVENT_BYTES", "MAX_STORE_BYTES", "ROW_HEADER", "Keyspace", "State"]
+__all__ = [
+    "MAX_EVENTS",
+    "MAX_EVENT_BYTES",
+    "MAX_STORE_BYTES",
+    "ROW_HEADER",
+    "Keyspace",
+    "State",
+    "size_limit",
+]
 
 MAX_EVENTS = 10_000
 MAX_EVENT_BYTES = 32 << 20
 """The maximum total size of the values in retained events."""
 MAX_STORE_BYTES = 1 << 30
-"""The maximum total size of all keys and values."""
+"""The total size of all keys and values beyond which the store rejects new data."""
+_RESERVE_SIXTEENTHS: Final = (0, 1, 3, 4)
+"""How far each `Space` reaches beyond `MAX_STORE_BYTES`, in sixteenths of it."""
 
 ROW_HEADER: Final = struct.Struct("<QQQ")
 """The header before an item's value: its version, `created` and lease.
@@ -63,6 +77,7 @@ class State(NamedTuple):
         leases: the active leases.
         rows: the items by key, unordered. Each is encoded as a `ROW_HEADER` header followed by the value.
         events: the revision of the last compacted event, and the fields of all retained events.
+        has_reserve: see `Keyspace`.
     """
 
     revision: int
@@ -70,6 +85,12 @@ class State(NamedTuple):
     leases: dict[int, Lease]
     rows: dict[str, bytes]
     events: tuple[int, list[tuple[str, bytes | None, int]]]
+    has_reserve: bool = False
+
+
+def size_limit(space: int) -> int:
+    """Return the size up to which writes with this `Space` may fill a store that has a reserve."""
+    return MAX_STORE_BYTES + MAX_STORE_BYTES * _RESERVE_SIXTEENTHS[space] // 16
 
 
 def _event_version(event: tuple[str, bytes | None, int]) -> int:
@@ -88,11 +109,13 @@ class Keyspace:
         revision: the revision of the last change.
         size: the total bytes of all keys and values.
         leases: the active leases, by number.
+        has_reserve: whether the log has opened the reserve (`reserve.py`).
     """
 
     def __init__(self) -> None:
         self.revision = 0
         self.size = 0
+        self.has_reserve = False
         self.leases: dict[int, Lease] = {}
         self._rows: dict[str, bytes] = {}
         self._keys: Any = SortedList()
@@ -113,7 +136,7 @@ class Keyspace:
             RemoteError: the transaction's lease has ended.
             LimitError: the store is full.
         """
-        expected, puts, deletes, lease = transaction
+        expected, puts, deletes, lease, space = transaction
         for key, version in expected.items():
             if self.version(key) != version:
                 found = [item for one in expected if (item := self.get(one)) is not None]
@@ -125,15 +148,9 @@ class Keyspace:
         for key, value in puts.items():
             old = rows.get(key)
             growth += len(value) + (key_size(key) if old is None else _ROW_HEADER_BYTES - len(old))
-        if growth > 0 and self.size + growth > MAX_STORE_BYTES:
-            raise LimitError(
-                f"the store is full (limit: {MAX_STORE_BYTES} bytes): delete keys, or store large "
-                "values as blobs",
-                limit="store",
-                used=self.size,
-                allowed=MAX_STORE_BYTES,
-            )
         gone = [key for key in deletes if key in rows] if deletes else []
+        if self.size + growth > MAX_STORE_BYTES:
+            self._check_space(growth, gone, space)
         if puts or gone:
             self.revision += 1
         revision = self.revision
@@ -154,6 +171,20 @@ class Keyspace:
         self.size += growth
         self._delete(gone)
         return tuple.__new__(Committed, (True, revision, ()))  # twice as fast as the class
+
+    def _check_space(self, growth: int, deleted: Sequence[str], space: int) -> None:
+        allowed = MAX_STORE_BYTES
+        if self.has_reserve:
+            allowed = size_limit(space)
+            growth -= sum([len(self._rows[key]) - _ROW_HEADER_BYTES + key_size(key) for key in deleted])
+        if growth > 0 and self.size + growth > allowed:
+            raise LimitError(
+                f"the store is full (limit: {allowed} bytes): delete keys or the results of jobs, or store "
+                "large values as blobs",
+                limit="store",
+                used=self.size,
+                allowed=allowed,
+            )
 
     def grant_lease(self, lease: Lease) -> int:
         """Grant a lease, and return its number."""
@@ -223,6 +254,18 @@ class Keyspace:
             found.append(_item_from_row(key, row))
         return found, False
 
+    def keys(self, prefix: str, after: str, limit: int) -> list[str]:
+        """Return the first `limit` keys with `prefix` after the key `after`."""
+        following = self._keys.irange(max(prefix, after), None, inclusive=(after < prefix, True))
+        return [key for key in islice(following, limit) if key.startswith(prefix)]
+
+    def changed_keys(self, prefix: str, since: int) -> set[str] | None:
+        """Return the keys with `prefix` that changed after `since`; None if those events were compacted."""
+        if since < self._compacted:
+            return None
+        recent = self._events[self._count_events_through(since) :]
+        return {key for key, _, _ in recent if key.startswith(prefix)}
+
     def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """Return the events after revision `since` for keys with `prefix`, oldest first.
 
@@ -270,7 +313,9 @@ class Keyspace:
     def state(self) -> State:
         """Return a copy of the state that later changes do not affect. Takes 30 ms for a million items."""
         events = self._compacted, self._events.copy()
-        return State(self.revision, self.size, self.leases.copy(), self._rows.copy(), events)
+        return State(
+            self.revision, self.size, self.leases.copy(), self._rows.copy(), events, self.has_reserve
+        )
 
     def skip_revisions(self, revisions: int) -> None:
         """Advance the revision counter by `revisions`.
@@ -282,7 +327,8 @@ class Keyspace:
 
     def restore(self, state: State) -> None:
         """Replace the state with a saved one. The caller must not use `state` afterwards."""
-        self.revision, self.size, self.leases, self._rows, (self._compacted, self._events) = state
+        self.revision, self.size, self.leases, self._rows, events, self.has_reserve = state
+        self._compacted, self._events = events
         self._event_bytes = sum([len(value or b"") for _, value, _ in self._events])
         self._keys = SortedList(self._rows)
         self._leased = {}

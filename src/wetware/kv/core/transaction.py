@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from enum import IntEnum
 from typing import Final, NamedTuple
 
 from wetware.errors import LimitError, LocalError, RemoteError
@@ -14,7 +15,7 @@ __all__ = [
     "MAX_TRANSACTION_KEYS",
     "VERSIONS_SKIPPED_ON_RESTORE",
 ]
-__all__ += ["Committed", "CompactedError", "Event", "Item", "Lease", "Transaction", "key_size"]
+__all__ += ["Committed", "CompactedError", "Event", "Item", "Lease", "Space", "Transaction", "key_size"]
 
 MAX_KEY_BYTES: Final = 1024
 """The maximum length of a key, in bytes."""
@@ -70,6 +71,21 @@ class Lease(NamedTuple):
     home: str = ""
 
 
+class Space(IntEnum):
+    """The purpose of a write, which decides how far it may fill the store. Each reaches beyond the previous.
+
+    Only nodes choose it: the RPC interface has no such field. The values are stored in the log.
+    """
+
+    NEW_DATA = 0
+    SIGNAL = 1
+    """An answer to accepted work, or its cancellation."""
+    START = 2
+    """The claim of accepted work."""
+    FINISH = 3
+    """The outcome of running work, and the records that a node needs to report on work or to delete it."""
+
+
 class Transaction(NamedTuple):
     """Writes that are applied atomically, if some keys have the expected versions.
 
@@ -78,12 +94,14 @@ class Transaction(NamedTuple):
         puts: the keys to write, with their new values.
         deletes: the keys to delete.
         lease: the lease to attach the written keys to; 0 for none.
+        space: how far the writes may fill the store.
     """
 
     expected: Mapping[str, int] = {}
     puts: Mapping[str, bytes] = {}
     deletes: tuple[str, ...] = ()
     lease: int = 0
+    space: int = Space.NEW_DATA
 
     def check(self) -> None:
         """Check the limits that apply to all engines.
@@ -92,7 +110,7 @@ class Transaction(NamedTuple):
             LocalError: a key is empty or too long, or is written twice.
             LimitError: the transaction has too many keys or bytes.
         """
-        expected, puts, deletes, _ = self
+        expected, puts, deletes, _, _ = self
         keys = [*expected, *puts, *deletes]
         if len(keys) > MAX_TRANSACTION_KEYS:
             raise LimitError(

@@ -24,6 +24,7 @@ from wetware.kv.etcd.compaction import Compactor
 from wetware.kv.etcd.keyspace import EtcdKeyspace
 from wetware.kv.etcd.member import LeaseExistsError
 from wetware.kv.etcd.numbering import INTERNAL_PREFIX, LEASE_COUNTER_KEY
+from wetware.kv.etcd.quota import EtcdQuota
 from wetware.kv.etcd.watches import Watches
 
 if TYPE_CHECKING:
@@ -54,12 +55,14 @@ class EtcdEngine:
     Attributes:
         keys: the namespace's keys in etcd.
         compactor: limits etcd's history.
+        quota: keeps a reserve below etcd's quota; None if the address states none.
     """
 
     def __init__(self, address: EtcdAddress, ns: str) -> None:
         self.keys = EtcdKeyspace(address, ns)
         self._watches = Watches(self.keys)
         self._renewal_tasks: dict[int, asyncio.Task[None]] = {}
+        self.quota = EtcdQuota(self.keys, address.quota) if address.quota else None
         self.compactor = Compactor(self.keys, address.retention)
         self._compaction_task = asyncio.create_task(self.compactor.run(), name="compaction of etcd")
 
@@ -84,17 +87,22 @@ class EtcdEngine:
             found += _key_values((await self.keys.run(reads))[0].responses)
         return await self.keys.items(found, numbering), revision + numbering.offset
 
-    async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
+    async def page(self, prefix: str, after: str, limit: int, since: int = 0) -> tuple[list[Item], bool, int]:
         """See `Engine.page`."""
-        return await self._read_page(prefix, after, limit)
+        oldest = 0
+        if since and not after:  # to filter, etcd reads the whole range: for every page, that is quadratic
+            numbering = await self.keys.current_numbering()
+            if since > numbering.version_at_restore:
+                oldest = min(since - numbering.offset + 1, _MAX_REVISION)
+        return await self._read_page(prefix, after, limit, oldest=oldest)
 
     async def _read_page(
-        self, prefix: str, after: str, limit: int, at: int = 0
+        self, prefix: str, after: str, limit: int, at: int = 0, oldest: int = 0
     ) -> tuple[list[Item], bool, int]:
         start, end = f"{after}\0" if after and after >= prefix else prefix, self.keys.prefix_range_end(prefix)
         while True:
             try:
-                read = self.keys.read(start, range_end=end, limit=limit, revision=at)
+                read = self.keys.read(start, range_end=end, limit=limit, revision=at, min_mod_revision=oldest)
                 response, numbering = await self.keys.run([read])
             except LimitError:  # the response is too large
                 if limit == 1:
@@ -130,7 +138,9 @@ class EtcdEngine:
     # --- writes
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
-        expected, puts, deletes, lease = transaction
+        expected, puts, deletes, lease, _ = transaction
+        if self.quota is not None:
+            await self.quota.admit(transaction)
         keys = self.keys
         writes = [*(keys.put(key, value, lease) for key, value in puts.items()), *map(keys.delete, deletes)]
         if not writes:  # with the marker, 128 comparisons would exceed etcd's limit

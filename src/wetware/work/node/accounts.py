@@ -16,6 +16,7 @@ from wetware.serving.core.addresses import AddressGrants
 from wetware.work.answers import with_answerers
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import WORK_PREFIX, RecordKey
+from wetware.work.core.signals import with_signal_space
 from wetware.work.function_questions import may_see_questions
 from wetware.work.node.secret_store import SECRETS_GRANT
 
@@ -99,7 +100,7 @@ class WorkAccounts:
             f"{WORK_PREFIX}{account}/",
             account,
             partial(self._admit_write, account),
-            partial(with_answerers, RESERVED_PREFIX),
+            lambda wanted: with_answerers(RESERVED_PREFIX, with_signal_space(RESERVED_PREFIX, wanted)),
         )
 
     def _admit_write(self, account: PeerId, puts: Mapping[str, bytes], deletes: Iterable[str] = ()) -> None:

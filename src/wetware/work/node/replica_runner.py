@@ -22,6 +22,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from wetware.errors import LocalError, NodeLostError, WetwareError
+from wetware.kv.core.transaction import Space
 from wetware.pool.core.placement import Condition
 from wetware.process.reasons import NodeLost, Shutdown
 from wetware.services.blobs.client import blobs_of
@@ -92,6 +93,9 @@ class ReplicaRunner(TaskRunner[Replica]):
     kind: ClassVar[str] = REPLICA_PREFIX
     follows: ClassVar[tuple[str, ...]] = (SERVICE_KEY, VERSION_PREFIX, PLACEMENT_KEY, RUN_PREFIX)
     record: ClassVar[type[Replica]] = Replica
+    claim_space: ClassVar[Space] = (
+        Space.FINISH
+    )  # replicas leave no results, so those of jobs must not stop them
 
     def __init__(
         self, worker: Worker, session: Callable[[str], AccountSession], me: Callable[[], Candidate]

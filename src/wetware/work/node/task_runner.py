@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, Generic, NamedTuple, TypeVar,
 
 from wetware.base.backoff import exponential_delay
 from wetware.errors import LocalError, WetwareError
+from wetware.kv.core.transaction import Space
 from wetware.work.core.records import Task
 from wetware.work.core.schedule import TaskScheduler
 from wetware.work.core.waiting import StartError, WaitingReason, classify_start_error
@@ -92,6 +93,8 @@ class TaskRunner(ABC, Generic[T]):
     kind: ClassVar[str]
     follows: ClassVar[tuple[str, ...]] = ()
     record: ClassVar[type[Task]]
+    claim_space: ClassVar[Space] = Space.START
+    """How far claims may fill the store. They stop early enough for running tasks to store their outcomes."""
 
     def __init__(self, worker: Worker, room: int) -> None:
         self.worker = worker

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from wetware.errors import LimitError
+from wetware.kv.core.transaction import Space
 from wetware.work.core.job_logs import LOGS_PREFIX
 from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, EXPIRY_PREFIX, JOB_PREFIX, Task
 from wetware.work.core.schedule import QueueLimits
@@ -52,6 +53,7 @@ class ScheduleRunner(_TimerRunner[Timetable]):
 
     kind: ClassVar[str] = SCHEDULE_PREFIX
     record: ClassVar[type[Timetable]] = Timetable
+    claim_space: ClassVar[Space] = Space.NEW_DATA  # the claim adds a job
 
     def on_task(self, place: RecordKey, task: Timetable | None, version: int) -> None:
         super().on_task(place, None if task is None or task.paused else task, version)

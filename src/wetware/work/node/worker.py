@@ -30,6 +30,7 @@ from wetware.kv.core.transaction import (
     MAX_TRANSACTION_BYTES,
     MAX_TRANSACTION_KEYS,
     CompactedError,
+    Space,
     Transaction,
 )
 from wetware.kv.server import RESERVED_PREFIX
@@ -108,7 +109,8 @@ class Worker:
         self.quota = quota or WorkQuota()
         self.mine = 0
         self.cut_off = asyncio.Event()
-        self._store = store
+        self._stores = {space: store.with_space(space) for space in Space}
+        self._store = self._stores[Space.FINISH]
         self._clock = ClockWatch()
         self._paused = False  # True while no tasks start because the clock is wrong
         self.name = name
@@ -390,7 +392,7 @@ class Worker:
             puts |= group_claim_records(group_claims)
             expect |= {key: update.version for key, update in queue_claims.items()}
             puts |= {key: QueueClaim(update.until).content() for key, update in queue_claims.items()}
-            outcome = await self._store.commit(expect=expect, put=puts, delete=deletes)
+            outcome = await self._stores[runner.claim_space].commit(expect=expect, put=puts, delete=deletes)
             if outcome:
                 return len(wanted)
             versions = {item.key: item.version for item in outcome.found}

@@ -1,0 +1,171 @@
+"""Work in a simulated store that its backlog has filled, and the cost of reading new results."""
+
+import asyncio
+import contextlib
+import itertools
+import random
+from collections import Counter
+from functools import partial
+from types import SimpleNamespace
+
+import pytest
+import virtual_time
+from simulated_store import SimulatedStore
+
+import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
+from wetware.errors import BrokenError, LimitError
+from wetware.kv import Store
+from wetware.kv.core import keyspace
+from wetware.kv.core.transaction import Space
+from wetware.kv.internal_records import InternalRecords
+from wetware.kv.server import StoreService
+from wetware.process.reasons import Exited
+from wetware.sandbox.result import Result
+from wetware.work import jobs as jobs_module
+from wetware.work import queue_records
+from wetware.work.access import NodeAccess
+from wetware.work.jobs import Jobs
+from wetware.work.node import job_runner, task_runner, timer_runners, worker
+
+LIMIT = 160_000
+
+
+class Simulation:
+    """A small store with a reserve, a queue, and nodes whose jobs return 600 bytes."""
+
+    def __init__(self, monkeypatch, seed=0, trouble=0.0):
+        self.chance, loop = random.Random(seed), asyncio.get_running_loop()
+        self.engine = SimulatedStore(self.chance, trouble)
+        self.state = self.engine.keyspace
+        self.state.has_reserve = True
+        self.service = StoreService(lambda: self.engine)
+        self.service.home = "ada/1"
+        self.access = NodeAccess(self.service, None)
+        self.jobs, self.store = Jobs(self.access, "q"), Store(self.service.handle())
+        self.nodes = []
+        monkeypatch.setattr(keyspace, "MAX_STORE_BYTES", LIMIT)
+        monkeypatch.setattr(job_runner, "_run", self._run_job)
+        clock = SimpleNamespace(time=lambda: 1e9 + loop.time(), monotonic=loop.time)
+        for module in (job_runner, task_runner, timer_runners, worker, jobs_module):
+            monkeypatch.setattr(module, "time", clock)
+
+    async def _run_job(self, *_):
+        await asyncio.sleep(self.chance.expovariate(3))
+        return Result(stdout_bytes=b"", stderr_bytes=b"", reason=Exited(0), value="x" * 600)
+
+    def start_node(self):
+        runner = partial(job_runner.JobRunner, session=lambda _: None, room=2)
+        kinds = [runner, timer_runners.ExpiryRunner, timer_runners.ScheduleRunner]
+        node = worker.Worker(InternalRecords(self.service), f"node {len(self.nodes)}", kinds)
+        node._random = self.chance
+        self.nodes.append(asyncio.create_task(node.run()))
+
+    async def fill(self, free=0):
+        """Leave only `free` bytes for new data."""
+        await retried(self.store.put, "a", bytes(LIMIT - self.state.size - 1 - free))
+
+    def keys(self, kind):
+        return self.state.keys(f"\0work/ada/q/{kind}/", "", 10_000)
+
+    async def stop(self):
+        for node in self.nodes:
+            node.cancel()
+        await asyncio.wait(self.nodes)
+
+
+async def retried(function, *arguments, **named):
+    while True:
+        with contextlib.suppress(BrokenError):
+            return await function(*arguments, **named)
+
+
+@pytest.mark.seeds(range(100), quick=2)
+def test_backlog_that_filled_the_store_drains_despite_failing_nodes_and_a_greedy_client(seed, monkeypatch):
+    async def history():
+        cluster = Simulation(monkeypatch, seed, trouble=0.02)
+        chance, cluster.state.has_reserve = cluster.chance, False  # an earlier version fills it
+        await retried(cluster.jobs.use, "item", max_attempts=50, keep=chance.choice([1, 30]))
+        await cluster.fill(free=3000)
+        with contextlib.suppress(LimitError):
+            for number in itertools.count():
+                await retried(cluster.jobs.add, [str(number)])
+        accepted = [key.replace("/job/", "/done/") for key in cluster.keys("job")]
+        assert len(accepted) * 700 > keyspace.size_limit(Space.START) - LIMIT
+        for _ in range(2):
+            cluster.start_node()
+        await asyncio.sleep(chance.uniform(0, 5))
+        cluster.state.has_reserve = True
+        async with asyncio.timeout(3600):
+            while cluster.keys("job") or cluster.keys("done"):
+                await asyncio.sleep(chance.expovariate(0.5))
+                with contextlib.suppress(BrokenError, LimitError):
+                    await cluster.store.put(f"greedy/{chance.random()}", bytes(200))
+                if chance.random() < 0.1:
+                    chance.choice([node for node in cluster.nodes if not node.cancelling()]).cancel()
+                    cluster.start_node()
+                assert cluster.state.size <= keyspace.size_limit(Space.FINISH)
+        await cluster.stop()
+        assert Counter(key for key in cluster.engine.written if "/done/" in key) == Counter(accepted)
+
+    virtual_time.run(history())
+
+
+def test_jobs_wait_with_a_reason_while_retained_results_fill_the_reserve(monkeypatch):
+    async def history():
+        cluster = Simulation(monkeypatch)
+        await cluster.jobs.use("item")
+        await cluster.jobs.add([str(number) for number in range(60)])
+        await cluster.jobs.schedule("tick", every=10)
+        await cluster.fill()
+        cluster.start_node()
+        await asyncio.sleep(60)
+        reasons = {each.task: str(each) for each in await cluster.jobs.waiting()}
+        assert all("the store is full" in reasons[kind] for kind in ("job/", "every/"))
+        assert {each.state async for each in cluster.jobs.states()} == {"waiting", "done"}
+        await cluster.jobs.unschedule("tick")
+        await cluster.store.delete("a")
+        assert [done.ok async for done in cluster.jobs.results()] == [True] * 60
+        await cluster.stop()
+
+    virtual_time.run(history())
+
+
+def test_account_can_cancel_in_a_full_store_but_cannot_write_into_the_space_of_nodes(monkeypatch):
+    async def history():
+        cluster = Simulation(monkeypatch)
+        await cluster.jobs.add(["a", "b"])
+        await cluster.fill()
+        assert await cluster.jobs.cancel("a") == 1
+        records = cluster.access._work
+        exists = {"q/job/b": (await records.get("q/job/b")).version}
+        for expect, put in [
+            (exists, {"q/job/c": b""}),
+            (exists, {"q/done/b": b"", "q/done/bc": b""}),
+            ({"q/job/c": 0}, {"q/done/c": b""}),
+            (exists, {"q/done/b": bytes(LIMIT // 16)}),
+        ]:
+            with pytest.raises(LimitError, match="the store is full"):
+                await records.commit(expect=expect, put=put)
+
+    virtual_time.run(history())
+
+
+def test_results_after_a_cursor_transfer_no_older_records_and_await_the_whole_backlog(monkeypatch):
+    async def history():
+        cluster = Simulation(monkeypatch)
+        monkeypatch.setattr(queue_records, "_MAX_LISTED_TASKS", 3)
+        await cluster.jobs.use("item")
+        await cluster.jobs.add([str(number) for number in range(20)])
+        cluster.start_node()
+        results = [done async for done in cluster.jobs.results()]
+        assert len(results) == 20
+        received, decode = [], queue_records.item_from_message
+        monkeypatch.setattr(
+            queue_records, "item_from_message", lambda item: received.append(item.key) or decode(item)
+        )
+        [last] = [done async for done in cluster.jobs.results(results[-2].version)]
+        assert (last.key, len(last.attempts)) == (results[-1].key, 1)
+        assert received == [f"done/{last.key}", f"runs/{last.key}"]
+        await cluster.stop()
+
+    virtual_time.run(history())
