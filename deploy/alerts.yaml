@@ -82,7 +82,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: The key-value store is over 80% full. Remove results, or give queues a `keep` time.
+          summary: The key-value store is over 80% full. Remove results, or set `keep` on the queues that `ww doctor` names.
       - alert: WetwareStoreWritesSlow
         expr: histogram_quantile(0.99, rate(wetware_store_write_duration_seconds_bucket[5m])) > 0.5
         for: 10m
