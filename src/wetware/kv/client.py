@@ -13,8 +13,9 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.units import parse_duration
 from wetware.capnp.client import hook_of, release
-from wetware.errors import LocalError, WetwareError
+from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.core.transaction import Committed, CompactedError, Event, Item, Transaction
 from wetware.schema.store_capnp import Lease as LeaseClient
 from wetware.schema.store_capnp import Store as StoreClient
@@ -22,7 +23,7 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.node_support import check_node_provides
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, AsyncIterator, Collection, Mapping
+    from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Iterator, Mapping
 
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
@@ -30,10 +31,39 @@ if TYPE_CHECKING:
     from wetware.schema.store_capnp import Event as EventMessage
     from wetware.schema.store_capnp import Item as ItemMessage
 
-__all__ = ["HeldLease", "HeldLock", "Store", "event_from_message", "item_from_message", "store_of"]
+__all__ = [
+    "HeldLease",
+    "HeldLock",
+    "Store",
+    "event_from_message",
+    "item_from_message",
+    "lease_seconds",
+    "store_of",
+]
 
 DEFAULT_LEASE_SECONDS: Final = 10.0
 """The default time for which a lease lasts while its holder's node is unreachable."""
+MIN_LEASE_SECONDS: Final = 1.0
+MAX_LEASE_SECONDS: Final = 86_400.0
+
+_held_locks: Final[dict[str, list[HeldLock]]] = {}
+"""This program's locks, by the last segment of their keys, since any handle may be used to write them."""
+
+
+def lease_seconds(duration: object) -> float:
+    """Validate the duration of a lease, given in seconds or as text such as `"10s"`."""
+    try:
+        seconds = parse_duration(duration) if isinstance(duration, str) else duration
+    except ValueError:
+        seconds = None
+    if not isinstance(seconds, int | float):
+        raise LocalError(f"invalid lease duration {duration!r}: use seconds, or text such as '10s'")
+    if not MIN_LEASE_SECONDS <= seconds <= MAX_LEASE_SECONDS:
+        raise LimitError(
+            f"invalid lease duration {seconds:g}: use {MIN_LEASE_SECONDS:g} to {MAX_LEASE_SECONDS:g} seconds",
+            limit="seconds of a lease",
+        )
+    return seconds
 
 
 def store_of(session: Session) -> Store:
@@ -70,30 +100,94 @@ class HeldLock(HeldLease):
     Attributes:
         key: the key that exists while the lock is held.
         token: the fencing token, which is the version of `key`. Each new holder of the lock gets a larger
-            token than the previous holder.
+            token than the previous holder. It also increases when the holder writes `key`.
     """
 
-    __slots__ = ("_store", "key", "token")
+    __slots__ = ("_created", "_store", "key", "token")
 
     def __init__(self, store: Store, lease: HeldLease, key: str, token: int) -> None:
         super().__init__(lease.capability, lease.number)
         self._store = store
         self.key = key
-        self.token = token
+        self.token = self._created = token
 
     async def lost(self) -> None:
         """Wait until the lock is no longer held, for example because its lease has expired."""
-        await _wait_while_key_exists(self._store, self.key, self.token)
+        await _wait_while(self._store, self.key, self._owns)
+
+    def _owns(self, item: Item | None) -> bool:
+        return item is not None and (item.created, item.lease) == (self._created, self.number)
+
+    @contextlib.contextmanager
+    def _registered(self) -> Iterator[None]:
+        segment = _last_segment(self._store, self.key)
+        _held_locks.setdefault(segment, []).append(self)
+        try:
+            yield
+        finally:
+            _held_locks[segment].remove(self)
+            if not _held_locks[segment]:
+                del _held_locks[segment]
+
+    @classmethod
+    async def _find(cls, store: Store, key: str, expected: int | None) -> tuple[HeldLock, int] | None:
+        """Return this program's lock on a key that is about to be written, and the key's version.
+
+        Raises:
+            RemoteError: the lock was lost, and the write is unconditional.
+        """
+        locks = tuple(_held_locks.get(_last_segment(store, key), ()))
+        if not locks or expected == 0:
+            return None
+        item = await store.get(key)
+        for lock in locks:
+            if item is not None and cls._owns(lock, item):
+                return lock, item.version
+        if expected is None:
+            for lock in locks:
+                await cls._check_not_lost(lock, _full_key(store, key))
+        return None
+
+    async def _check_not_lost(self, full_key: str) -> None:
+        if _full_key(self._store, self.key) == full_key and not self._owns(await self._store.get(self.key)):
+            raise RemoteError(f"the lock {self.key!r} was lost: acquire it again before you write its key")
 
 
-async def _wait_while_key_exists(store: Store, key: str, version: int | None = None) -> None:
-    """Wait while a key exists and, if `version` is given, has that version."""
+def _full_key(store: Store, key: str) -> str:
+    return store.scope[0] + key if store.scope else key
+
+
+def _last_segment(store: Store, key: str) -> str:
+    return _full_key(store, key).rpartition("/")[2]
+
+
+async def _wait_while(store: Store, key: str, condition: Callable[[Item], bool]) -> None:
+    """Wait while a key exists and its item meets a condition."""
     while True:
         state = await store.capability.get(keys=[key])
-        if not state.items or version not in (None, state.items[0].version):
+        if not state.items or not condition(item_from_message(state.items[0])):
             return
         with contextlib.suppress(CompactedError):
             await store.changes(key, state.revision)
+
+
+async def _wait_until_unlocked(store: Store, key: str) -> None:
+    has_warned = False
+
+    def is_taken(item: Item) -> bool:
+        nonlocal has_warned
+        if not item.lease and not has_warned:
+            import logging  # slow to import in a guest
+
+            has_warned = True
+            logging.getLogger("wetware.store").warning(
+                "waiting for the lock %r, whose key has no lease and so never expires: delete the key, or "
+                "lock another one",
+                key,
+            )
+        return True
+
+    await _wait_while(store, key, is_taken)
 
 
 class Store:
@@ -158,7 +252,8 @@ class Store:
             expect: the required version of each key; 0 means that the key must not exist.
             put: the keys to write, with their new values.
             delete: the keys to delete.
-            lease: a lease to attach the written keys to. The keys are deleted when the lease ends.
+            lease: a lease to attach the written keys to. The keys are deleted when the lease ends. The key
+                of a lock that this program holds stays on the lock's lease.
             blobs: the blobs that the written values refer to. The blobs are replicated to a majority of the
                 store's voting members before this call returns, and are retained while any of the values
                 exists.
@@ -168,17 +263,52 @@ class Store:
                 current items for the keys in `expect`.
 
         Raises:
-            LocalError: a key is invalid.
+            LocalError: a key is invalid, or the write would take a lock's key off its lease.
             LimitError: the transaction is too large, or the store is full.
-            RemoteError: the lease has ended, or this handle is read-only.
+            RemoteError: the lease has ended, the lock was lost, or this handle is read-only.
             BrokenError: the store is unreachable, or the response was lost (`OutcomeUnknownError`). The keys
                 may have been written: check their versions.
         """
         values = {key: v.encode() if isinstance(v, str) else v for key, v in (put or {}).items()}
-        Transaction(expect or {}, values, tuple(delete)).check()
+        expect = expect or {}
+        Transaction(expect, values, tuple(delete)).check()
+        while _held_locks and (found := await self._find_written_lock(expect, values, lease)):
+            key, lock, version = found
+            outcome = await self._send_commit({key: version, **expect}, values, delete, lock, blobs)
+            if outcome:
+                lock.token = max(lock.token, outcome.revision)
+            if outcome or key in expect:
+                return outcome
+            if any((item.key, item.version) == (key, version) for item in outcome.found):
+                return outcome._replace(found=tuple(item for item in outcome.found if item.key != key))
+        return await self._send_commit(expect, values, delete, lease, blobs)
+
+    async def _find_written_lock(
+        self, expect: Mapping[str, int], keys: Collection[str], lease: HeldLease | None
+    ) -> tuple[str, HeldLock, int] | None:
+        """Return the key among `keys` that this program has locked, with its lock and its version."""
+        written = None
+        for key in keys:
+            if found := await HeldLock._find(self, key, expect.get(key)):  # noqa: SLF001 - not for users
+                if len(keys) > 1 if lease is None else lease.number != found[0].number:
+                    raise LocalError(
+                        f"the key {key!r} must stay on the lease of its lock: write it alone, or pass the "
+                        "lock as `lease=`"
+                    )
+                written = key, *found
+        return written
+
+    async def _send_commit(
+        self,
+        expect: Mapping[str, int],
+        values: Mapping[str, bytes],
+        delete: Collection[str],
+        lease: HeldLease | None,
+        blobs: Collection[BlobCid | str],
+    ) -> Committed:
         response = await self.capability.commit(
             transaction={
-                "expected": [{"key": key, "version": version} for key, version in (expect or {}).items()],
+                "expected": [{"key": key, "version": version} for key, version in expect.items()],
                 "puts": [{"key": key, "value": value} for key, value in values.items()],
                 "deletes": list(delete),
                 "lease": 0 if lease is None else lease.number,
@@ -225,14 +355,14 @@ class Store:
 
     # --- leases
     @contextlib.asynccontextmanager
-    async def lease(self, seconds: float = DEFAULT_LEASE_SECONDS) -> AsyncIterator[HeldLease]:
+    async def lease(self, seconds: float | str = DEFAULT_LEASE_SECONDS) -> AsyncIterator[HeldLease]:
         """Hold a lease for an `async with` block. Keys attached to the lease are deleted when the lease ends.
 
         Args:
             seconds: how long the lease lasts while the holder's node is unreachable, from 1 s to a day. If
-                the holder itself dies, the lease ends immediately.
+                the holder itself dies, the lease ends immediately. Text such as `"2m"` is accepted too.
         """
-        granted = await self.capability.lease(seconds=seconds)
+        granted = await self.capability.lease(seconds=lease_seconds(seconds))
         lease = HeldLease(granted.lease, granted.number)
         try:
             yield lease
@@ -241,7 +371,7 @@ class Store:
 
     @contextlib.asynccontextmanager
     async def lock(
-        self, key: str, *, value: bytes | str = b"", seconds: float = DEFAULT_LEASE_SECONDS
+        self, key: str, *, value: bytes | str = b"", seconds: float | str = DEFAULT_LEASE_SECONDS
     ) -> AsyncIterator[HeldLock]:
         """Wait for a cluster-wide lock, and hold it for an `async with` block.
 
@@ -252,13 +382,16 @@ class Store:
             value: its value, such as the holder's address.
             seconds: as for `lease`.
         """
+        seconds = lease_seconds(seconds)
         while True:
-            await _wait_while_key_exists(self, key)
+            await _wait_until_unlocked(self, key)
             async with self.lease(seconds) as lease:
                 if won := await self.commit(expect={key: 0}, put={key: value}, lease=lease):
                     try:
                         # Not the lease's number: leases can be granted in another order than the lock.
-                        yield HeldLock(self, lease, key, won.revision)
+                        lock = HeldLock(self, lease, key, won.revision)
+                        with lock._registered():  # noqa: SLF001 - not for users
+                            yield lock
                     finally:
                         with contextlib.suppress(WetwareError):  # the node retries in the background
                             await LeaseClient(hook_of(lease.capability)).end()
