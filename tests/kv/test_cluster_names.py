@@ -6,7 +6,7 @@ import pytest
 from store_nodes import Nodes
 
 from wetware.capnp.rpc.vat import Vat
-from wetware.errors import BrokenError, LocalError, RemoteError
+from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, RemoteError
 from wetware.kv import cluster_names, store_neighbours
 from wetware.kv.core.transaction import Transaction
 from wetware.schema.capstore_capnp import CapStore
@@ -150,5 +150,50 @@ async def test_setting_a_cluster_wide_name_fails_in_a_cluster_without_a_store(tm
     try:
         with pytest.raises((BrokenError, LocalError), match="--data"):
             await nodes.running["anna"][0].cap_store.set("cluster/stamp", Stamp(b""))
+    finally:
+        await nodes.stop("anna")
+
+
+@pytest.mark.parametrize("is_applied", [False, True])
+async def test_background_writes_of_names_are_repeated_until_they_succeed(tmp_path, monkeypatch, is_applied):
+    monkeypatch.setattr(store_neighbours, "DISCOVERY_TIMEOUT_SECONDS", 0.2)
+    monkeypatch.setattr(cluster_names, "_RETRY_INTERVAL_SECONDS", 0.01)
+    nodes, key = Nodes(tmp_path), cluster_names.RECORD_PREFIX + "cluster/stamp"
+    await nodes.start("anna")
+    node = nodes.running["anna"][0]
+    store, provider, failures = node.guests.store, Provider(node), []
+    commit = store.commit
+
+    async def failing_commit(transaction):
+        if not failures:
+            return await commit(transaction)
+        error = failures.pop()
+        if is_applied:
+            await commit(transaction)
+            raise OutcomeUnknownError("no response")
+        raise error
+
+    async def until_record_is_gone():
+        async with asyncio.timeout(60):
+            while (await store.get([key]))[0]:  # noqa: ASYNC110 - simpler than a watch
+                await asyncio.sleep(0.01)
+
+    monkeypatch.setattr(store, "commit", failing_commit)
+    try:
+        await provider.store.set("cluster/stamp", Stamp(b"first"))
+        watch = node.cap_store.watch("cluster/")
+        await wait_for_state(watch, "live")
+        failures[:] = [LimitError("the store is full", limit="store")] * 2
+        await store.revoke_leases([(await store.get([key]))[0][0].lease])
+        await wait_for_state(watch, "live")
+        assert await signature_from(node.cap_store) == b"first"
+
+        failures[:] = [BrokenError("no quorum")] * 2
+        await provider.end()
+        await until_record_is_gone()
+        await commit(Transaction(puts={key: b"deleted"}))  # by a node that fails halfway
+        await until_record_is_gone()
+        failures.clear()
+        assert await node.cap_store.compare_and_set("cluster/stamp", Stamp(b"second"))
     finally:
         await nodes.stop("anna")

@@ -13,6 +13,8 @@ Invariants:
    its lease ended. An explicit deletion writes the value `deleted` first.
 4. If a node finds its record gone while the provider is alive, the node was partitioned for longer than its
    lease. It sets the name again, unless another provider has taken it.
+5. A background write is repeated until it succeeds or is obsolete. It requires the version that it replaces,
+   so a late attempt cannot affect a successor.
 
 Tests: `tests/kv/test_cluster_names.py`.
 """
@@ -21,17 +23,20 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import logging
 import secrets
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.base.backoff import exponential_delay
 from wetware.errors import RemoteError, WetwareError
 from wetware.kv.core.transaction import CompactedError, Lease, Transaction
 from wetware.services.capstore.liveness import is_lost
 from wetware.services.capstore.shared_names import RemoteLocation
 
 if TYPE_CHECKING:
-    from collections.abc import Coroutine
+    from collections.abc import Awaitable, Callable, Coroutine
     from typing import Any
 
     from wetware.base.quota import Quota
@@ -47,6 +52,7 @@ _TOMBSTONE: Final = b"deleted"
 _LEASE_SECONDS: Final = 10.0
 """How long a node's names stay registered after the node becomes unreachable."""
 _RETRY_INTERVAL_SECONDS: Final = 1.0
+_MAX_RETRY_INTERVAL_SECONDS: Final = 4.0
 _REPLAY_TIMEOUT_SECONDS: Final = 10.0
 
 log: Final = logging.getLogger("wetware.store")
@@ -81,6 +87,8 @@ class ClusterNames:
         store.named = self._local_capability
         self._local: dict[int, _LocalEntry] = {}
         self._records: dict[str, _NameRecord] = {}
+        self._expired: dict[str, _LocalEntry] = {}
+        """The names that this node must set again."""
         self._ahead: dict[str, int] = {}
         """The versions of names that were read before their events arrived."""
         self._applied_revision = 0  # the revision up to which all events were applied
@@ -93,6 +101,24 @@ class ClusterNames:
         task = asyncio.get_running_loop().create_task(work, name="names of the cluster")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+
+    def _write_in_background(self, name: str, write: Callable[[], Awaitable[None]]) -> None:
+        """Call `write` until it returns without an error."""
+
+        async def repeat() -> None:
+            for attempt in itertools.count():
+                try:
+                    await write()
+                except WetwareError as error:
+                    level = logging.WARNING if attempt == 1 else logging.DEBUG
+                    log.log(level, "cannot update the cluster-wide name %s; will retry: %s", name, error)
+                else:
+                    return
+                await asyncio.sleep(
+                    exponential_delay(attempt, _RETRY_INTERVAL_SECONDS, _MAX_RETRY_INTERVAL_SECONDS)
+                )
+
+        self._start_background_task(repeat())
 
     async def close(self) -> None:
         """See `SharedNames.close`."""
@@ -122,9 +148,10 @@ class ClusterNames:
             if not committed:
                 return 0
             self._apply_record_to_table(name, self._encode_record(number), committed.revision)
-        except BaseException:
-            self._local.pop(number, None)
-            raise
+        finally:
+            # Even after an error, the watch may have shown that the write was applied.
+            if name not in self._records or self._records[name].location.number != number:
+                self._local.pop(number, None)
         self._ahead[name] = committed.revision
         return table.version(name)
 
@@ -158,12 +185,26 @@ class ClusterNames:
         await self._delete(name)
         return True
 
-    async def _delete(self, name: str) -> None:
+    async def _delete(self, name: str, version: int | None = None) -> None:
         key = RECORD_PREFIX + name
-        committed = await self._store.commit(Transaction(puts={key: _TOMBSTONE}))
+        expected = {} if version is None else {key: version}
+        committed = await self._store.commit(Transaction(expected, {key: _TOMBSTONE}))
+        if not committed:
+            return
         self._apply_record_to_table(name, _TOMBSTONE, committed.revision)
         self._ahead[name] = committed.revision
-        await self._store.commit(Transaction({key: committed.revision}, {}, (key,)))
+        await self._remove_record(name, committed.revision)
+
+    async def _remove_record(self, name: str, version: int) -> None:
+        key = RECORD_PREFIX + name
+        await self._store.commit(Transaction({key: version}, {}, (key,)))
+
+    async def _remove_abandoned_tombstone(self, name: str, version: int) -> None:
+        """Finish a deletion whose node failed halfway. The tombstone would fail every `compare_and_set`."""
+        await asyncio.sleep(_RETRY_INTERVAL_SECONDS)
+        found, _ = await self._store.get([RECORD_PREFIX + name])
+        if found and found[0].version == version:
+            await self._remove_record(name, version)
 
     def announce_change(self, name: str) -> None:
         """See `SharedNames.announce_change`."""
@@ -172,15 +213,8 @@ class ClusterNames:
             return
         del self._local[record.location.number]
         deleted = not any(entry.name == name for entry in self._node.table.page(name)[0])
-        self._start_background_task(self._withdraw_name(name, record, deleted=deleted))
-
-    async def _withdraw_name(self, name: str, record: _NameRecord, *, deleted: bool) -> None:
-        with contextlib.suppress(WetwareError):  # if the store is unreachable, the lease expires
-            if deleted:
-                await self._delete(name)
-            else:
-                key = RECORD_PREFIX + name
-                await self._store.commit(Transaction({key: record.version}, {}, (key,)))
+        withdraw = self._delete if deleted else self._remove_record
+        self._write_in_background(name, partial(withdraw, name, record.version))
 
     # --- following the store
     async def refresh(self, prefix: str) -> None:
@@ -257,10 +291,10 @@ class ClusterNames:
             local = self._local.get(location.number)
             if local is None and location.home == self._store.service.home:
                 self._records[name] = _NameRecord(version, location)
-                self._start_background_task(
-                    self._withdraw_name(name, self._records[name], deleted=False)
-                )  # from an earlier start
+                # The record is from an earlier start, or from a write that seemed to fail.
+                self._write_in_background(name, partial(self._remove_record, name, version))
                 return
+            self._expired.pop(name, None)
             self._records[name] = _NameRecord(version, location)
             try:
                 if local is None:
@@ -271,12 +305,15 @@ class ClusterNames:
                 log.warning("cannot add the cluster-wide name %s on this node: %s", name, error)
         elif value == _TOMBSTONE:
             self._records.pop(name, None)
+            self._expired.pop(name, None)
             table.delete(name)
+            self._write_in_background(name, partial(self._remove_abandoned_tombstone, name, version))
         elif value is None and old is not None:
             del self._records[name]
             local = self._local.get(old.location.number)
             if local is not None and not is_lost(local.capability):
-                self._start_background_task(self._reregister(name, local))
+                self._expired[name] = local
+                self._write_in_background(name, partial(self._reregister, name, local))
             if table.version(name):
                 table.mark_lost(name, table.get(name)[0])
         else:
@@ -286,6 +323,9 @@ class ClusterNames:
         self._node.notify_watchers(name)
 
     async def _reregister(self, name: str, local: _LocalEntry) -> None:
-        with contextlib.suppress(WetwareError):
-            if not await self.set(name, local.capability, local.quota, expected=0):
-                log.info("the name %s now belongs to another provider", name)
+        """Set a name again, unless it was set or deleted meanwhile, or its provider has gone."""
+        while self._expired.get(name) is local:
+            if is_lost(local.capability):
+                del self._expired[name]
+            elif not await self.set(name, local.capability, local.quota, expected=0):
+                await asyncio.sleep(_RETRY_INTERVAL_SECONDS)  # the watch will show whose record is there
