@@ -7,6 +7,8 @@ from store_nodes import Nodes
 
 from wetware.errors import BrokenError
 from wetware.kv import named_blobs, store_neighbours
+from wetware.kv.blob_references import RECORD_PREFIX, BlobReferences
+from wetware.kv.core.transaction import Lease, Transaction
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 CONTENT = b"content " * 100
@@ -82,18 +84,44 @@ async def test_write_that_names_a_missing_blob_fails(nodes):
     assert await store.get("latest") is None
 
 
-async def test_many_blobs_are_not_scanned_again_until_the_store_changes(nodes, monkeypatch):
+async def test_index_of_references_reads_only_what_has_changed(engine, monkeypatch):
+    async def write(key, content):
+        record = str(BlobCid.of(content.encode())).encode()
+        await engine.commit(Transaction(puts={key: b"", RECORD_PREFIX + key: record}))
+
+    for key in "abcdefgh":
+        await write(key, key)
+    references = BlobReferences(engine)
+    await references.update()
+    await write("a", "z")
+    await engine.commit(Transaction(puts={"b": b"plain", "unrelated": b""}, deletes=("c",)))
+    with monkeypatch.context() as patched:
+        patched.setattr("wetware.kv.blob_references.EVENT_TIMEOUT_SECONDS", 60)
+        patched.setattr(engine, "get", get := AsyncMock(wraps=engine.get))
+        await references.update()
+    assert {key.removeprefix(RECORD_PREFIX) for call in get.await_args_list for key in call.args[0]} == {
+        *"abc"
+    }
+    assert set(references.by_blob()) == {BlobCid.of(each.encode()) for each in "zdefgh"}
+    await write("b", "b")  # its record is valid again, and must stay
+    await references.delete_outdated_records()
+    assert [item.key[-1] for item in (await engine.page(RECORD_PREFIX, "", 100))[0]] == [*"abdefgh"]
+    await engine.grant_lease(Lease(60))  # a revision without an event
+    await references.update(exact=True)
+    assert BlobCid.of(b"b") in references.by_blob()
+
+
+async def test_blob_is_reported_as_lost_only_while_it_is_referenced(nodes, monkeypatch, caplog):
     monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 3600)
-    monkeypatch.setattr(named_blobs, "QUIET_SECONDS_PER_BLOB", 3600)
-    monkeypatch.setattr(named_blobs, "MAX_CHECKS_PER_SCAN", 0)
     await nodes.start("anna")
-    anna = nodes.running["anna"][0]
-    await anna.store.put("latest", "", blobs=[await anna.blobs.put(CONTENT, pin=False)])
-    blobs = anna.features.kv.store.blobs
-    monkeypatch.setattr(blobs, "_referenced_blobs", read := AsyncMock(wraps=blobs._referenced_blobs))
-    for _ in range(10):
-        await blobs._reconcile_blob_replicas()
-    assert 0 < (count := read.await_count) < 5  # the replica's own state may still change
-    await anna.store.put("latest", "nothing")
-    await blobs._reconcile_blob_replicas()
-    assert read.await_count == count + 1
+    store = nodes.running["anna"][0].features.kv.store
+    cids = {key: str(BlobCid.of(key.encode())) for key in ("replaced", "lost")}
+    for key, cid in cids.items():
+        await store.commit(Transaction(puts={key: b"", RECORD_PREFIX + key: cid.encode()}))
+    await store.blobs._reconcile_blob_replicas()
+    await store.commit(Transaction(deletes=("replaced",)))
+    await store.blobs._reconcile_blob_replicas()
+    assert [key for key, cid in cids.items() if cid in caplog.text] == ["lost"]
+    await store.commit(Transaction(puts={"unrelated": b""}))
+    monkeypatch.setattr(store.blobs, "_compare", lambda *_: pytest.fail("no reference has changed"))
+    await store.blobs._reconcile_blob_replicas()

@@ -9,7 +9,8 @@ Invariants:
    majority of the chosen nodes has it.
 2. Every voter stores every blob. If too few voters are alive, the CID selects further nodes. A node that is
    silent for `NODE_LOST_AFTER_SECONDS` is replaced.
-3. A record is valid while its key has the version with which both were written.
+3. The node compares its blobs with the references (`blob_references.py`) after either of them, or the
+   membership, has changed. It reports a blob only if that is still referenced after a failed fetch.
 4. A node releases a blob once no value has referred to it for `UNREFERENCED_RETENTION_SECONDS`. Until then,
    other nodes may still be fetching it for a value that is not written yet. An account's own pins stay.
 5. An account can name only blobs that it can read, and each replica counts them against its limit.
@@ -27,14 +28,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LimitError, WetwareError
-from wetware.kv.blob_owners import eviction_hold_for_key, parse_holds
+from wetware.kv.blob_owners import eviction_hold_for_key
+from wetware.kv.blob_references import RECORD_PREFIX, BlobReferences
 from wetware.kv.core.group import (
     DEFAULT_VOTER_COUNT,
     LARGE_CLUSTER_MIN_NODES,
     LARGE_CLUSTER_VOTERS,
     ReplicaState,
 )
-from wetware.kv.core.transaction import Transaction
 from wetware.services.blobs.core.access import LEGACY_HOLD, Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.replication import rank_nodes, replicate
@@ -50,7 +51,6 @@ if TYPE_CHECKING:
 
 __all__ = ["ReferencedBlobs"]
 
-RECORD_PREFIX: Final = ".ww/blobs/"
 NODE_LOST_AFTER_SECONDS: Final = 60.0
 """How long a node must be unreachable before its blobs count as lost."""
 UNREFERENCED_RETENTION_SECONDS: Final = 3600.0
@@ -61,12 +61,12 @@ RELEASE_DELAY_SECONDS: Final = 30.0
 The delay is short, because the blob still counts against the account's limit.
 """
 SCAN_INTERVAL_SECONDS: Final = 5.0
-"""The interval between scans of the records."""
+"""The interval between checks for changes."""
 SCAN_SECONDS_PER_BLOB: Final = 0.003
 """Stretches that interval, so that scans take a bounded share of a busy node's time."""
-QUIET_SECONDS_PER_BLOB: Final = 0.03
-"""Stretches it further while nothing changes, so that many blobs do not keep an idle node busy."""
-MAX_CHECKS_PER_SCAN: Final = 100
+MAX_QUIET_SECONDS: Final = 600.0
+"""The maximum time between two comparisons, which also find holds whose value was never written."""
+MAX_CHECKS_PER_SCAN: Final = 5
 """How many of the blobs that a node holds already are looked up on its disk again in one scan."""
 
 log: Final = logging.getLogger("wetware.store")
@@ -88,7 +88,11 @@ class ReferencedBlobs:
         self._caught_up_replica: ReplicaState | None = None
         self._last_seen: dict[str, float] = {}
         self._unreferenced_since: dict[tuple[BlobCid, Hold], float] = {}
-        self._previously_referenced: set[BlobCid] = set()
+        self._references = BlobReferences(store)
+        self._store_identity: object = None
+        self._named: dict[BlobCid, set[Hold]] = {}
+        self._replaced: set[BlobCid] = set()  # no longer named, and not yet considered for release
+        self._needed: list[BlobCid] = []  # the named blobs that this node must hold
         self._committed: set[tuple[BlobCid, Hold]] = set()  # seen named, with no write under way since
         self._scanned_state: object = None
         self._quiet_until = 0.0
@@ -176,10 +180,14 @@ class ReferencedBlobs:
 
         With `limited`, raise `LimitError` if the blob would exceed its owner's storage limit.
         """
-        fetcher = await self._blobs.ensure_open()
-        limit = self._blobs.rights_of(hold.owner).limit if limited else None
         self._unreferenced_since.pop((cid, hold), None)  # a new value is about to name it
         self._committed.discard((cid, hold))
+        self._replaced.discard(cid)
+        await self._fetch(cid, hold, self._blobs.rights_of(hold.owner).limit if limited else None)
+        self._quiet_until = 0.0
+
+    async def _fetch(self, cid: BlobCid, hold: Hold, limit: int | None = None) -> None:
+        fetcher = await self._blobs.ensure_open()
         await fetcher.fetch(
             cid, pin=partial(fetcher.store.add_hold_within_limit, hold=hold, limit=limit), private=True
         )
@@ -248,7 +256,7 @@ class ReferencedBlobs:
 
     async def _replicate_periodically(self) -> None:
         while True:
-            seconds = max(SCAN_INTERVAL_SECONDS, SCAN_SECONDS_PER_BLOB * len(self._previously_referenced))
+            seconds = max(SCAN_INTERVAL_SECONDS, SCAN_SECONDS_PER_BLOB * len(self._named))
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(seconds):
                     await self._scan_requested.wait()
@@ -267,82 +275,80 @@ class ReferencedBlobs:
         self._last_seen = {
             peer: at for peer, at in self._last_seen.items() if now - at < NODE_LOST_AFTER_SECONDS
         }
-        revision, own = (await self._store.get(()))[1], copies[self._neighbours.me]
-        state = revision, own, tuple(await self._store.voters()), set(self._last_seen)
-        if state == self._scanned_state and now < self._quiet_until:
-            return
-        named = await self._referenced_blobs()
-        quiet_until = now + QUIET_SECONDS_PER_BLOB * (len(named) - MAX_CHECKS_PER_SCAN)
-        voters, mine = await self._store.voters(), set()
-        for cid in named:
+        me = self._neighbours.me
+        identity = copies[me], {copy.store for copy in copies.values()}, self._store.own.divergences
+        if identity != self._store_identity:
+            self._store_identity = identity
+            self._references.invalidate()
+        voters = await self._store.voters()
+        await self._references.update(exact=me in voters and self._caught_up_replica != copies[me])
+        store = (await self._blobs.ensure_open()).store
+        state = self._references.generation, identity, voters, set(self._last_seen)
+        missing: list[BlobCid] = []
+        if state != self._scanned_state or now >= self._quiet_until:
+            self._quiet_until = now + MAX_QUIET_SECONDS
+            held = await asyncio.to_thread(_blobs_held_by_store_values, store)
+            missing = self._compare(held, me, voters, now)
+            self._scanned_state = state
+        sample = random.sample(self._needed, min(len(self._needed), MAX_CHECKS_PER_SCAN))
+        await self._fetch_all(dict.fromkeys([*missing, *self._failed, *sample]))
+        if me in voters:
+            self._caught_up_replica = copies[me]
+        await self._release_unreferenced(store, now)
+        await self._references.delete_outdated_records()
+
+    def _compare(
+        self, held: set[tuple[BlobCid, Hold]], me: str, voters: Sequence[str | None], now: float
+    ) -> list[BlobCid]:
+        """Compare this node's holds with the references. Return the blobs that lack a hold."""
+
+        def is_mine(cid: BlobCid) -> bool:
             candidates, wanted = _replica_candidates(cid, self._last_seen, voters)
-            if self._neighbours.me in candidates[:wanted]:
-                mine.add(cid)
-        fetcher = await self._blobs.ensure_open()
-        held = await asyncio.to_thread(_blobs_held_by_store_values, fetcher.store)
+            return me in candidates[:wanted]
+
+        named = self._references.by_blob()
+        self._replaced = {cid for cid in (*self._replaced, *self._named) if cid not in named}
+        self._named = named
         # A copy that is here already needs all its holds too, or an earlier version's pin stays unclaimed.
-        needed = mine | {cid for cid, _ in held}
-        failed_before, self._failed = self._failed, set()
-        checked = (failed_before & mine).union(random.sample(list(mine), min(len(mine), MAX_CHECKS_PER_SCAN)))
-        for cid in filter(needed.__contains__, named):  # in key order, which does not depend on hashes
+        here = {cid for cid, _ in held}
+        self._needed = [cid for cid in named if cid in here or is_mine(cid)]
+        self._failed.intersection_update(self._needed)
+        wanted = {(cid, hold) for cid in self._needed for hold in named[cid]}
+        self._committed = (self._committed & held) | wanted
+        self._unreferenced_since = {each: self._unreferenced_since.get(each, now) for each in held - wanted}
+        missing = {cid for cid, _ in wanted - held}
+        return [cid for cid in self._needed if cid in missing]
+
+    async def _fetch_all(self, cids: Iterable[BlobCid]) -> None:
+        for cid in cids:
             try:
-                for hold in named[cid]:
-                    if cid in checked or (cid, hold) not in held:
-                        await self.fetch_and_hold(cid, hold)
+                for hold in self._named[cid]:
+                    await self._fetch(cid, hold)
             except (WetwareError, OSError) as error:
-                if cid in failed_before:  # otherwise its value may just have been replaced during this scan
+                if cid in self._failed:  # otherwise its value may just have been replaced during this scan
                     log.warning("this node could not fetch the referenced blob %s: %s", cid, error)
                 self._failed.add(cid)
-                quiet_until = now
-        self._committed = {
-            (cid, hold) for cid, hold in held if (cid, hold) in self._committed or hold in named.get(cid, ())
-        }
-        if self._neighbours.me in voters:
-            self._caught_up_replica = copies[self._neighbours.me]
-        unnamed = [(cid, hold) for cid, hold in held if hold not in named.get(cid, ())]
-        self._unreferenced_since = {each: self._unreferenced_since.get(each, now) for each in unnamed}
+            else:
+                self._failed.discard(cid)
+
+    async def _release_unreferenced(self, store: BlobStore, now: float) -> None:
+        due = []
         for (cid, hold), since in list(self._unreferenced_since.items()):
-            # A replaced state of a function is never read again, and `fetch_and_hold` may just have pinned it
-            # again.
-            replaced = (
-                cid in self._previously_referenced
-                and cid not in named
-                and await _is_saved_session_blob(fetcher.store, cid)
-            )
-            delay = (
-                RELEASE_DELAY_SECONDS
-                if hold.owner and (cid, hold) in self._committed
-                else UNREFERENCED_RETENTION_SECONDS
-            )
-            if (replaced or now - since >= min(delay, UNREFERENCED_RETENTION_SECONDS)) and (
-                cid,
-                hold,
-            ) in self._unreferenced_since:
-                release = fetcher.store.discard if hold.private and hold.owner else fetcher.store.release
-                await asyncio.to_thread(release, cid, hold.__eq__)
-        self._previously_referenced = set(named)
-        self._scanned_state, self._quiet_until = state, quiet_until
-
-    async def _referenced_blobs(self) -> dict[BlobCid, set[Hold]]:
-        """Return the blobs that stored values reference, with their owners' `Hold` records.
-
-        Outdated reference records are deleted along the way.
-        """
-        named: dict[BlobCid, set[Hold]] = {}
-        after, more = "", True
-        while more:
-            records, more, _ = await self._store.page(RECORD_PREFIX, after, 100)
-            keys = [record.key.removeprefix(RECORD_PREFIX) for record in records]
-            versions = {item.key: item.version for item in (await self._store.get(keys))[0]}
-            for record, key in zip(records, keys, strict=True):
-                after = record.key
-                if versions.get(key) == record.version:
-                    for cid, hold in parse_holds(key, record.value):
-                        named.setdefault(cid, set()).add(hold)
-                else:
-                    gone = Transaction({record.key: record.version}, {}, (record.key,))
-                    await self._store.commit(gone)
-        return named
+            delay = UNREFERENCED_RETENTION_SECONDS
+            if hold.owner and (cid, hold) in self._committed:
+                delay = min(delay, RELEASE_DELAY_SECONDS)
+            # A replaced state of a function is never read again, and a scan may just have pinned it again.
+            if now - since >= delay or (cid in self._replaced and await _is_saved_session_blob(store, cid)):
+                due.append((cid, hold))
+        if due:
+            await self._references.update(exact=True)
+            named = self._references.by_blob()
+            for cid, hold in due:
+                if (cid, hold) in self._unreferenced_since and hold not in named.get(cid, ()):
+                    release = store.discard if hold.private and hold.owner else store.release
+                    await asyncio.to_thread(release, cid, hold.__eq__)
+                    self._unreferenced_since.pop((cid, hold), None)
+        self._replaced.clear()
 
 
 def _replica_candidates(

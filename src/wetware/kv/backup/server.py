@@ -25,12 +25,12 @@ from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.backup.chunks import decode_chunk, encode_chunks
 from wetware.kv.backup.targets import EmbeddedRestore
 from wetware.kv.blob_owners import parse_holds
+from wetware.kv.blob_references import RECORD_PREFIX
 from wetware.kv.core.group import TwoStoresError
 from wetware.kv.core.transaction import MAX_PAGE_ITEMS
 from wetware.kv.embedded import EmbeddedEngine
 from wetware.kv.etcd import EtcdEngine
 from wetware.kv.etcd.restore import EtcdRestore
-from wetware.kv.named_blobs import RECORD_PREFIX
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.schema.backup_capnp import Backups, Backups_Server, Restore_Server, Snapshot_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
