@@ -71,7 +71,8 @@ class Member:
         self.endpoint = endpoint
         self._address = address
         self._grpc, self._rpc = import_etcd_libraries()
-        self._token = ""
+        self._token = ""  # stays empty while etcd has authentication disabled
+        self._login_count = 0
         self._login_lock = asyncio.Lock()
         self.open()
 
@@ -105,22 +106,24 @@ class Member:
             BrokenError: the member is unavailable.
             WetwareError: etcd rejected the request or the login.
         """
-        logins, stale = 0, ""
+        logins, stale = 0, 0
         while True:
-            if self._address.user is not None and self._token == stale:
+            if self._address.user is not None and self._login_count == stale:
                 await self._log_in(stale, *self._address.user)
-            stale = self._token
+            stale, had_token = self._login_count, bool(self._token)
             try:
                 return await request(self)
             except self._grpc.aio.AioRpcError as error:
                 expired = any(text in (error.details() or "") for text in _EXPIRED_LOGIN_MESSAGES)
+                # Once authentication is enabled, etcd takes a client certificate's name as the user.
+                expired |= not had_token and error.code().name == "PERMISSION_DENIED"
                 logins += 1
                 if not expired or self._address.user is None or logins > MAX_LOGINS_PER_CALL:
                     raise _translate_error(error) from None
 
-    async def _log_in(self, stale: str, name: str, password: str) -> None:
+    async def _log_in(self, stale: int, name: str, password: str) -> None:
         async with self._login_lock:  # hashing a password takes etcd 0.1 s: do it once for all callers
-            if self._token != stale:
+            if self._login_count != stale:
                 return
             request = self._rpc.AuthenticateRequest(name=name, password=password)
             try:
@@ -128,9 +131,12 @@ class Member:
             except self._grpc.aio.AioRpcError as error:
                 if error.code().name in _UNAVAILABLE_CODES:
                     raise NotSentError(error.details()) from None
-                raise LocalError(
-                    f"etcd at {self.endpoint} rejected the login of {name!r}: {error.details()}"
-                ) from None
+                if "authentication is not enabled" not in (error.details() or ""):
+                    raise LocalError(
+                        f"etcd at {self.endpoint} rejected the login of {name!r}: {error.details()}"
+                    ) from None
+                self._token = ""
+            self._login_count += 1
 
 
 def _translate_error(error: Any) -> WetwareError:
