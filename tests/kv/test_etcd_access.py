@@ -8,7 +8,8 @@ from etcd_server import HAS_ETCD, etcd_server
 
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.kv import Store
-from wetware.kv.core.transaction import CompactedError
+from wetware.kv.core.lease_times import etcd_renewal_interval
+from wetware.kv.core.transaction import CompactedError, Lease
 from wetware.kv.etcd.compaction import Compactor
 from wetware.kv.server import StoreService
 
@@ -67,7 +68,7 @@ async def test_etcd_store_is_usable_with_a_client_certificate_and_a_password(gua
         async with store.lease(1) as lease:
             version = await store.put("a", "1", lease=lease)
             assert await asyncio.wait_for(first, 10) == ([("a", b"1", version)], version)
-            await asyncio.sleep(1.5)  # long enough to need a renewal
+            await asyncio.sleep(2.6)  # long enough to need a renewal
             assert (await store.get("a")).version == version
         gone, _ = await asyncio.wait_for(watching.events("a", version), 10)
         assert gone[0][:2] == ("a", None)
@@ -76,8 +77,33 @@ async def test_etcd_store_is_usable_with_a_client_certificate_and_a_password(gua
         await watching.close()
 
 
+@pytest.mark.parametrize("has_certificate", [False, True])
+async def test_password_works_before_and_after_authentication_is_enabled(guarded, tmp_path, has_certificate):
+    async with etcd_server(tmp_path / "plain") as plain:
+        port, files = guarded if has_certificate else (plain, "")
+        engine = engine_at(f"etcd://ada:secret@127.0.0.1:{port}{files}")
+        try:
+            store = Store(StoreService(lambda: engine).handle())
+            before = await store.put("a", "1")
+            await enable_login(engine, "ada", "secret")
+            after = await store.put("a", "2")
+            assert (await store.changes("a", before))[0] == [("a", b"2", after)]
+        finally:
+            await engine.close()
+
+
+async def test_lease_has_its_seconds_left_when_its_renewal_is_due(etcd):
+    for seconds in (1, 6, 10.5, 120):
+        request = etcd.keys.rpc.LeaseTimeToLiveRequest(ID=await etcd.grant_lease(Lease(seconds)))
+        granted = (await etcd.keys.connection.current.leases.LeaseTimeToLive(request)).grantedTTL
+        assert seconds + etcd_renewal_interval(seconds) <= granted <= seconds + 5
+
+
 async def test_wrong_password_and_tls_settings_are_reported(guarded, tmp_path):
     port, files = guarded
+    root = engine_at(f"etcd://127.0.0.1:{port}{files}")
+    await enable_login(root, "ada", "secret")
+    await root.close()
     wrong = engine_at(f"etcd://ada:wrong@127.0.0.1:{port}{files}")
     with pytest.raises(LocalError, match="rejected the login of 'ada'"):
         await wrong.get(["a"])

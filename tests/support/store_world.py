@@ -198,6 +198,24 @@ class Host:
             self.links[peer] = Wire(self.world, self, other)
         return self.links[peer]
 
+    @property
+    def liveness(self):
+        return self
+
+    async def _running_start(self, peer):
+        """Dial a host, and return the boot id of its node; 0 if the connection is refused."""
+        other = self.world.named[peer]
+        if self.frozen or other.frozen or not self.world.open(self, other):
+            await asyncio.Event().wait()
+        await asyncio.sleep(self.world.delay())
+        return other.starts if other.up else 0
+
+    async def is_running(self, peer, start):
+        return await self._running_start(peer) == start
+
+    async def has_exited(self, peer, start):
+        return await self._running_start(peer) != start
+
     def cut(self, peer):
         if (link := self.links.pop(peer, None)) is not None:
             link.cut()

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp.hooks import Hook
     from wetware.cluster.keys.identity import PeerId
+    from wetware.cluster.net.liveness import Liveness
     from wetware.cluster.net.peers import Peers
 
 __all__ = ["PEERING_GRANT", "ClusterPeers"]
@@ -36,6 +37,11 @@ class ClusterPeers:
         self.me = me
         self._peers = peers
         self._members = members
+
+    @property
+    def liveness(self) -> Liveness:
+        """Finds out whether a node that does not respond has exited."""
+        return self._peers.liveness
 
     def peer_ids(self) -> list[PeerId]:
         """Return the ids of the other nodes."""

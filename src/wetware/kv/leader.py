@@ -3,10 +3,7 @@
 Invariants:
 
 1. Each step is a log entry, so a deposed leader that does not know it yet changes nothing.
-2. A lease lasts as long as its home, the node that serves its holder. The leader keeps a call open at each
-   home, which returns when the home stops. A home that drops the connection and refuses a new one has died.
-   The leases of an unreachable home last for their `seconds`.
-3. A new leader restarts those timers, because it does not know when the home was last reachable.
+2. Only the leader ends the leases of other nodes (`lease_expiry.py`).
 
 Tests: `tests/kv/test_cluster_store.py`.
 """
@@ -16,27 +13,24 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.errors import WetwareError
 from wetware.kv.core import group
 from wetware.kv.core.group import ReplicaState, next_change
 from wetware.kv.core.reserve import ReserveSupport, eligible_replicas
+from wetware.kv.lease_expiry import Homes, LeaseExpiry
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from wetware.kv.core.history import HistoryByMember
     from wetware.kv.embedded import EmbeddedEngine
-    from wetware.schema.store_capnp import Member
 
 __all__ = ["Leader", "Neighbours"]
 
 _POLL_INTERVAL_SECONDS: Final = 0.5
 """The interval between checks of the membership and the leases."""
-_CONNECTION_REFUSED_SECONDS: Final = 0.5
-"""A connection attempt that fails within this time counts as refused, meaning that the node has died."""
 REPLACE_MEMBER_AFTER_SECONDS: Final = 5.0
 """How long a member must be unreachable before a newly joined node may replace it."""
 _FAILURE_DETECTION_SECONDS: Final = 15.0
@@ -46,7 +40,7 @@ _JOIN_BACKOFF_SECONDS: Final = 3.0
 log: Final = logging.getLogger("wetware.store")
 
 
-class Neighbours(Protocol):
+class Neighbours(Homes, Protocol):
     """The other nodes of the cluster."""
 
     def replicas(self) -> Mapping[str, ReplicaState]:
@@ -60,12 +54,6 @@ class Neighbours(Protocol):
 
     def record_replica(self, peer: str, copy: ReplicaState) -> None:
         """Record that a node has a new replica, without waiting for the node's heartbeats to report it."""
-
-    async def member(self, peer: str) -> Member:
-        """Connect to another node's `Member`. Raises `BrokenError` if the node is unreachable."""
-
-    def was_reached(self, peer: str) -> bool:
-        """Return whether this node has ever connected to the `Member` capability of the given node."""
 
 
 class Leader:
@@ -93,34 +81,40 @@ class Leader:
         self._engine = engine
         self._neighbours = neighbours
         self._silent_since: dict[int, float] = {}
-        self._home_watchers: dict[str, asyncio.Task[None]] = {}
+        self._leases = LeaseExpiry(engine, neighbours)
 
     async def run(self) -> None:
         """Manage membership and leases whenever this member is the leader, until cancelled."""
+        async with asyncio.TaskGroup() as tasks:  # a change of membership can wait long for a frozen node
+            tasks.create_task(self._manage_leases())
+            await self._manage_membership()
+
+    async def _manage_leases(self) -> None:
         try:
             while True:
-                now = asyncio.get_running_loop().time()
-                self._arrival_times = {
-                    peer: self._arrival_times.get(peer, now) for peer in self._neighbours.replicas()
-                }
-                await self._open_reserve_if_needed()
                 if self._engine.node.member.is_leader():
-                    self._watch_lease_owners()
-                    try:
-                        await self._adjust_raft_membership()
-                    except WetwareError as error:
-                        log.info("cannot change the store's membership: %s", error)
+                    self._leases.update()
                 else:
-                    self._silent_since.clear()
-                    self._stop_watching_lease_owners()
+                    self._leases.stop()
                 await asyncio.sleep(_POLL_INTERVAL_SECONDS)
         finally:
-            self._stop_watching_lease_owners()
+            self._leases.stop()
 
-    def _stop_watching_lease_owners(self) -> None:
-        for task in self._home_watchers.values():
-            task.cancel()
-        self._home_watchers.clear()
+    async def _manage_membership(self) -> None:
+        while True:
+            now = asyncio.get_running_loop().time()
+            self._arrival_times = {
+                peer: self._arrival_times.get(peer, now) for peer in self._neighbours.replicas()
+            }
+            await self._open_reserve_if_needed()
+            if self._engine.node.member.is_leader():
+                try:
+                    await self._adjust_raft_membership()
+                except WetwareError as error:
+                    log.info("cannot change the store's membership: %s", error)
+            else:
+                self._silent_since.clear()
+            await asyncio.sleep(_POLL_INTERVAL_SECONDS)
 
     # --- membership
     def _members(self) -> set[int]:
@@ -187,45 +181,3 @@ class Leader:
             return False
         # Its heartbeat may be stale, so ask it.
         return (await (await self._neighbours.member(incarnations.peer)).copy()).member != member
-
-    # --- leases
-    def _watch_lease_owners(self) -> None:
-        homes = {lease.home for lease in self._engine.keyspace.leases.values()}
-        for home in homes - self._home_watchers.keys():
-            task = asyncio.create_task(self._revoke_leases_when_node_dies(home), name=f"leases of {home}")
-            self._home_watchers[home] = task
-            task.add_done_callback(partial(self._forget_lease_owner, home))
-
-    def _forget_lease_owner(self, home: str, _task: asyncio.Task[None]) -> None:
-        self._home_watchers.pop(home, None)
-
-    async def _revoke_leases_when_node_dies(self, home: str) -> None:
-        """Monitor a node whose clients hold leases, and revoke those leases if the node dies.
-
-        If the node is only unreachable, each lease ends when its time to live has passed.
-        """
-        loop = asyncio.get_running_loop()
-        peer, _, start = home.partition("/")
-        lost = loop.time()
-        while leases := {n: lease for n, lease in self._engine.keyspace.leases.items() if lease.home == home}:
-            started, reached = loop.time(), self._neighbours.was_reached(peer)
-            expired = list(leases)
-            try:
-                member = await self._neighbours.member(peer)
-            except WetwareError:
-                now = loop.time()
-                if (
-                    not reached or now - started >= _CONNECTION_REFUSED_SECONDS
-                ):  # the home may only be partitioned
-                    expired = [number for number, lease in leases.items() if now - lost >= lease.seconds]
-            else:
-                try:
-                    await member.alive(start=int(start or "0", 16))
-                except WetwareError:
-                    lost = loop.time()
-                    continue
-            if expired:
-                with contextlib.suppress(WetwareError):
-                    await self._engine.revoke_leases(expired)
-            else:
-                await asyncio.sleep(_CONNECTION_REFUSED_SECONDS)

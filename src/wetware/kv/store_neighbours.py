@@ -79,7 +79,6 @@ class StoreNeighbours:
         self.announce = announce
         self._joined = self._changed = asyncio.get_running_loop().time()
         self._known_peers: frozenset[str] = frozenset()
-        self._reached_peers: set[str] = set()
         self._reported_states: dict[str, tuple[ReplicaState, float]] = {}
         """Replica states from direct responses, with their time. They override heartbeats, which lag."""
 
@@ -210,13 +209,15 @@ class StoreNeighbours:
         known = next((record.beat.peer for record in self._records() if record.beat.peer.text == peer), None)
         if known is None:
             raise BrokenError(f"{peer} is not in this cluster")
-        member = (await (await self._peers.peering(known)).store()).member
-        self._reached_peers.add(peer)
-        return member
+        return (await (await self._peers.peering(known)).store()).member
 
-    def was_reached(self, peer: str) -> bool:
-        """See `leader.Neighbours`."""
-        return peer in self._reached_peers
+    async def is_running(self, peer: str, start: int) -> bool:
+        """See `lease_expiry.Homes`."""
+        return await self._peers.liveness.is_running(peer, start)
+
+    async def has_exited(self, peer: str, start: int) -> bool:
+        """See `lease_expiry.Homes`."""
+        return await self._peers.liveness.has_exited(peer, start)
 
     async def any_has_store(self) -> bool:
         """Return whether any other node has a store. This queries the nodes, because heartbeats can lag."""

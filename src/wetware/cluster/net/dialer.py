@@ -25,7 +25,14 @@ if TYPE_CHECKING:
     from wetware.cluster.net.addresses import Address
     from wetware.cluster.net.tls import Tls
 
-__all__ = ["STEP_TIMEOUT_SECONDS", "UnreachableError", "WrongPeerError", "diagnose_silent_address", "dial"]
+__all__ = [
+    "STEP_TIMEOUT_SECONDS",
+    "RefusedError",
+    "UnreachableError",
+    "WrongPeerError",
+    "diagnose_silent_address",
+    "dial",
+]
 
 STEP_TIMEOUT_SECONDS: Final = 5.0
 """The timeout in seconds for connecting, and again for the pre-TLS handshake."""
@@ -33,6 +40,10 @@ STEP_TIMEOUT_SECONDS: Final = 5.0
 
 class UnreachableError(BrokenError):
     """A node could not be reached; the message says what was tried."""
+
+
+class RefusedError(UnreachableError):
+    """Nothing listens at an address, or a firewall rejects connections to it."""
 
 
 class WrongPeerError(RemoteError):
@@ -68,7 +79,8 @@ async def dial(
     except TimeoutError:
         raise UnreachableError(f"{address} does not answer") from None
     except OSError as error:
-        raise UnreachableError(f"{address}: {_describe_os_error(error)}") from None
+        kind = RefusedError if isinstance(error, ConnectionRefusedError) else UnreachableError
+        raise kind(f"{address}: {_describe_os_error(error)}") from None
     transport = caller.transport
     assert transport is not None, "the connection stands"
     try:

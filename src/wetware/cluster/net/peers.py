@@ -33,6 +33,7 @@ from wetware.cluster.net.account_login import log_in
 from wetware.cluster.net.dial_pacer import DialPacer
 from wetware.cluster.net.dialer import UnreachableError, WrongPeerError, dial
 from wetware.cluster.net.happy_eyeballs import race
+from wetware.cluster.net.liveness import Liveness
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, WetwareError
 
 if TYPE_CHECKING:
@@ -74,6 +75,7 @@ class Peers:
 
     Attributes:
         ring: the keys of the cluster.
+        liveness: finds out whether a node that does not respond has exited.
         connected: called with each new connection to a node, and the connection's name.
         admitted: called with each new connection, and whether its peer is a node rather than a client.
     """
@@ -100,6 +102,7 @@ class Peers:
         self._outgoing_connections: weakref.WeakSet[Connection] = weakref.WeakSet()
         self._dials: dict[PeerId, asyncio.Task[Session]] = {}
         self._pacer = DialPacer()
+        self.liveness = Liveness(self._dial_probe)
         self._lost_callbacks: dict[int, Callable[[PeerId, str], None]] = {}
         self._closed = False
         self.connected: Callable[[PeerId, bytes, Connection], None] = lambda *_: None
@@ -167,6 +170,8 @@ class Peers:
             connection, session = found
             if not connection.is_closed:
                 self._sessions[peer] = found
+                if instance := self._connections.get(peer, {}).get(connection):
+                    self.liveness.on_connected(peer, instance, self._membership.addresses(peer))
                 return session
             tried.append(f"{peer} closed the connection after the login")
         if denied:
@@ -197,6 +202,10 @@ class Peers:
         except BaseException:
             self._close_later_if_idle(connection)
             raise
+
+    async def _dial_probe(self, peer: PeerId, address: Address) -> TlsConnection:
+        # Without an instance id, the other node does not use this connection for its own calls.
+        return await dial(address, self._tls, self.ring, self._ns, expected=peer)
 
     def _discard_late_session(self, connection: Connection, _session: Session) -> None:
         """Discard a session from a connection attempt that finished after another attempt had succeeded.
@@ -245,6 +254,7 @@ class Peers:
         connection.link.closed.add_done_callback(lambda _: self._on_connection_closed(peer, connection))
         self.admitted(peer, connection, bool(secured.peer.instance))
         if secured.peer.instance:  # a client has none
+            self.liveness.on_connected(peer, secured.peer.instance, self._membership.addresses(peer))
             self.connected(peer, secured.name, connection)
         return connection
 
@@ -266,7 +276,9 @@ class Peers:
         connections = self._connections.get(peer)
         if connections is None or connection not in connections:
             return  # aborted by this side, and already reported
-        del connections[connection]
+        instance = connections.pop(connection)
+        if instance not in connections.values():
+            self.liveness.on_disconnected(peer, instance)
         if self._sessions.get(peer, (None, None))[0] is connection:
             del self._sessions[peer]
         if not connections:
@@ -280,7 +292,8 @@ class Peers:
             # The node still has to report its processes' exits, and then closes the connections itself.
             self._sessions.pop(event.peer, None)
             loop = asyncio.get_running_loop()
-            for connection in self._connections.pop(event.peer, {}):
+            for connection, instance in self._connections.pop(event.peer, {}).items():
+                self.liveness.on_disconnected(event.peer, instance)
                 loop.call_later(LEAVE_GRACE_SECONDS, connection.kill, "the node has left")
             self._notify_peer_lost(event.peer, "the node has left")
         elif isinstance(event, Left):

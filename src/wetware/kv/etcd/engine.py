@@ -14,11 +14,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-import math
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LimitError, RemoteError, WetwareError
+from wetware.kv.core.lease_times import etcd_renewal_interval, etcd_time_to_live
 from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION_KEYS, Committed
 from wetware.kv.etcd.compaction import Compactor
 from wetware.kv.etcd.keyspace import EtcdKeyspace
@@ -193,7 +193,7 @@ class EtcdEngine:
         while True:
             response, numbering = await self.keys.run([self.keys.put(LEASE_COUNTER_KEY, b"")])
             number: int = response.header.revision + numbering.offset
-            request = self.keys.rpc.LeaseGrantRequest(TTL=math.ceil(lease.seconds), ID=number)
+            request = self.keys.rpc.LeaseGrantRequest(TTL=etcd_time_to_live(lease.seconds), ID=number)
             with contextlib.suppress(LeaseExistsError):  # from a retried request, or of another namespace
                 await self.keys.connection.call(partial(_call_lease_method, "LeaseGrant", request))
                 break
@@ -204,7 +204,7 @@ class EtcdEngine:
 
     async def _renew_lease(self, number: int, seconds: float) -> None:
         request = self.keys.rpc.LeaseKeepAliveRequest(ID=number)
-        pause = seconds / 3
+        pause = interval = etcd_renewal_interval(seconds)
         while True:
             await asyncio.sleep(pause)
             try:
@@ -216,7 +216,7 @@ class EtcdEngine:
                 log.warning("lease %d expired in etcd before this node could renew it", number)
                 self._renewal_tasks.pop(number, None)
                 return
-            pause = RENEW_RETRY_SECONDS if remaining is None else seconds / 3
+            pause = RENEW_RETRY_SECONDS if remaining is None else interval
 
     async def revoke_leases(self, leases: Iterable[int]) -> None:
         """See `Engine.revoke_leases`."""
