@@ -46,7 +46,10 @@ async def copy_function(node, records, name):
 
 
 async def measure(folder, number):
-    async with wetware.Node(data=folder) as node, wetware.Cluster(node, ns="idle-functions-benchmark"):
+    async with (
+        wetware.Node(data=folder) as node,
+        wetware.Cluster(node, ns="idle-functions-benchmark", listen="127.0.0.1:0", multicast=False),
+    ):
         await node.store.put("created", "yes")
         await report_idle_cost(node)
         await node.functions.start(waiting, name="original")
