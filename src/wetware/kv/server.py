@@ -16,7 +16,6 @@ Tests: `tests/kv/test_server.py` and `test_store_usage.py`.
 from __future__ import annotations
 
 import asyncio
-import math
 import weakref
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, NoReturn, TypeVar
@@ -26,6 +25,7 @@ from wetware.base.quota import AccountQuotas, Quota
 from wetware.capnp.hooks import LATER
 from wetware.cluster.core.policy import tenant_prefix
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, RemoteError, WetwareError
+from wetware.kv.client import lease_seconds
 from wetware.kv.core.transaction import MAX_KEY_BYTES, MAX_PAGE_ITEMS, CompactedError, Lease
 from wetware.kv.embedded import decode_commit_result
 from wetware.kv.transaction_reader import read_transaction
@@ -64,8 +64,6 @@ _RESERVED_KEY_MESSAGE: Final = (
 )
 MAX_RESPONSE_BYTES: Final = 32 << 20
 """The maximum total size of the values in one response."""
-MIN_LEASE_SECONDS: Final = 1.0
-MAX_LEASE_SECONDS: Final = 86_400.0
 
 _QUORUM_CHECK_SECONDS: Final = 0.5
 """How long a write waits before the node checks whether the store still has a quorum."""
@@ -453,12 +451,7 @@ class StoreHandle(Store_Server):
         return fields | {"found": self._item_fields(outcome.found)} if outcome.found else fields
 
     async def lease(self, *, seconds: float, context: Any) -> Any:
-        if not MIN_LEASE_SECONDS <= seconds <= MAX_LEASE_SECONDS or math.isnan(seconds):
-            raise LimitError(
-                f"invalid lease duration {seconds:g}: use {MIN_LEASE_SECONDS:g} to "
-                f"{MAX_LEASE_SECONDS:g} seconds",
-                limit="seconds of a lease",
-            )
+        seconds = lease_seconds(seconds)
         engine, holder = self._engine(()), self.holder
         holder.quota.acquire(_LEASE_QUOTA)
         try:
