@@ -86,3 +86,6 @@ def test_stopping_a_node_lets_its_running_job_finish(fleet):
     assert (shown["state"], shown["value"], len(shown["attempts"])) == ("done", 3, 1)
     assert (fleet.folder / "out").read_text() == "ada"
     assert b"killed" in fleet.ww("job", "show", "q", "bob", code=0).stdout
+    assert b"already done" in fleet.ww("job", "cancel", "q", "ada", code=127).stderr
+    assert b"'ada' is done" in fleet.ww("job", "retry", "q", "ada", code=0).stderr
+    assert job("logs", "q", "ada", "--attempt", "1")["reason"]["text"] == "exited with code 0"

@@ -5,6 +5,8 @@ import asyncio
 import pytest
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
+from wetware.accounts.work_session import WorkSession
+from wetware.capnp.rpc.exceptions import CallError
 from wetware.cluster.core.policy import AccountLimits
 from wetware.errors import LimitError, RemoteError
 from wetware.host.direct_start import can_start_directly, start_directly
@@ -12,6 +14,7 @@ from wetware.host.executor_capability import ExecutorFacade
 from wetware.process.reasons import Killed, Limit
 from wetware.wasm.limits import Limits
 from wetware.work.core.records import QueueConfig
+from wetware.work.extension import WorkExtension
 
 EMPTY = b'(module (memory (export "memory") 1) (func (export "_start")))'
 RUN = {"stdin": b"", "stdout": "pipe", "stderr": "pipe"}
@@ -108,3 +111,15 @@ async def test_process_started_without_an_rpc_request_is_still_subject_to_accoun
         monkeypatch.setattr(guests.loader, "load", revoking)
         with pytest.raises(RemoteError, match="no longer welcome"):
             await start_directly(executor, SLEEPER, RUN)
+
+
+async def test_direct_start_raises_the_same_errors_as_a_request(tmp_path):
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        [work] = [each for each in cluster.nodes[0].guests.extensions if isinstance(each, WorkExtension)]
+        session = WorkSession(work.accounts, str(cluster.keys["ada"].peer))
+        for program, spec in ((EMPTY, {"limits": Limits(memory="2GiB")}), (b"\0asm broken", {})):
+            with pytest.raises(CallError) as direct:
+                await session.spawn_run(program, **RUN, **spec)
+            with pytest.raises(CallError) as requested:
+                await session.spawn(program, **RUN, **spec)
+            assert repr(direct.value) == repr(requested.value)

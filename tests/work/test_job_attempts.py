@@ -10,7 +10,8 @@ from test_job_rules import simulate, simulated, states
 
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.cli.work.job_logs import follow_output
-from wetware.errors import LocalError, RemoteError
+from wetware.errors import LimitError, LocalError, RemoteError
+from wetware.kv.client import Store
 from wetware.process.reasons import Exited, Killed, Shutdown
 from wetware.sandbox.result import Result
 from wetware.work.core.job_logs import MAX_LOG_BYTES, JobOutput, encode_logs, read_logs
@@ -244,3 +245,16 @@ async def test_deadlock_by_the_capacity_of_the_node_is_reported(world):
     await (await parents_of(world, children)).add({"a": None})
     await asyncio.sleep(15)
     assert CAPACITY_DEADLOCK in [each.reason for each in await children.waiting()]
+
+
+@simulated
+async def test_job_is_cancelled_even_if_its_output_does_not_fit(world):
+    def admit(puts, _deletes=()):
+        if sum(map(len, puts.values())) > 600:
+            raise LimitError("over the quota")
+
+    jobs = await printing_queue(world, 500)
+    world.node()
+    await asyncio.sleep(150)
+    jobs._access._work = Store(world.service.internal_handle("work/ada/", None, admit))
+    assert (await jobs.cancel("a"), (await jobs.result("a")).stdout) == (1, "")

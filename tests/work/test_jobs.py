@@ -193,3 +193,19 @@ async def test_output_of_a_running_job_can_be_read_and_survives_cancelling(jobs)
 async def test_schedule_on_a_queue_without_a_program_warns(jobs, caplog):
     await jobs.schedule("nightly", cron="@daily")
     assert "has no program" in caplog.text
+
+
+async def test_job_waits_while_another_one_uses_its_volume(tmp_path):
+    (tmp_path / "out").mkdir()
+    where = {"runtime": RuntimeDirectory(tmp_path / "run"), "volumes": {"out": tmp_path / "out"}}
+    async with asyncio.timeout(CAP), Node(data=tmp_path / "data") as node, Cluster(node, ns="jobs", **where):
+        jobs = await node.jobs("q")
+        await jobs.use(
+            "import os, time\nwhile not os.listdir('/out'): time.sleep(0.05)", dirs={"/out": "out"}
+        )
+        await jobs.add(["a", "b"])
+        while not (waiting := await jobs.waiting()):  # noqa: ASYNC110 - there is no event for it
+            await asyncio.sleep(0.05)
+        assert "in use by process" in waiting[0].reason
+        (tmp_path / "out" / "go").touch()
+        assert [(done.ok, done.begun) async for done in jobs.results()] == [(True, 1)] * 2

@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Any, Final, Unpack
 
 from wetware.base import plain_data
 from wetware.base.renamed import renamed_keywords
-from wetware.errors import LocalError, WetwareError
+from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.process.reasons import Killed
@@ -424,13 +424,21 @@ class Jobs(PausableQueue, JobOutputs):
         return sum([await self._cancel(key) for key in distinct_keys(keys)])
 
     async def _cancel(self, key: str) -> bool:
+        try:
+            return await self._write_cancellation(key, with_output=True)
+        except LimitError:  # the output does not fit into the quota or the store
+            return await self._write_cancellation(key, with_output=False)
+
+    async def _write_cancellation(self, key: str, *, with_output: bool) -> bool:
         while item := (
             found := await self._get(
                 f"{JOB_PREFIX}{key}", f"{ATTEMPT_HISTORY_PREFIX}{key}", QUEUE_CONFIG_KEY, PROGRAM_KEY
             )
         ).get(f"{JOB_PREFIX}{key}"):
             job = Job.read(item.value)
-            output = await self._output_before_cancelling(key, job, item.version)
+            output = JobOutput(0, 0.0)
+            if with_output:
+                output = await self._output_before_cancelling(key, job, item.version)
             attempts = [
                 [*each[:3], each.ended or time.time(), each.error or "cancelled"]
                 for each in read_attempts(found.get(f"{ATTEMPT_HISTORY_PREFIX}{key}"))[: job.begun]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import re
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
@@ -114,8 +115,9 @@ class QueueRecords:
 
     def warn(self, reason: str) -> None:
         """Log why this queue's work cannot start. Each reason is logged once, and an empty one is ignored."""
-        if reason and reason not in self._warned:
-            self._warned.add(reason)
+        kind = re.sub(r"\b\d+\b", "", reason)  # a pid or an amount changes from job to job
+        if reason and kind not in self._warned:
+            self._warned.add(kind)
             _log.warning("work in the queue %r has to wait or run elsewhere: %s", self.name, reason)
 
     async def result(self, key: str) -> JobResult | None:

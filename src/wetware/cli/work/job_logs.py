@@ -92,7 +92,8 @@ async def follow_output(jobs: Jobs, state: JobState, attempt: int | None) -> Non
         stdout, stderr = _Follower(sys.stdout.buffer), _Follower(sys.stderr.buffer)
         while True:
             state = await existing_state(jobs, state.key)  # first, so that the last output is not missed
-            if state.begun >= number and (output := await jobs.output(state.key, attempt=number)):
+            is_due = state.begun >= number or state.reason is not None  # raises if it never came
+            if is_due and (output := await jobs.output(state.key, attempt=number)):
                 stdout.show(output.stdout_bytes, output.stdout_omitted)
                 stderr.show(output.stderr_bytes, output.stderr_omitted)
             if state.reason is not None or state.begun - (state.state == "running") >= number:
