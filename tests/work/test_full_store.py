@@ -110,6 +110,21 @@ def test_backlog_that_filled_the_store_drains_despite_failing_nodes_and_a_greedy
     virtual_time.run(history())
 
 
+def test_queue_and_schedule_can_be_paused_and_resumed_in_a_full_store(monkeypatch):
+    async def history():
+        cluster = Simulation(monkeypatch)
+        await cluster.jobs.use("item")
+        await cluster.jobs.schedule("tick", every=10)
+        await cluster.fill()
+        for schedule in (None, "tick"):
+            assert await cluster.jobs.pause(schedule=schedule)
+        monkeypatch.setattr(keyspace, "MAX_STORE_BYTES", LIMIT // 2)  # the reserve is used up too
+        for schedule in (None, "tick"):
+            assert await cluster.jobs.resume(schedule=schedule)
+
+    virtual_time.run(history())
+
+
 def test_jobs_wait_with_a_reason_while_retained_results_fill_the_reserve(monkeypatch):
     async def history():
         cluster = Simulation(monkeypatch)

@@ -1,4 +1,4 @@
-"""Recognises the writes with which an account answers or cancels its unfinished work. No I/O.
+"""Recognises the writes with which an account answers, cancels or pauses its unfinished work. No I/O.
 
 Without them, a function that waits for an answer could not finish in a full store. An account can put
 anything into these records, so they get `Space.SIGNAL`, which ends below the space that nodes need.
@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.kv.core.transaction import Space
 from wetware.work.core import functions, records
 from wetware.work.core.records import RecordKey
+from wetware.work.core.timetable import SCHEDULE_PREFIX
 
 if TYPE_CHECKING:
     from wetware.kv.core.transaction import Transaction
@@ -20,6 +21,9 @@ if TYPE_CHECKING:
 __all__ = ["with_signal_space"]
 
 _SIGNAL_KINDS: Final = {
+    records.QUEUE_CONFIG_KEY: (records.PROGRAM_KEY,),
+    records.PROGRAM_KEY: (records.PROGRAM_KEY,),
+    SCHEDULE_PREFIX: (SCHEDULE_PREFIX,),
     records.JOB_PREFIX: (records.DONE_PREFIX, records.ATTEMPT_HISTORY_PREFIX, records.EXPIRY_PREFIX),
     functions.FUNCTION_PREFIX: (
         functions.ANSWER_PREFIX,
@@ -28,11 +32,11 @@ _SIGNAL_KINDS: Final = {
         functions.RESULT_PREFIX,
     ),
 }
-"""The kinds of records that answer or cancel a task, by the kind of the task."""
+"""The kinds of records that answer, cancel or pause a task or a queue, by the kind of its own record."""
 
 
 def with_signal_space(root: str, wanted: Transaction) -> Transaction:
-    """Give `Space.SIGNAL` to a transaction that requires a task to exist, and only answers or cancels it.
+    """Give `Space.SIGNAL` to a transaction that requires a task to exist, and only sends it such a signal.
 
     `root` precedes every key.
     """
