@@ -121,7 +121,7 @@ async def history(seed, monkeypatch):
     service.home = "ada/1"
     jobs = Jobs(NodeAccess(service, None), "q")
     limits = {"group_concurrency": concurrency, "group_rate": interval and 1 / interval}
-    await _until_done(jobs.use, "item", max_attempts=50, concurrency=chance.choice([None, 5]), **limits)
+    await _until_done(jobs.use, "item", max_attempts=50, concurrency=5 if seed % 4 == 2 else None, **limits)
     await _until_done(jobs.schedule, "beat", every=1, group="b")
     keys = {str(number): chance.choice("aaabcd") for number in range(JOBS)}
     await _until_done(jobs.add, list(keys), group=keys)
