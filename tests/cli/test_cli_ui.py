@@ -113,6 +113,17 @@ async def post(page, **fields):
     return await ask(page, "/act", method="POST", body=body, headers=[GIVEN, ("origin", page)])
 
 
+async def test_ended_function_shows_its_arguments_and_history_and_can_be_restarted(page, client):
+    await client.functions.start("def f(order): pass", 4711, name="f", dirs={"/data": "missing"})
+    await client.functions.cancel("f")
+    await client.functions.wait("f")
+    view = (await ask(page, "/detail?kind=function&name=f"))[1]
+    assert (view["item"], view["can_retry"], "not registered" in view["code"]) == ("[4711]", False, True)
+    assert "it was cancelled" in str(await post(page, what="retry", kind="function", name="f"))
+    assert await post(page, what="restart", kind="function", name="f") == (200, {})
+    assert (await ask(page, "/detail?kind=function&name=f"))[1]["history"][-1]["kind"] == "restarted"
+
+
 async def test_failed_function_is_counted_in_the_work_summary(page, client):
     failed = FunctionOutcome(pack(Exited(1), None, begun=1), 2e9)
     await (await client.reached()).work.put("functions/ended/f", failed.content())
@@ -319,6 +330,13 @@ async def test_browser_shows_process_arguments_as_plain_text_and_kills_a_process
         await browser.run("document.querySelector('input').value = '12'")
         await browser.click("button", "Answer")
         await browser.shows("The answer was sent")
+        await client.functions.start("def g(order): pass", 4711, name="g", dirs={"/data": "missing"})
+        await browser.run("location.hash = '/function//g'")
+        await browser.shows("4711", "not registered")
+        await browser.click("button", "Restart")
+        await browser.shows("Its effects will repeat")
+        await browser.run("document.getElementById('ask-yes').click()")
+        await browser.shows("restarted", "with code")
         await browser.run("window.fetch = () => new Promise(() => {})")  # as if the cluster were lost
         await browser.shows("The cluster is not responding", "The data below is from")
         await browser.run("location.hash = '/store'")

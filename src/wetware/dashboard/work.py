@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime as dt
 import json
 import pprint
+import time
 from collections import Counter
 from dataclasses import asdict
 from pathlib import PurePosixPath
@@ -18,12 +19,10 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.access import ClientAccess
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
-    DEFINITION_PREFIX,
     FUNCTION_PREFIX,
     FUNCTIONS_QUEUE,
     RESULT_PREFIX,
     Function,
-    FunctionDefinition,
     awaited_answers,
     functions_prefix,
 )
@@ -48,7 +47,16 @@ __all__ = ["WORK_ACTIONS", "NotFoundError", "WorkItemRef", "WorkViews"]
 
 T = TypeVar("T")
 
-WORK_ACTIONS: Final = ("retry", "retry all", "cancel", "remove", "run now", "pause work", "resume work")
+WORK_ACTIONS: Final = (
+    "retry",
+    "retry all",
+    "restart",
+    "cancel",
+    "remove",
+    "run now",
+    "pause work",
+    "resume work",
+)
 MAX_VALUE_LENGTH: Final = 20_000
 MAX_COUNTED_JOBS: Final = 1000
 MAX_LISTED_ATTACHMENTS: Final = 200
@@ -266,6 +274,23 @@ class WorkViews:
         return view
 
     async def _function(self, subject: WorkItemRef) -> dict[str, object]:
+        view = await self._function_state(subject)
+        if (details := await Functions(self._account_access_for(subject)).details(subject.name)) is None:
+            return view
+        return view | {
+            "source": details.source[:MAX_VALUE_LENGTH],
+            "file": details.file,
+            "first_line": details.first_line,
+            "item": "" if details.arguments is None else _format_value(details.arguments),
+            "code": details.describe_code(),
+            "expires": _finite_seconds(details.expires),
+            "history": [each._asdict() for each in details.history],
+            "earlier_events": details.omitted,
+            "can_retry": details.can_retry,
+            "missing": details.missing,
+        }
+
+    async def _function_state(self, subject: WorkItemRef) -> dict[str, object]:
         # The function is read first: if it ends meanwhile, its result is found next.
         record = await self._read_work_record(subject, FUNCTION_PREFIX)
         if record is None:
@@ -275,8 +300,6 @@ class WorkViews:
                 "attempts": self._describe_attempts(result.attempts)
             }
         function, access = Function.read(record.value), self._account_access_for(subject)
-        stored = await self._read_work_record(subject, DEFINITION_PREFIX)
-        given = FunctionDefinition() if stored is None else FunctionDefinition.read(stored.value)
         stdout, stderr = await Functions(access).output(subject.name) or ("", "")
 
         async def answered(records: Store) -> set[str]:
@@ -290,6 +313,7 @@ class WorkViews:
             await access.call_with_record_store(answered),
             await self._queue(subject).waiting(),
         )
+        needs_slot = not function.holder and (function.due <= time.time() or bool(done))
         return {
             "state": "running" if function.holder else "suspended" if function.turn else "waiting",
             "started": _finite_seconds(function.started),
@@ -311,10 +335,8 @@ class WorkViews:
             "reasons": [
                 self._describe_waiting_reason(each)
                 for each in reasons
-                if each.applies_to(FUNCTION_PREFIX, subject.name)
+                if each.applies_to(FUNCTION_PREFIX, subject.name) and (needs_slot or not each.is_routine)
             ],
-            "source": given.source[:MAX_VALUE_LENGTH],
-            "item": _format_value(given.arguments),
             "stdout": stdout,
             "stderr": stderr,
         }
@@ -400,6 +422,10 @@ class WorkViews:
                 changed = await queue.cancel(name)
             case "job", "remove":
                 await queue.remove(name)
+            case "function", "retry":
+                await Functions(self._account_access_for(subject)).retry(name)
+            case "function", "restart":
+                await Functions(self._account_access_for(subject)).restart(name)
             case "function", "cancel":
                 changed = await Functions(self._account_access_for(subject)).cancel(name)
             case "function", "remove":

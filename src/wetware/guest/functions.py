@@ -32,8 +32,9 @@ import threading
 import time
 from collections.abc import Coroutine
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, cast
 
+from wetware.base import plain_data
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError
 from wetware.guest import display, host, snapshot_resources, threads, unstarted
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
     from wetware.guest.loop import GuestLoop
 
 __all__ = ["Approval", "Reply", "approve", "ask", "begin", "expect", "go_on", "result", "sleep"]
+__all__ += ["continue_as_new"]
 
 MIN_SUSPEND_SECONDS: Final = 1.0
 """The shortest wait for which a function is suspended."""
@@ -75,6 +77,10 @@ class _ExternalWait(NamedTuple):
     approval: bool = False
 
 
+class _ContinueAsNew(BaseException):
+    """Unwinds a function that has called `continue_as_new`. `except Exception` must not catch it."""
+
+
 class _DurableFunctionState:
     """The state of the durable function in this process, which persists across suspensions.
 
@@ -86,6 +92,7 @@ class _DurableFunctionState:
     def __init__(self, name: str, loop: GuestLoop) -> None:
         self.name = name
         self.task: asyncio.Task[Any]
+        self.successor: list[object] | None = None  # its arguments
         self._loop = loop
         self._waits: dict[str, _ExternalWait] = {}
         self._count = 0
@@ -166,7 +173,7 @@ class _DurableFunctionState:
     def _build_status_report(self) -> dict[str, Any]:
         self._ended_at, self._loop_ended_at = time.time(), self._loop.time()
         if self.task.done():
-            return {"done": True}
+            return {"done": True} if self.successor is None else {"done": True, "successor": self.successor}
         due = self._next_timer_time()
         return {
             "until": None if due is None else self._ended_at + due - self._loop_ended_at,
@@ -314,8 +321,15 @@ async def begin(
     time.sleep = _sleep
 
     async def call() -> Any:
-        value = function(*arguments, **named)
-        return await value if inspect.isawaitable(value) else value
+        try:
+            value = function(*arguments, **named)
+            return await value if inspect.isawaitable(value) else value
+        except* _ContinueAsNew as group:  # a task group wraps it
+            first: BaseException = group
+            while isinstance(first, BaseExceptionGroup):
+                first = first.exceptions[0]
+            mine.successor = list(first.args)
+        return None
 
     mine.task = loop.create_task(call(), name="function")
     unstarted.watch(mine.task)
@@ -454,6 +468,16 @@ async def ask(who: str, question: object) -> Any:
 async def sleep(duration: float | str | timedelta) -> None:
     """Sleep for a number of seconds, a `timedelta`, or a duration such as "3 days"."""
     await asyncio.sleep(_to_seconds(duration))
+
+
+def continue_as_new(*arguments: object) -> NoReturn:
+    """End this execution, and start a new one under the same name, with these arguments.
+
+    Like `sys.exit`, this raises an exception, so `finally` blocks run. A registered function continues with
+    the code that is registered now. Raises `LocalError` if an argument is not plain data.
+    """
+    _mine()
+    raise _ContinueAsNew(*plain_data.decode(plain_data.encode(arguments, large_numbers=True)))
 
 
 class Reply:

@@ -50,7 +50,7 @@ DEADLINE: Final = "deadline"
 """The only limit with its own exit code, as in the Go middleware (a context deadline)."""
 
 _FORMATTER_BY_LIMIT: Final[dict[str, Callable[[float], str]]] = {
-    **dict.fromkeys((DEADLINE, "cpu", "total-cpu", "idle"), format_duration),
+    **dict.fromkeys((DEADLINE, "cpu", "total-cpu", "idle", "execution-timeout"), format_duration),
     **dict.fromkeys(
         (
             "memory",

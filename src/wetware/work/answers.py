@@ -7,6 +7,7 @@ stored as an early answer.
 
 from __future__ import annotations
 
+import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
@@ -14,6 +15,7 @@ from wetware.errors import LocalError, RemoteError
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
+    ANSWER_TIME_PREFIX,
     ANSWERER_PREFIX,
     CANCEL_PREFIX,
     EARLY_ANSWER_PREFIX,
@@ -73,6 +75,7 @@ async def store_answer(
             raise LocalError(f"only {wait[0]} can answer this question, using `ww approve`")
         absent = {key: 0} if as_person else {key: 0, early: 0}
         put = {early if wait is None else key: content}
+        put[f"{early.removesuffix(number)}{ANSWER_TIME_PREFIX}{number}"] = time.time_ns().to_bytes(8)
         if as_person:
             answerer = Answerer(person, function.answer_digest(number, content))
             put[f"{ANSWERER_PREFIX}{name}/{number}"] = answerer.content()

@@ -19,7 +19,6 @@ from __future__ import annotations
 
 import contextlib
 import logging
-import re
 import secrets
 import time
 from collections.abc import Mapping
@@ -31,80 +30,71 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 from wetware.base.units import format_duration
 from wetware.errors import LimitError, LocalError
 from wetware.kv.client import Store
-from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, CompactedError
+from wetware.kv.core.transaction import CompactedError
 from wetware.process.reasons import Exited, Killed, Trapped
-from wetware.sandbox.function_source import last_function_name, source_of
-from wetware.sandbox.source_text import reject_file_name
 from wetware.spawn.host_objects import exported
 from wetware.work.answers import delete_messages, store_answer
+from wetware.work.core.function_history import FunctionEvent, History, Origin, arguments_digest
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
     ATTEMPTS_PREFIX,
-    BUILT_IN_NAMES,
     CANCEL_PREFIX,
     DEFINITION_PREFIX,
     DIGEST_PREFIX,
     EARLY_ANSWER_PREFIX,
+    FAILED_PREFIX,
     FUNCTION_PREFIX,
     FUNCTIONS_QUEUE,
+    HISTORY_PREFIX,
+    KEPT_KINDS,
+    ORIGIN_PREFIX,
     REGISTERED_FUNCTION_PREFIX,
+    REGISTERED_ORIGIN_PREFIX,
     RESULT_PREFIX,
-    RUNTIME_OF_FORMAT_5,
     STATE_PREFIX,
     Function,
     FunctionDefinition,
     FunctionOutcome,
     State,
 )
-from wetware.work.core.records import needs_newer_node
+from wetware.work.function_definitions import (
+    MAX_NAME_LENGTH,
+    FunctionSpec,
+    build_definition,
+    encode_definition,
+    new_execution,
+    read_registered,
+)
+from wetware.work.function_records import (
+    FunctionDetails,
+    StoredFunction,
+    names_with_old_code,
+    restart_function,
+    retry_function,
+)
 from wetware.work.guest_objects import FunctionsObject
 from wetware.work.jobs import JobResult
 from wetware.work.queue_records import QueueRecords
 from wetware.work.results import pack, unpack
-from wetware.work.stored_spec import CommonWorkSpec, referenced_blobs, stored_spec
+from wetware.work.stored_spec import referenced_blobs
 from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable
+    from datetime import timedelta
 
     from wetware.capnp.runtime import Server
     from wetware.kv.core.transaction import Item
     from wetware.process.reasons import ExitReason
-    from wetware.wasm.limits import Limits
     from wetware.work.access import Access
     from wetware.work.core.waiting import WaitingReason
     from wetware.work.job_types import Attempt
 
-__all__ = ["FunctionSpec", "FunctionState", "Functions"]
+__all__ = ["FunctionDetails", "FunctionEvent", "FunctionSpec", "FunctionState", "Functions"]
 
 T = TypeVar("T")
 
-MAX_DEFINITION_BYTES: Final = MAX_TRANSACTION_BYTES - 8192
-"""The maximum size of a function's source, arguments and settings, which one transaction writes."""
-_NEEDS_NEW_RUNTIME_PATTERN: Final = re.compile(r"\b(approve|timedelta)\b")
-MAX_NAME_LENGTH: Final = 100
-
 _log: Final = logging.getLogger("wetware.jobs")
-
-
-class FunctionSpec(CommonWorkSpec, total=False):
-    """The inputs, permissions and limits of a durable function.
-
-    Attributes:
-        values: global variables, by name.
-        files: in-memory files, by name.
-        packages: the packages that it may import.
-        imports: modules to import in advance.
-        limits: the limits of its process.
-        env: the complete environment.
-    """
-
-    values: Mapping[str, object]
-    files: Mapping[str, bytes | str]
-    packages: Sequence[str]
-    imports: Sequence[str]
-    limits: Limits | Mapping[str, Any]
-    env: Mapping[str, str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,6 +161,8 @@ class Functions:
         function: Callable[..., Any] | str,
         *arguments: Any,
         name: str = "",
+        execution_timeout: float | str | timedelta | None = None,
+        filename: str = "",
         **spec: Unpack[FunctionSpec],
     ) -> str:
         """Start a function, and return its name. With a `name`, this call is idempotent.
@@ -180,6 +172,8 @@ class Functions:
                 function that it defines is called), or the name of a registered function.
             *arguments: its arguments, as plain data.
             name: the name of the new instance; by default, a generated unique name.
+            execution_timeout: the maximum time from now until it ends, including all suspensions.
+            filename: the file name that tracebacks show for source code.
             **spec: its inputs, rights and limits: see `FunctionSpec`.
 
         Raises:
@@ -187,53 +181,51 @@ class Functions:
             LimitError: the arguments are too large.
         """
         if isinstance(function, str) and function.isidentifier():
-            if spec:
+            if spec or execution_timeout is not None:
                 raise LocalError(
-                    f"{min(spec)!r} cannot be set when starting the registered function {function!r}: "
-                    "pass it to `register`"
+                    f"{min(spec, default='execution_timeout')!r} cannot be set when starting the registered "
+                    f"function {function!r}: pass it to `register`"
                 )
             return await self.start_registered(function, *arguments, name=name)
-        return await self._start(
-            replace(_build_definition(function, spec, "start"), arguments=list(arguments)), name
-        )
+        given, origin = build_definition(function, spec, "start", execution_timeout, filename)
+        return await self._start(replace(given, arguments=list(arguments)), origin, name)
 
     async def start_registered(self, function: str, *arguments: Any, name: str = "") -> str:
         """Start a registered function. Unlike `start`, this never treats `function` as source code."""
-        key = f"{REGISTERED_FUNCTION_PREFIX}{function}"
-        valid = function.isidentifier() and len(function) <= MAX_NAME_LENGTH
-        if not valid or (found := await self._with_function_records(lambda store: store.get(key))) is None:
+        if (found := await self._with_function_records(partial(read_registered, function=function))) is None:
             raise LocalError(
                 f"no function is registered as {function[:MAX_NAME_LENGTH]!r}: see `functions.register`"
             )
-        return await self._start(
-            replace(FunctionDefinition.read(found.value), arguments=list(arguments)), name
-        )
+        return await self._start(replace(found[0], arguments=list(arguments)), found[1], name)
 
-    async def _start(self, given: FunctionDefinition, name: str) -> str:
+    async def _start(self, given: FunctionDefinition, origin: Origin, name: str) -> str:
         may_be_reused = bool(name)
         name = name or f"{given.name[: MAX_NAME_LENGTH - 9]}-{secrets.token_hex(4)}"
         _check_name(name)
-        content = _encode_definition(given)
+        content = encode_definition(given)
         self._queue.warn(await self._access.refusal_reason(given.spec))
-        task = Function(started=time.time(), named=needs_newer_node(given.spec))
-        if "grants" in given.spec or _NEEDS_NEW_RUNTIME_PATTERN.search(given.source):
-            task = replace(task, runtime=RUNTIME_OF_FORMAT_5, unique=True)  # an older node would fail it
         digest = blake2b(content, digest_size=32).digest()
-        absent = {f"{kind}{name}": 0 for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, RESULT_PREFIX)}
+        origin = replace(origin, arguments=arguments_digest(given.arguments), digest=digest)
+        absent = {f"{kind}{name}": 0 for kind in (FUNCTION_PREFIX, RESULT_PREFIX)}
         put = {
-            f"{FUNCTION_PREFIX}{name}": task.content(),
+            f"{FUNCTION_PREFIX}{name}": new_execution(given, time.time()).content(),
             f"{DEFINITION_PREFIX}{name}": content,
             f"{DIGEST_PREFIX}{name}": digest,
+            f"{ORIGIN_PREFIX}{name}": origin.content(),
         }
-        if may_be_reused:  # an approval for an earlier function with this name must not reach the new one
-            await self._with_function_records(partial(delete_messages, name=name, kinds=[ANSWER_PREFIX]))
-        with trace_submission(FUNCTIONS_QUEUE, ATTEMPTS_PREFIX, [name]) as links:
-            write = partial(Store.commit, expect=absent, put=put | links, blobs=referenced_blobs(given.spec))
-            outcome = await self._with_function_records(write)
-        if outcome or any(item.value == content for item in outcome.found):
-            return name
-        stored = await self._with_function_records(lambda store: store.get(f"{DIGEST_PREFIX}{name}"))
-        if stored is None or stored.value != digest:
+        left_behind = [f"{kind}{name}" for kind in (STATE_PREFIX, FAILED_PREFIX, HISTORY_PREFIX)]
+        read = partial(StoredFunction.read, name=name)
+        stored = await self._with_function_records(read) if may_be_reused else None
+        while stored is None:
+            if may_be_reused:  # an approval for an earlier function with this name must not reach the new one
+                await self._with_function_records(partial(delete_messages, name=name, kinds=[ANSWER_PREFIX]))
+            with trace_submission(FUNCTIONS_QUEUE, ATTEMPTS_PREFIX, [name]) as links:
+                blobs = referenced_blobs(given.spec)
+                write = partial(Store.commit, expect=absent, put=put | links, delete=left_behind, blobs=blobs)
+                if await self._with_function_records(write):
+                    return name
+            stored = await self._with_function_records(read)
+        if not stored.is_repeated_by(given, origin):
             raise LocalError(
                 f"function {name!r} was already started with different code, arguments or settings: "
                 "use another name, or remove the existing function"
@@ -241,25 +233,36 @@ class Functions:
         return name
 
     async def register(
-        self, function: Callable[..., Any] | str, *, name: str = "", **spec: Unpack[FunctionSpec]
+        self,
+        function: Callable[..., Any] | str,
+        *,
+        name: str = "",
+        execution_timeout: float | str | timedelta | None = None,
+        filename: str = "",
+        **spec: Unpack[FunctionSpec],
     ) -> str:
         """Register a function so that guests with this capability can start it, and return its name.
 
-        Registering a name again affects only later starts.
+        Registering a name again affects only later starts, restarts and calls of `continue_as_new`.
 
         Args:
             function: a function or source, as for `start`.
             name: an identifier; by default, the function's own name.
+            execution_timeout: as for `start`, counted from each start.
+            filename: as for `start`.
             **spec: the inputs, rights and limits of each start: see `FunctionSpec`.
         """
-        given = _build_definition(function, spec, "register")
+        given, origin = build_definition(function, spec, "register", execution_timeout, filename)
         name = name or given.name
         if not (str(name).isidentifier() and len(name) <= MAX_NAME_LENGTH):
             raise LocalError(
                 f"invalid name {name!r} for a registered function: "
                 f"use a Python identifier of up to {MAX_NAME_LENGTH} characters"
             )
-        put = {f"{REGISTERED_FUNCTION_PREFIX}{name}": _encode_definition(given)}
+        put = {
+            f"{REGISTERED_FUNCTION_PREFIX}{name}": encode_definition(given),
+            f"{REGISTERED_ORIGIN_PREFIX}{name}": origin.content(),
+        }
         self._queue.warn(await self._access.refusal_reason(given.spec))
         await self._with_function_records(partial(Store.commit, put=put, blobs=referenced_blobs(given.spec)))
         return name
@@ -274,7 +277,8 @@ class Functions:
     async def unregister(self, name: str) -> None:
         """Unregister a function. Instances that have already been started keep running."""
         _check_name(name)
-        await self._with_function_records(lambda store: store.delete(f"{REGISTERED_FUNCTION_PREFIX}{name}"))
+        keys = [f"{kind}{name}" for kind in (REGISTERED_FUNCTION_PREFIX, REGISTERED_ORIGIN_PREFIX)]
+        await self._with_function_records(lambda store: store.delete(*keys))
 
     async def _list_records(self, prefix: str) -> list[Item]:
         async def listed(store: Store) -> list[Item]:
@@ -319,6 +323,35 @@ class Functions:
         }
         return _unfinished_function_state(name, active.value, answered, await self._queue.waiting())
 
+    async def details(self, name: str) -> FunctionDetails | None:
+        """Return the arguments, code version and history of a function, or None if it does not exist."""
+        _check_name(name)
+        stored = await self._with_function_records(partial(StoredFunction.read, name=name))
+        return None if stored is None else await self._with_function_records(stored.details)
+
+    async def with_old_code(self) -> list[str]:
+        """Return the names of the unfinished or retriable functions for which other code is registered."""
+        return await self._with_function_records(names_with_old_code)
+
+    async def retry(self, name: str) -> None:
+        """Continue a failed function from its last saved state, with its old code and idempotency keys.
+
+        Raises `LocalError`, which names the function's state, if it cannot be retried.
+        """
+        _check_name(name)
+        await self._with_function_records(partial(retry_function, name=name, now=time.time()))
+
+    async def restart(self, name: str) -> None:
+        """Run a function from the beginning, with the same arguments and the code that is registered now.
+
+        It gets new idempotency keys, so **its effects will repeat**. An unfinished execution ends without
+        cleanup. If no code is registered under the function's name, it keeps its code.
+
+        Raises `LocalError` if the function does not exist, or its arguments were not kept.
+        """
+        _check_name(name)
+        await self._with_function_records(partial(restart_function, name=name, now=time.time()))
+
     async def result(self, name: str) -> JobResult | None:
         """Return the result of a function, or None if it has not finished."""
         return await self._queue.result(name)
@@ -360,14 +393,15 @@ class Functions:
 
         Return None if it is finished or unknown.
         """
+        keys = [f"{kind}{name}" for kind in (FUNCTION_PREFIX, STATE_PREFIX, HISTORY_PREFIX)]
 
-        async def read(store: Store) -> tuple[Item | None, Item | None]:
-            return await store.get(f"{FUNCTION_PREFIX}{name}"), await store.get(f"{STATE_PREFIX}{name}")
+        async def read(store: Store) -> dict[str, bytes]:
+            return {item.key: bytes(item.value) for item in (await store.capability.get(keys=keys)).items}
 
-        function, item = await self._with_function_records(read)
+        function, saved, history = map((await self._with_function_records(read)).get, keys)
         if function is None:
             return None
-        state = State() if item is None else State.read(item.value)
+        state = History.of(history).with_unsaved_output(State() if saved is None else State.read(saved))
         return state.stdout.decode(errors="replace"), state.stderr.decode(errors="replace")
 
     async def answer(self, address: str, answer: Any = None) -> None:
@@ -411,43 +445,6 @@ class Functions:
             await self._with_function_records(partial(_delete_function_records, name=name))
 
 
-def _build_definition(
-    function: Callable[..., Any] | str, spec: Mapping[str, Any], method: str
-) -> FunctionDefinition:
-    """Validate a function and its settings, and return a definition record that has no arguments yet."""
-    if "secrets" in spec:
-        raise LocalError(
-            "a function cannot take `secrets`, since its memory is saved unencrypted: use "
-            "`secret_headers`, whose values the function never sees, or let the function call an object "
-            "that holds the secrets"
-        )
-    stored = stored_spec(spec, FunctionSpec, method)
-    variables = [*(spec.get("capabilities") or ()), *(stored.get("values") or ()), *BUILT_IN_NAMES]
-    if isinstance(function, str):
-        source = function.removeprefix("\ufeff")
-        reject_file_name(source, accepts_path=False)
-        called = last_function_name(source)
-    else:
-        source, called = source_of(function, variables), function.__name__
-    # The capabilities come last, so that the same start has the same bytes in all versions.
-    if objects := stored.pop("capabilities", None):
-        stored["capabilities"] = objects
-    return FunctionDefinition(source, called, [], stored)
-
-
-def _encode_definition(given: FunctionDefinition) -> bytes:
-    content = given.content()
-    if len(content) > MAX_DEFINITION_BYTES:
-        raise LimitError(
-            f"source and arguments are too large: {len(content)} bytes (maximum {MAX_DEFINITION_BYTES}); "
-            "send the data as a blob, and pass its CID in `dirs`",
-            limit="work-bytes",
-            used=len(content),
-            allowed=MAX_DEFINITION_BYTES,
-        )
-    return content
-
-
 def _finished_function_state(name: str, content: bytes) -> FunctionState:
     try:
         reason = unpack(FunctionOutcome.read(content).result)["reason"]
@@ -470,13 +467,14 @@ def _unfinished_function_state(
         and (to or f"{EARLY_ANSWER_PREFIX}{name}/{task.instance_id}/{number}" not in answered)
     }
     until = task.due if 0 < task.due < float("inf") else None
+    needs_slot = task.due <= time.time() or len(asks) < len(task.asks)
     stays = (
         tuple(task.stays)
         if task.holder
         else tuple(
             f"a node that can start it, for {_format_age(each.since)} ({each})"
             for each in reasons
-            if each.applies_to(FUNCTION_PREFIX, name)
+            if each.applies_to(FUNCTION_PREFIX, name) and (needs_slot or not each.is_routine)
         )
     )
     state: Any = "running" if task.holder or not (task.turn or stays) else "waiting"
@@ -490,25 +488,37 @@ def _format_age(since: float) -> str:
 
 
 async def _cancel_function(store: Store, name: str) -> bool:
-    while (found := await store.get(f"{FUNCTION_PREFIX}{name}")) is not None:
-        task = Function.read(found.value)
+    while (stored := await StoredFunction.read(store, name)) and (task := stored.task):
         put, delete = {f"{CANCEL_PREFIX}{name}/{task.instance_id}": b""}, []
         if not (task.turn or task.holder):  # it has nothing to clean up, and perhaps no node can start it
+            history, now = stored.history, time.time()
+            result = pack(Killed(), None, begun=0, stdout=history.stdout, stderr=history.stderr)
             put = {
-                f"{RESULT_PREFIX}{name}": FunctionOutcome(
-                    pack(Killed(), None, begun=0), time.time()
-                ).content()
+                f"{RESULT_PREFIX}{name}": FunctionOutcome(result, now).content(),
+                f"{HISTORY_PREFIX}{name}": replace(history, ended=now, stdout=b"", stderr=b"").content(),
             }
-            delete = [found.key, f"{DEFINITION_PREFIX}{name}"]
-        if await store.commit(expect={found.key: found.version}, put=put, delete=delete):
+            delete = [f"{FUNCTION_PREFIX}{name}"]
+        commit = partial(store.commit, expect=stored.versions)
+        try:
+            outcome = await commit(put=put, delete=delete)
+        except LimitError:
+            if not delete:
+                raise
+            del put[f"{HISTORY_PREFIX}{name}"]  # a write that frees space is accepted
+            delete += [f"{kind}{name}" for kind in (DEFINITION_PREFIX, HISTORY_PREFIX, ORIGIN_PREFIX)]
+            outcome = await commit(put=put, delete=delete)
+        if outcome:
             return True
     return False
 
 
 async def _delete_function_records(store: Store, name: str) -> None:
-    await store.delete(*(f"{kind}{name}" for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, STATE_PREFIX)))
+    await store.delete(
+        *(f"{kind}{name}" for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, STATE_PREFIX, FAILED_PREFIX))
+    )
     await delete_messages(store, name)
-    await store.delete(f"{RESULT_PREFIX}{name}", f"{DIGEST_PREFIX}{name}", f"{ATTEMPTS_PREFIX}{name}")
+    rest = [f"{kind}{name}" for kind in (RESULT_PREFIX, *KEPT_KINDS)]
+    await store.commit(expect={f"{FUNCTION_PREFIX}{name}": 0}, delete=rest)  # unless the name was reused
 
 
 def _check_name(name: object) -> None:

@@ -21,6 +21,7 @@ from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
 from wetware.cli.results import Block, SilentResult, Table, Text
+from wetware.cli.work.function_reruns import RerunFunctions, retry_functions
 from wetware.cli.work.function_table import FunctionTable, PartialOutput
 from wetware.cli.work.job_logs import AttemptLog, existing_state, follow_output
 from wetware.work.core.functions import FUNCTIONS_QUEUE
@@ -348,10 +349,18 @@ class RetryResult:
 @click.argument("keys", metavar="[KEY]...", nargs=-1)
 @client_options
 @json_option
-def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult:
-    """Retry the failed jobs with these keys, or all failed jobs. This resets their attempt counts."""
+def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult | RerunFunctions:
+    """Retry the failed jobs with these keys, or all failed jobs. This resets their attempt counts.
 
-    async def fetch() -> RetryResult:
+    For the queue `functions`, this works like `ww function retry`.
+    """
+
+    async def fetch() -> RetryResult | RerunFunctions:
+        if queue == FUNCTIONS_QUEUE:
+            async with cluster_connection(reconnect=True, **options) as client:
+                # An ordinary queue may have this name too.
+                if await anext((await client.jobs(queue)).states(), None) is None:
+                    return await retry_functions(client, keys)
         async with _open_job_queue(queue, options) as jobs:
             await _note_jobs_that_have_not_failed(jobs, keys)
             return RetryResult(await jobs.retry(*keys))

@@ -1,4 +1,4 @@
-"""`ww function`: start, inspect, answer and cancel durable functions."""
+"""`ww function`: start, inspect, answer, retry and cancel durable functions."""
 
 from __future__ import annotations
 
@@ -15,8 +15,11 @@ from wetware.base.text import decode_text
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
+from wetware.cli.options import DURATION_TYPE
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, Text
+from wetware.cli.work.function_details import details_blocks, details_json
+from wetware.cli.work.function_reruns import RerunFunctions, rerun_functions, retry_functions
 from wetware.cli.work.function_table import FunctionTable
 from wetware.cli.work.job import attempt_tables
 from wetware.cli.work.options import read_input, source_options, source_spec
@@ -26,10 +29,26 @@ if TYPE_CHECKING:
 
     from wetware.cluster_client import ClusterClient
 
-__all__ = ["answer", "cancel", "function", "ls", "register", "rm", "show", "start"]
+__all__ = [
+    "answer",
+    "cancel",
+    "function",
+    "ls",
+    "register",
+    "restart",
+    "retry",
+    "rm",
+    "show",
+    "start",
+]
 
 T = TypeVar("T")
 _CONNECTION_OPTIONS = ("peers", "ns", "cluster_key", "timeout")
+_execution_timeout_option = click.option(
+    "--execution-timeout",
+    type=DURATION_TYPE,
+    help="Maximum time for the whole execution, including suspensions, such as 72h; by default no limit.",
+)
 
 
 class _Commands(LazyGroup):
@@ -39,6 +58,8 @@ class _Commands(LazyGroup):
         "ls": ("wetware.cli.work.function", "ls", "List functions and what they wait for."),
         "show": ("wetware.cli.work.function", "show", "Show a function's state, output and result."),
         "answer": ("wetware.cli.work.function", "answer", "Send an answer that a function is waiting for."),
+        "retry": ("wetware.cli.work.function", "retry", "Continue failed functions from their saved state."),
+        "restart": ("wetware.cli.work.function", "restart", "Run functions again, with the registered code."),
         "cancel": ("wetware.cli.work.function", "cancel", "Cancel functions, and keep their results."),
         "rm": ("wetware.cli.work.function", "rm", "Remove functions and their results."),
     }
@@ -109,19 +130,31 @@ def _read_source(file: str) -> str:
 @click.argument("file")
 @click.argument("arguments", nargs=-1)
 @click.option("--name", default="", help="The instance name. With it, repeating the command is harmless.")
+@_execution_timeout_option
 @source_options
 @client_options
 @json_option
-def start(*, file: str, arguments: tuple[str, ...], name: str, **given: Any) -> Outcome:
+def start(
+    *, file: str, arguments: tuple[str, ...], name: str, execution_timeout: float | None, **given: Any
+) -> Outcome:
     """Start the last function defined in FILE, or a registered function, and print the instance name.
 
     Each of the ARGUMENTS is parsed as JSON if possible, and is otherwise passed as text.
+
+    --deadline and --cpu apply to each turn, which lasts until the function is next suspended.
     """
     source, options = _read_source(file), {key: given.pop(key) for key in _CONNECTION_OPTIONS}
 
     async def call(client: ClusterClient) -> str:
         spec = await source_spec(client, given)
-        return await client.functions.start(source, *map(_parse_json_or_text, arguments), name=name, **spec)
+        return await client.functions.start(
+            source,
+            *map(_parse_json_or_text, arguments),
+            name=name,
+            execution_timeout=execution_timeout,
+            filename=file,
+            **spec,
+        )
 
     started = _call_with_client(call, options)
     return Outcome([Text(started)], {"name": started})
@@ -133,13 +166,16 @@ def start(*, file: str, arguments: tuple[str, ...], name: str, **given: Any) -> 
 @click.argument("file", metavar="FILE")
 @click.option("--name", default="", help="The name to register; by default the function's own.")
 @click.option("--remove", is_flag=True, help="Unregister a function; give its name in place of FILE.")
+@_execution_timeout_option
 @source_options
 @client_options
 @json_option
-def register(*, file: str, name: str, remove: bool, **given: Any) -> Outcome:
+def register(*, file: str, name: str, remove: bool, execution_timeout: float | None, **given: Any) -> Outcome:
     """Register the last function in FILE, and print its name.
 
     `ww function start NAME` and programs with the capability `functions` can then start it.
+
+    --deadline and --cpu apply to each turn, which lasts until the function is next suspended.
     """
     options = {key: given.pop(key) for key in _CONNECTION_OPTIONS}
 
@@ -147,7 +183,11 @@ def register(*, file: str, name: str, remove: bool, **given: Any) -> Outcome:
         if not remove:
             source = decode_text(read_input(file), file, python=True)
             registered = await client.functions.register(
-                source, name=name, **await source_spec(client, given)
+                source,
+                name=name,
+                execution_timeout=execution_timeout,
+                filename="" if file == "-" else file,
+                **await source_spec(client, given),
             )
             return Outcome([Text(registered)], {"name": registered})
         if file not in await client.functions.registered():
@@ -159,13 +199,19 @@ def register(*, file: str, name: str, remove: bool, **given: Any) -> Outcome:
 
 
 @click.command(short_help="List functions and what they wait for.", epilog="Example: ww function ls")
+@click.option(
+    "--old-code", is_flag=True, help="Only unfinished or retriable functions whose code was replaced."
+)
 @client_options
 @json_option
-def ls(**options: Any) -> FunctionTable:
+def ls(*, old_code: bool, **options: Any) -> FunctionTable:
     """List the functions of this account."""
 
     async def call(client: ClusterClient) -> FunctionTable:
-        return FunctionTable([state async for state in client.functions.states()])
+        old = set(await client.functions.with_old_code()) if old_code else None
+        return FunctionTable(
+            [each async for each in client.functions.states() if old is None or each.name in old]
+        )
 
     return _call_with_client(call, options)
 
@@ -178,19 +224,20 @@ def ls(**options: Any) -> FunctionTable:
 @client_options
 @json_option
 def show(*, name: str, wait: bool, **options: Any) -> Outcome:
-    """Show the state, output and return value of function NAME."""
+    """Show the state, arguments, code version, history, output and return value of function NAME."""
 
     async def call(client: ClusterClient) -> Outcome:
         functions = client.functions
         if wait:
             await functions.wait(name)
-        table = FunctionTable([state async for state in functions.states() if state.name == name])
-        if not table.functions:
+        state, details = await functions.state(name), await functions.details(name)
+        if state is None or details is None:
             raise CommandError(
                 f"there is no function {name!r}",
                 exit_code=ExitCode.NOT_FOUND,
                 hint="`ww function ls` lists them",
             )
+        table = FunctionTable([state])
         listed: Any = table.to_json()["functions"]
         stdout, stderr = await functions.output(name) or ("", "")
         fields, value = {**listed[0], "value": None, "value_repr": "", "files": []}, ""
@@ -208,8 +255,8 @@ def show(*, name: str, wait: bool, **options: Any) -> Outcome:
         attempts = () if result is None else result.attempts
         fields["attempts"] = [each._asdict() for each in attempts]
         return Outcome(
-            [*table.output_blocks(), *attempt_tables(attempts), *texts],
-            {**fields, "stdout": stdout, "stderr": stderr},
+            [*table.output_blocks(), *details_blocks(details), *attempt_tables(attempts), *texts],
+            {**fields, **details_json(details), "stdout": stdout, "stderr": stderr},
         )
 
     return _call_with_client(call, options)
@@ -242,6 +289,37 @@ def answer(*, address: str, value: str, **options: Any) -> Outcome:
     return Outcome([], {"address": address})
 
 
+@click.command(
+    short_help="Continue failed functions from their saved state.", epilog="Example: ww function retry april"
+)
+@click.argument("names", metavar="NAME...", nargs=-1, required=True)
+@client_options
+@json_option
+def retry(*, names: tuple[str, ...], **options: Any) -> RerunFunctions:
+    """Repeat the turn in which each function failed, with its old code and the same idempotency keys.
+
+    If the code itself is wrong, register a fix, and use `ww function restart`.
+    """
+    return _call_with_client(lambda client: retry_functions(client, names), options)
+
+
+@click.command(
+    short_help="Run functions again, with the registered code.", epilog="Example: ww function restart april"
+)
+@click.argument("names", metavar="NAME...", nargs=-1, required=True)
+@client_options
+@json_option
+def restart(*, names: tuple[str, ...], **options: Any) -> RerunFunctions:
+    """Run functions from the beginning, with the same arguments and the code that is registered now.
+
+    They get new idempotency keys, so their effects will repeat. An unfinished one ends without cleanup.
+    """
+    note = "restarted with code {code}\nwarning: its effects will repeat, with new idempotency keys"
+    return _call_with_client(
+        lambda client: rerun_functions(client, names, client.functions.restart, note), options
+    )
+
+
 class CancelledFunctions(Removal):
     """The result of `ww function cancel`: the cancelled functions, and the finished or unknown ones."""
 
@@ -259,7 +337,9 @@ def cancel(*, names: tuple[str, ...], **options: Any) -> CancelledFunctions:
 
     async def call(client: ClusterClient) -> CancelledFunctions:
         done = [name for name in dict.fromkeys(names) if await client.functions.cancel(name)]
-        return CancelledFunctions(done, [name for name in names if name not in done])
+        others = {name: await client.functions.state(name) for name in names if name not in done}
+        states = {name: f"already {each.state} ({each.reason})" for name, each in others.items() if each}
+        return CancelledFunctions(done, list(others), states=states)
 
     return _call_with_client(call, options)
 

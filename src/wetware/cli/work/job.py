@@ -35,6 +35,7 @@ from wetware.cli.work.options import (
     source_spec,
 )
 from wetware.errors import LocalError
+from wetware.work.core.functions import FUNCTIONS_QUEUE
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -293,6 +294,8 @@ def show(*, queue: str, key: str, save: Path | None, **options: Any) -> JobDetai
     async def read(jobs: Jobs) -> JobDetails:
         if (state := await jobs.state(key)) is None:
             hint = f"`ww job ls {queue}` lists its jobs"
+            if queue == FUNCTIONS_QUEUE:
+                hint = "for a durable function, use `ww function show`"
             raise CommandError(f"{queue} has no job {key!r}", exit_code=ExitCode.NOT_FOUND, hint=hint)
         return JobDetails(state, await jobs.result(key))
 

@@ -183,6 +183,26 @@ function answerForm(subject, { address }) {
     button("Answer", send, { about: address }));
 }
 
+function historySection({ history = [], earlier_events: earlier }) {
+  const rows = history.map((event, at) => ({ ...event, key: String(earlier + at) }));
+  return rows.length > 0 && section("History", earlier > 0 && muted(`Not kept: ${plural(earlier, "earlier event")}.`), table(rows, (row) => row.key, {
+    Time: (row) => time(row.time),
+    Event: (row) => row.kind,
+    Who: (row) => row.who || clamped(row.account),
+    What: (row) => row.text,
+  }));
+}
+
+function retryAndRestart(subject, view) {
+  const { name } = subject;
+  const restart = () => act({ what: "restart", ...subject }, `Restarted ${name}.`);
+  const warning = "It runs from the beginning, with the code that is registered now and new idempotency keys. Its effects will repeat.";
+  return [
+    view.can_retry && button("Retry", () => act({ what: "retry", ...subject }, `${name} continues from its saved state.`)),
+    !view.missing && button("Restart", () => confirmed("Restart function", `Restart function ${name}?`, warning, restart), { danger: true }),
+  ];
+}
+
 export async function durableFunction({ path: [kind, account, name] }, { questions }) {
   const subject = { kind, account, name };
   const view = await get("/detail", subject);
@@ -194,16 +214,18 @@ export async function durableFunction({ path: [kind, account, name] }, { questio
       !wait.to && answerForm(subject, wait));
   };
   return [
-    heading([link("Functions", ["functions"])], name, badge(view.state), cancelOrRemove(subject, view, address(["functions"]))),
-    facts({ ...usage(view), Started: time(view.started), "Next timer": time(view.due), "Not suspended because of": view.stays?.join(", ") }),
+    heading([link("Functions", ["functions"])], name, badge(view.state), ...retryAndRestart(subject, view), cancelOrRemove(subject, view, address(["functions"]))),
+    facts({ ...usage(view), Started: time(view.started), "Next timer": time(view.due), "Times out": time(view.expires), "Not suspended because of": view.stays?.join(", "), Code: view.code, File: view.file }),
+    view.missing && muted(`Missing: ${view.missing}.`),
     reasonSection(view.reasons),
     view.waits?.length > 0 && section("Waits for", view.warnings.map((text) => h("p.banner.error", null, `It may wait forever: ${text}`)), h("ul.cards", null, view.waits.map(waitCard))),
     textSection("Waits at", view.lines?.join("\n")),
     errorSection(view),
+    historySection(view),
     attemptSection(view),
     textSection("Arguments", view.item),
     outputSections(view),
-    textSection("Source", view.source?.trimEnd().split("\n").map((line, at) => `${String(at + 1).padStart(3)}  ${line}`).join("\n")),
+    textSection("Source", view.source && view.source.trimEnd().split("\n").map((line, at) => `${String(at + view.first_line).padStart(3)}  ${line}`).join("\n")),
   ];
 }
 

@@ -16,6 +16,12 @@ A step is one period of execution, which lasts until the function is suspended o
     work/ACCOUNT/functions/cancel/KEY/ID    a request to cancel start ID
     work/ACCOUNT/functions/digest/KEY       a hash of `given`, which identifies a repeated start after the end
     work/ACCOUNT/functions/registered/NAME  a function that guests may start: `given` without arguments
+    work/ACCOUNT/functions/source/NAME      the file that it came from (`function_history.py`)
+    work/ACCOUNT/functions/origin/KEY       where a function's code came from (`function_history.py`)
+    work/ACCOUNT/functions/history/KEY      its latest events
+    work/ACCOUNT/functions/failed/KEY       the last `function` record of a failed function, for `retry`
+    work/ACCOUNT/functions/early/KEY/ID/at-N
+                                            when the answer to wait N was given
 
 Invariants:
 
@@ -35,6 +41,10 @@ Invariants:
    leave answers behind, so they are also deleted when the result expires and when the name is reused.
 9. A node writes an `Answerer` together with each answer from an account, and never deletes it before the
    answer. So an answer without one was stored by an earlier version, or by the node's own program.
+10. A failed function keeps its saved state and its answers, so that a retry is just a repeated step. One that
+    was cancelled or has timed out does not: its cleanup may have undone what the state relies on.
+11. A restart or `continue_as_new` replaces the execution in one transaction. The successor's first step
+    deletes the messages of its predecessor before any code runs.
 
 Tests: `tests/work/test_functions_simulation.py`.
 """
@@ -49,6 +59,7 @@ from typing import Any, Final, Self
 
 from wetware.base import plain_data
 from wetware.errors import LocalError
+from wetware.process.reasons import ExitReason, Limit
 from wetware.work.core.records import WORK_PREFIX, Record, RecordKey, Task
 
 __all__ = [
@@ -76,6 +87,8 @@ __all__ += [
 ]
 __all__ += ["AwaitedAnswer", "Function", "FunctionDefinition", "FunctionOutcome", "PendingWaitsReport"]
 __all__ += ["State", "awaited_answers", "functions_prefix", "idempotency_key_of", "parse_wait_number"]
+__all__ += ["ANSWER_TIME_PREFIX", "EXECUTION_TIMEOUT", "FAILED_PREFIX", "HISTORY_PREFIX", "KEPT_KINDS"]
+__all__ += ["ORIGIN_PREFIX", "REGISTERED_ORIGIN_PREFIX", "is_execution_timeout"]
 
 FUNCTIONS_QUEUE: Final = "functions"
 """The name of the queue that holds an account's functions."""
@@ -92,7 +105,23 @@ CANCEL_PREFIX: Final = "cancel/"
 DIGEST_PREFIX: Final = "digest/"
 ATTEMPTS_PREFIX: Final = "attempts/"
 REGISTERED_FUNCTION_PREFIX: Final = "registered/"
-BUILT_IN_NAMES: Final = ("approve", "ask", "expect", "sleep")
+REGISTERED_ORIGIN_PREFIX: Final = "source/"
+ORIGIN_PREFIX: Final = "origin/"
+HISTORY_PREFIX: Final = "history/"
+FAILED_PREFIX: Final = "failed/"
+ANSWER_TIME_PREFIX: Final = "at-"
+KEPT_KINDS: Final = (
+    DEFINITION_PREFIX,
+    STATE_PREFIX,
+    FAILED_PREFIX,
+    HISTORY_PREFIX,
+    ORIGIN_PREFIX,
+    DIGEST_PREFIX,
+    ATTEMPTS_PREFIX,
+)
+"""The records that are kept as long as a function's result."""
+EXECUTION_TIMEOUT: Final = "execution_timeout"
+BUILT_IN_NAMES: Final = ("approve", "ask", "continue_as_new", "expect", "sleep")
 """The helper functions that a durable function can call without importing them."""
 RUNTIME_VERSION: Final = 4
 """The version of the guest runtime that this node starts functions with."""
@@ -103,6 +132,11 @@ RUNTIME_OF_FORMAT_5: Final = 3
 _NO_LEASE: Final = -1
 """The placeholder `holder` that keeps older nodes from running a function; see `Function.content`."""
 _HIDDEN_FIELDS_MARKER: Final = "a newer version of wetware "
+
+
+def is_execution_timeout(reason: ExitReason) -> bool:
+    """Return whether a function ended because of its `execution_timeout`."""
+    return isinstance(reason, Limit) and reason.which == EXECUTION_TIMEOUT
 
 
 def parse_wait_number(text: str) -> int:
@@ -168,6 +202,7 @@ class Function(Task):
         warnings: why some of its questions may never be answered.
         closed: a hash of each question that was removed from `asks`, by wait number. The hash is kept until a
             saved state has reached that wait.
+        expires: when its `execution_timeout` ends, in seconds since the epoch; 0 if it has none.
     """
 
     turn: int = 0
@@ -182,6 +217,7 @@ class Function(Task):
     approvals: Sequence[str] = field(default_factory=list)
     warnings: Sequence[str] = field(default_factory=list)
     closed: Mapping[str, Any] = field(default_factory=dict)
+    expires: float = 0.0
 
     def content(self) -> bytes:
         """Encode the record.
@@ -197,10 +233,12 @@ class Function(Task):
         if not self.runtime:
             return Record.content(self)
         if self.runtime > RUNTIME_OF_FORMAT_5:
-            inner = Record.content(Function(holder=self.holder, due=self.due, runtime=self.runtime))
+            inner = Record.content(
+                Function(holder=self.holder, due=self.due, runtime=self.runtime, expires=self.expires)
+            )
             stays = [*self.stays, _HIDDEN_FIELDS_MARKER + inner.decode()]
             return replace(
-                self, holder=_NO_LEASE, due=math.inf, stays=stays, runtime=RUNTIME_OF_FORMAT_5
+                self, holder=_NO_LEASE, due=math.inf, stays=stays, runtime=RUNTIME_OF_FORMAT_5, expires=0.0
             ).content()
         hidden = Function(
             holder=self.holder,
@@ -311,6 +349,24 @@ class Function(Task):
             },
         )
 
+    def as_retried(self, failed_for: float) -> Function:
+        """Return the record that repeats a failed step, `failed_for` seconds later, on a current node."""
+        return replace(
+            self,
+            begun=0,
+            holder=0,
+            fence=0,
+            due=0.0,
+            stays=[],
+            runtime=RUNTIME_VERSION,
+            waits=self.waits if self.runtime else self.last_wait,
+            expires=self.expires and self.expires + max(failed_for, 0.0),
+        )
+
+    def has_expired(self, now: float) -> bool:
+        """Return whether its `execution_timeout` has ended."""
+        return 0 < self.expires <= now
+
     @classmethod
     def _read_hidden(cls, mark: object) -> Self:
         return super(Function, cls).read(
@@ -338,10 +394,17 @@ class Function(Task):
         if function.holder == _NO_LEASE and function.stays:
             stays, hidden = function.stays[:-1], cls._read_hidden(function.stays[-1])
             function = replace(
-                function, stays=stays, holder=hidden.holder, due=hidden.due, runtime=hidden.runtime
+                function,
+                stays=stays,
+                holder=hidden.holder,
+                due=hidden.due,
+                runtime=hidden.runtime,
+                expires=hidden.expires,
             )
         if function.runtime > RUNTIME_VERSION:
             raise LocalError("the function was saved by a later version of wetware")
+        if not 0 <= function.expires < 1e11:
+            raise LocalError("a stored function record is damaged: it has an invalid execution_timeout")
         for wait in function.asks.values():
             if not (isinstance(wait, list) and len(wait) == 3 and isinstance(wait[2], int | float)):
                 raise LocalError(
@@ -374,12 +437,21 @@ class FunctionDefinition(Record):
         arguments: its positional arguments.
         spec: the settings of each of its processes (see `node/names.py`). `capabilities` maps variables to
             names in the capability store.
+        timeout: its `execution_timeout` in seconds; 0 if it has none.
+        continues: True if the source mentions `continue_as_new`, so that older clients do not start it.
     """
 
     source: str = ""
     name: str = ""
     arguments: Sequence[Any] = field(default_factory=list)
     spec: Mapping[str, Any] = field(default_factory=dict)
+    timeout: float = 0.0
+    continues: bool = False
+
+    @property
+    def code_version(self) -> str:
+        """A short hash of the source and the settings."""
+        return blake2b(replace(self, arguments=[]).content(), digest_size=5).hexdigest()
 
 
 @dataclass(frozen=True, slots=True)

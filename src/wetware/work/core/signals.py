@@ -30,6 +30,13 @@ _SIGNAL_KINDS: Final = {
         functions.ANSWERER_PREFIX,
         functions.CANCEL_PREFIX,
         functions.RESULT_PREFIX,
+        functions.EARLY_ANSWER_PREFIX,  # each answer's time is stored there
+        functions.HISTORY_PREFIX,
+        # `continue_as_new` also needs these:
+        functions.FUNCTION_PREFIX,
+        functions.DEFINITION_PREFIX,
+        functions.ORIGIN_PREFIX,
+        functions.ATTEMPTS_PREFIX,
     ),
 }
 """The kinds of records that answer, cancel or pause a task or a queue, by the kind of its own record."""

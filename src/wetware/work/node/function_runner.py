@@ -28,15 +28,19 @@ from wetware.sandbox import tracing
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
+    ANSWERER_PREFIX,
     ATTEMPTS_PREFIX,
     CANCEL_PREFIX,
     DEFINITION_PREFIX,
-    DIGEST_PREFIX,
     EARLY_ANSWER_PREFIX,
     FUNCTION_PREFIX,
+    HISTORY_PREFIX,
+    KEPT_KINDS,
     MAX_FUNCTIONS,
+    ORIGIN_PREFIX,
     RESULT_PREFIX,
     RESULT_RETENTION_SECONDS,
+    RUNTIME_VERSION,
     STATE_PREFIX,
     Function,
     FunctionDefinition,
@@ -45,6 +49,8 @@ from wetware.work.core.functions import (
 )
 from wetware.work.core.records import RecordKey
 from wetware.work.core.schedule import QueueLimits
+from wetware.work.core.stalls import SteadyReasons
+from wetware.work.core.waiting import NO_FREE_SLOT, WaitingReason
 from wetware.work.node.attempts import mark_lost_attempts, read_stored_attempts, start_attempt
 from wetware.work.node.function_step import FunctionExecutionStep
 from wetware.work.node.task_runner import Claim, TaskRunner
@@ -60,6 +66,7 @@ if TYPE_CHECKING:
 __all__ = ["FunctionRunner"]
 
 EXPIRED_RESULTS_PER_STEP: Final = 16
+SWEEP_INTERVAL_SECONDS: Final = 60.0
 MAX_ATTEMPTS_PER_STEP: Final = 10
 """The maximum number of attempts at one step.
 
@@ -82,6 +89,7 @@ class FunctionRunner(TaskRunner[Function]):
         session, sessions: as above.
         staying: the functions that are waiting but cannot be suspended.
         ending: the functions whose results this node is writing.
+        stopping: set once the node shuts down, which ends all steps.
     """
 
     kind: ClassVar[str] = FUNCTION_PREFIX
@@ -91,6 +99,9 @@ class FunctionRunner(TaskRunner[Function]):
         EARLY_ANSWER_PREFIX,
         CANCEL_PREFIX,
         STATE_PREFIX,
+        HISTORY_PREFIX,
+        ORIGIN_PREFIX,
+        ANSWERER_PREFIX,
     )
     record: ClassVar[type[Function]] = Function
 
@@ -110,12 +121,29 @@ class FunctionRunner(TaskRunner[Function]):
         self._release_tasks: set[asyncio.Task[None]] = set()
         self.staying: set[RecordKey] = set()
         self.ending: set[RecordKey] = set()
+        self.stopping = asyncio.Event()
+        self._next_sweep = 0.0
+        self._stalls = SteadyReasons()
+        self._unconfirmed_states: set[RecordKey] = set()
+        self._described: set[RecordKey] = set()  # the result keys of functions with a history or an origin
         self._results: dict[RecordKey, tuple[float, int]] = {}  # the end time and the record's version
         self._counts = Counter[str]()  # the number of functions of each account, by queue
 
     @property
     def free_slots(self) -> int:
         return super().free_slots + len(self.staying)
+
+    def retry_postponed(self, *, freed: bool = False) -> None:
+        super().retry_postponed(freed=freed)
+        if freed:
+            return
+        full = f"{NO_FREE_SLOT}: the node runs {self._slots} functions at a time"
+        stalled = dict.fromkeys(self.schedule.ready_queues, full) if self.free_slots <= 0 else {}
+        for queue, reason in self._stalls.changes(stalled).items():
+            waiting = (
+                WaitingReason(FUNCTION_PREFIX, self.worker.name, reason, time.time()) if reason else None
+            )
+            self.worker.set_waiting_reason(RecordKey(queue, "function slots"), waiting)
 
     # --- changes in the store
     def clear_cached_records(self) -> None:
@@ -124,9 +152,11 @@ class FunctionRunner(TaskRunner[Function]):
         self._results.clear()
         self._counts.clear()
         self._messages.clear()
+        self._described.clear()
+        self._unconfirmed_states = set(self._states)
 
     def on_synced(self) -> None:
-        for place in self._states.keys() - self._function_records.keys():  # ended while changes were missed
+        for place in list(self._unconfirmed_states):  # deleted while changes were missed
             self._record_saved_state(place, "")
 
     def on_record(self, place: RecordKey, value: bytes | None, version: int) -> None:
@@ -138,8 +168,13 @@ class FunctionRunner(TaskRunner[Function]):
                 self._results[place] = FunctionOutcome.read(value).at, version
         elif place.kind == STATE_PREFIX:
             self._record_saved_state(function, "" if value is None else State.read(value).cid)
+        elif place.kind in (HISTORY_PREFIX, ORIGIN_PREFIX):
+            result = place._replace(kind=RESULT_PREFIX)
+            (self._described.discard if value is None else self._described.add)(result)
         elif value is None:
-            self._messages.get(function, set()).discard(f"{place.kind}{rest}")
+            self._messages[function].discard(f"{place.kind}{rest}")
+            if not self._messages[function]:
+                del self._messages[function]
         else:
             self._messages[function].add(f"{place.kind}{rest}")
             if function in self._function_records:
@@ -157,6 +192,21 @@ class FunctionRunner(TaskRunner[Function]):
 
         return keys_under(ANSWER_PREFIX), keys_under(f"{EARLY_ANSWER_PREFIX}{task.instance_id}/")
 
+    def inherited_messages(self, place: RecordKey, task: Function) -> list[str]:
+        """Return the keys of the messages that were sent to the execution that `task` has replaced."""
+        if task.turn or task.asks or task.closed or not task.unique:
+            return []  # otherwise it has never published a wait, so only early answers can be its own
+        parts = (each.partition("/") for each in sorted(self._messages.get(place, ())))
+        return [
+            f"{place.queue}{kind}/{place.key}/{rest}"
+            for kind, _, rest in parts
+            if not rest.startswith(task.instance_id)
+        ]
+
+    def must_end(self, place: RecordKey, task: Function) -> bool:
+        """Return True if the function was cancelled, or has reached its `execution_timeout`."""
+        return self.is_cancelled(place, task) or task.has_expired(time.time())
+
     def is_cancelled(self, place: RecordKey, task: Function) -> bool:
         """Return True if this instance of the durable function was cancelled."""
         return f"{CANCEL_PREFIX}{task.instance_id}" in self._messages.get(place, ())
@@ -168,6 +218,7 @@ class FunctionRunner(TaskRunner[Function]):
 
     def _record_saved_state(self, place: RecordKey, cid: str) -> None:
         """Record a function's new saved state, and release this node's copy of the previous state."""
+        self._unconfirmed_states.discard(place)
         previous = self._states.pop(place, "")
         if cid:
             self._states[place] = cid
@@ -185,6 +236,14 @@ class FunctionRunner(TaskRunner[Function]):
         except (WetwareError, OSError) as error:  # `kv/named_blobs.py` unpins it later
             _log.debug("could not release the saved state %s: %s", cid, error)
 
+    def on_node_stopping(self) -> None:
+        self.stopping.set()
+
+    @property
+    def tasks_to_finish(self) -> list[asyncio.Task[None]]:
+        # A step can last for days, and another node repeats it. It only needs time to store its output.
+        return list(self.running.values()) if self.stopping.is_set() else []
+
     async def stop(self) -> None:
         await super().stop()
         if self._release_tasks:
@@ -192,13 +251,13 @@ class FunctionRunner(TaskRunner[Function]):
 
     def on_task(self, place: RecordKey, task: Function | None, version: int) -> None:
         self._counts[place.queue] += (task is not None) - (place in self._function_records)
-        if task is None:
-            self._function_records.pop(place, None)
-            self._messages.pop(place, None)
+        before, _ = self._function_records.pop(place, (None, 0))
+        if task is None or (before is not None and before.instance_id != task.instance_id):
+            self.end_postponement(place)
             for (each, _), execution in self.running.items():
-                if each == place and place not in self.ending:  # a client has removed it
+                if each == place and place not in self.ending:  # a client has removed or restarted it
                     execution.cancel()
-        else:
+        if task is not None:
             self._function_records[place] = task, version
             self.schedule.set_queue_limits(place.queue, QueueLimits(MAX_ATTEMPTS_PER_STEP))
         super().on_task(place, task, version)
@@ -206,25 +265,28 @@ class FunctionRunner(TaskRunner[Function]):
             self._wake_if_answered_or_cancelled(place)
 
     def _wake_if_answered_or_cancelled(self, place: RecordKey) -> None:
-        """Schedule a suspended function to run now if it has received an answer or was cancelled."""
+        """Schedule a suspended function now if it was answered or cancelled, or else for its timeout."""
         task, version = self._function_records[place]
         if self.is_cancelled(place, task):
             self.end_postponement(place)  # ending it needs nothing that this node refuses
         answered = self.has_answer(place, task)
         if task.due and not task.holder and (answered or self.is_cancelled(place, task)):
             self.schedule.put(place, replace(task, due=0.0), version)
+        elif 0 < task.expires < task.due and not task.holder:
+            self.schedule.put(place, replace(task, due=task.expires), version)
 
     # --- running
     async def check_task(self, place: RecordKey, task: Function) -> None:
         admission = self.worker.admission
-        if admission is not None and not self.is_cancelled(place, task):
+        if admission is not None and not self.must_end(place, task):
             given = await self.worker.read_record(place.sibling(DEFINITION_PREFIX))
             if given is not None:
                 admission.check_grants(place.account, FunctionDefinition.read(given.value).spec)
 
     async def prepare_claim(self, place: RecordKey, task: Function) -> Claim:
         key = place.sibling(ATTEMPTS_PREFIX)
-        needed = task.turn or task.begun or tracing.is_enabled()  # a new record has only the trace link
+        # A function that has never run has at most a trace link.
+        needed = task.turn or task.begun or task.runtime == RUNTIME_VERSION or tracing.is_enabled()
         runs = mark_lost_attempts(
             read_stored_attempts(await self.worker.read_record(key) if needed else None)
         )
@@ -239,11 +301,12 @@ class FunctionRunner(TaskRunner[Function]):
     async def run_task(self, place: RecordKey, task: Function, version: int) -> None:
         step = FunctionExecutionStep(self, place, task, version)
         await self._delete_expired_results()
-        if not task.turn and (count := self._counts[place.queue]) > MAX_FUNCTIONS:
-            await step.end(Limit("functions", count, MAX_FUNCTIONS))
-            return
         try:
-            await step.run()
+            await step.load_records()
+            if not task.turn and (count := self._counts[place.queue]) > MAX_FUNCTIONS:
+                await step.end(Limit("functions", count, MAX_FUNCTIONS))
+            else:
+                await step.run()
         except NodeLostError:  # this node is stopping, and another one takes over the function
             return
         except WetwareError as error:
@@ -259,14 +322,27 @@ class FunctionRunner(TaskRunner[Function]):
         """Delete a batch of expired results."""
         long_ago = time.time() - RESULT_RETENTION_SECONDS
         expired = [(place, version) for place, (at, version) in self._results.items() if at < long_ago]
+        # Older versions delete a result without the records that are kept with it.
+        if time.monotonic() > self._next_sweep:
+            left = self._described - self._results.keys()
+            expired += [
+                (each, 0)
+                for each in left
+                if each._replace(kind=FUNCTION_PREFIX) not in self._function_records
+            ]
+            if len(expired) <= EXPIRED_RESULTS_PER_STEP:
+                self._next_sweep = time.monotonic() + SWEEP_INTERVAL_SECONDS
         await asyncio.gather(*starmap(self._delete_result, expired[:EXPIRED_RESULTS_PER_STEP]))
 
     async def _delete_result(self, place: RecordKey, version: int) -> None:
         self._results.pop(place, None)  # otherwise concurrent steps would repeat this work
-        await self.worker.delete_messages(place)  # first, because nothing else would find them later
-        keys = [place.sibling(kind) for kind in (RESULT_PREFIX, DIGEST_PREFIX, ATTEMPTS_PREFIX)]
-        # Without the version check, a node whose watch lags could delete a new function with this name.
-        await self.worker.write_records({str(place): version}, {}, keys)
+        self._described.discard(place)
+        # Without these checks, a node whose watch lags could delete a new function with this name.
+        expect = {str(place): version, place.sibling(FUNCTION_PREFIX): 0}
+        found = await self.worker.read_record(str(place))
+        if version == (found.version if found else 0):
+            await self.worker.delete_messages(place)  # first, because nothing else would find them later
+            await self.worker.write_records(expect, {}, [str(place), *map(place.sibling, KEPT_KINDS)])
 
     async def fail_after_last_attempt(self, choice: ClaimCandidate, task: Function) -> None:
         step = FunctionExecutionStep(self, choice.place, task, choice.version)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.sandbox.interpreter import Interpreter
 
 if TYPE_CHECKING:
+    from wetware.process.reasons import ExitReason
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.services.blobs.core.blob_cid import BlobCid
 
@@ -40,6 +41,10 @@ class Session(Interpreter):
         Raises the errors of `save`.
         """
         return await sessions.store_provisionally(await self._capture_state(), account, previous)
+
+    async def kill(self, reason: ExitReason) -> None:
+        """End the process without running its cleanup. A running snippet returns its output so far."""
+        await self._kill(reason)
 
     def last_sleep_source_line(self) -> str:
         """Return the source location of the function's latest long `time.sleep` call, or "" if none."""

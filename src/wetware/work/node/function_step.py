@@ -17,55 +17,37 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
 from wetware.base.backoff import exponential_delay
-from wetware.errors import ClosedError, LimitError, NodeLostError, WetwareError
-from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, MAX_TRANSACTION_KEYS
+from wetware.errors import BrokenError, ClosedError, LimitError, NodeLostError, WetwareError
+from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS
 from wetware.sandbox.result import Result
-from wetware.services.blobs.client import blobs_of
 from wetware.wasm.limits import Limits
+from wetware.work.core.function_history import Origin
 from wetware.work.core.functions import (
-    ANSWER_PREFIX,
-    ANSWERER_PREFIX,
-    ATTEMPTS_PREFIX,
     BUILT_IN_NAMES,
-    CANCEL_PREFIX,
-    DEFINITION_PREFIX,
-    EARLY_ANSWER_PREFIX,
-    FUNCTION_PREFIX,
-    RESULT_PREFIX,
-    STATE_PREFIX,
-    UNSAVED_TIMERS_PREFIX,
+    DIGEST_PREFIX,
+    ORIGIN_PREFIX,
     Function,
-    FunctionDefinition,
-    FunctionOutcome,
     PendingWaitsReport,
-    State,
     idempotency_key_of,
-    parse_wait_number,
 )
-from wetware.work.core.records import LEASE_HOLDER_PREFIX, AttemptHistory, RecordKey
 from wetware.work.core.waiting import StartError, classify_start_error
 from wetware.work.functions import FunctionSpec
 from wetware.work.node.account_node import AccountSpawner
 from wetware.work.node.attempts import (
-    current_attempt_node,
-    describe_run_failure,
     drop_last_attempt,
-    end_attempt,
-    mark_lost_attempts,
-    read_stored_attempts,
 )
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS, SLEEP_MARKER, Session
+from wetware.work.node.function_step_records import StepRecords
+from wetware.work.node.function_tracebacks import with_user_frames
 from wetware.work.node.names import probe_capacity, resolve_spec
 from wetware.work.node.verified_answers import read_verified_answer
-from wetware.work.results import MAX_OUTPUT_BYTES, pack_result
+from wetware.work.results import MAX_OUTPUT_BYTES
 from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
-    from wetware.sandbox.tracing import TracedSpan
-    from wetware.work.node.function_runner import FunctionRunner
     from wetware.work.node.names import AccountSession
 
 __all__ = ["FunctionExecutionStep"]
@@ -89,41 +71,16 @@ RESULT_SNIPPET: Final = f"{_GUEST_MODULE}.result()"
 _log: Final = logging.getLogger("wetware.jobs")
 
 
-class FunctionExecutionStep:
-    """An execution step of a durable function, from resuming until it is suspended or returns.
+class FunctionExecutionStep(StepRecords):
+    """An execution step of a durable function, from resuming until it is suspended or returns."""
 
-    Args:
-        runner: the node's runner of functions.
-        place: the key of the function's record.
-        task: the function's record, as this node wrote it.
-        version: the version of that record.
-    """
-
-    def __init__(self, runner: FunctionRunner, place: RecordKey, task: Function, version: int) -> None:
-        self._runner = runner
-        self._worker = runner.worker
-        self._place = place
-        self._task = task
-        self._fence = task.fence or version
-        self._version = version
-        self._definition = FunctionDefinition()
-        self._state = State()
-        self._runs = AttemptHistory()
-        self._traced: TracedSpan | None = None
-        self._attempts_key = place.sibling(ATTEMPTS_PREFIX)
-        self._last_wait = task.waits
-        self._cancel_deadline = math.inf  # finite once the cancellation was delivered
-        # The timers that expired in this step although the function could have been suspended for them.
-        self._unsaved_timers_key = self._answer_key(f"{UNSAVED_TIMERS_PREFIX}{task.turn}", early=True)
-        self._unsaved_timers = 0  # in this attempt
-        self._earlier_unsaved_timers = 0  # in the attempt that got furthest
+    _cancel_deadline = math.inf  # finite once the cancellation was delivered
 
     async def run(self) -> None:
         """Run the function until it is suspended or ends.
 
         Raises `WetwareError` if the function has failed and no result was written.
         """
-        await self._load_records()
         with task_span(self._place, self._runs) as traced:
             self._traced = traced
             try:
@@ -132,7 +89,9 @@ class FunctionExecutionStep:
                 self._traced = None  # `end` may still be called, after the span has ended
 
     async def _run_step(self) -> None:
-        if not self._task.turn and self._runner.is_cancelled(self._place, self._task):
+        if not await self._delete_inherited_messages():
+            return
+        if not self._task.turn and self._must_end():
             await self.end(Killed())
             return
         async with contextlib.AsyncExitStack() as stack:
@@ -147,10 +106,20 @@ class FunctionExecutionStep:
             try:
                 await self._run_until_suspended(python)
             except TimeoutError:  # it has outlived the grace period of its cancellation
+                self._note_cut_off()
                 await self.end(Killed())
             except ClosedError as error:  # its process has ended between two snippets
-                if not isinstance(python.ended, Shutdown | NodeLost):
-                    await self.end(python.ended or Trapped(str(error)))
+                await self._end_or_hand_over(python.ended or Trapped(str(error)))
+
+    def _note_cut_off(self) -> None:
+        note = f"the function was stopped, since its {CANCEL_GRACE_SECONDS:g} s for cleanup were over\n"
+        self._state = replace(self._state, stderr=self._state.stderr + note.encode())
+
+    async def _end_or_hand_over(self, reason: ExitReason, result: Result | None = None) -> None:
+        if not isinstance(reason, Shutdown | NodeLost):
+            await self.end(reason, result)
+        elif self._runner.stopping.is_set():
+            await self._hand_over()
 
     async def _resolve_session_and_spec(self) -> tuple[AccountSession, Any]:
         """Return the account's session and the arguments of the function's interpreter."""
@@ -178,6 +147,8 @@ class FunctionExecutionStep:
 
         Resuming could run the function's code even though this node has not claimed the function.
         """
+        if self._must_end():  # which needs no process
+            return
         node, spec = await self._resolve_session_and_spec()
         if self._state.cid:
             await AccountSpawner(node, self._runner.sessions, self._place.account).find(self._state.cid)
@@ -206,13 +177,15 @@ class FunctionExecutionStep:
         while True:
             sent = result.value
             if not (result.ok and isinstance(sent, dict)):
-                if not isinstance(result.reason, Shutdown | NodeLost):
-                    await self.end(result.reason, result)
+                await self._end_or_hand_over(result.reason, result)
                 return
             if sent.get("done"):
                 last = await self._run_snippet(python, RESULT_SNIPPET, {})
                 cancelled = self._cancel_deadline < math.inf and "CancelledError" in last.stderr
-                await self.end(Killed() if cancelled else last.reason, last)
+                if last.ok and isinstance(sent.get("successor"), list):
+                    await self._continue_as_new(sent["successor"])
+                else:
+                    await self._end_or_hand_over(Killed() if cancelled else last.reason, last)
                 return
             report = self._add_cannot_answer_warnings(PendingWaitsReport.parse(sent))
             task = self._task.with_pending_waits(report, time.time())
@@ -221,13 +194,14 @@ class FunctionExecutionStep:
                 raise LimitError(
                     f"the function's open questions exceed {MAX_TRANSACTION_BYTES // 2} bytes: shorten them"
                 )
+            self._note_questions(task)
             # A yes to "pay 150?" must not approve the "pay 99999?" that a repeated step asks in its place.
             if (changed := self._task.changed_questions(report)) and not await self._write_function_record(
                 replace(task, fence=self._fence),
                 [key for number in changed for key in self._answer_keys(number, early=False)],
             ):
                 return
-            if self._is_cancelled():
+            if self._must_end():
                 if (
                     self._cancel_deadline < math.inf
                 ):  # cleanup is never suspended: it has only the grace period
@@ -252,32 +226,6 @@ class FunctionExecutionStep:
                 return
             result = await self._resume(python, task)
 
-    def _is_cancelled(self) -> bool:
-        return self._runner.is_cancelled(self._place, self._task)
-
-    async def _load_records(self) -> None:
-        """Load the function's attempts, source and arguments, and its last saved state."""
-        self._runs = read_stored_attempts(await self._worker.read_record(self._attempts_key))
-        if (found := await self._worker.read_record(self._place.sibling(DEFINITION_PREFIX))) is not None:
-            self._definition = FunctionDefinition.read(found.value)
-        if (found := await self._worker.read_record(self._place.sibling(STATE_PREFIX))) is not None:
-            self._state = State.read(found.value)
-        if (found := await self._worker.read_record(self._unsaved_timers_key)) is not None:
-            self._earlier_unsaved_timers = int.from_bytes(found.value)
-
-    async def _confirm_unsaved_progress(self, *, timer_expired: bool) -> bool:
-        """Prepare to continue after a wait without a new saved state. Return False if the claim is lost.
-
-        Idempotency keys include the step number, so no later attempt may be suspended for this wait. A later
-        attempt finds a stored answer by itself, but its timers start again, so expired timers are counted.
-        """
-        self._unsaved_timers += timer_expired
-        put = {}
-        if self._unsaved_timers > self._earlier_unsaved_timers:
-            put[self._unsaved_timers_key] = self._unsaved_timers.to_bytes(8)
-            self._earlier_unsaved_timers = self._unsaved_timers
-        return bool(await self._worker.write_when_possible({str(self._place): self._version}, put))
-
     async def _start_function(self, python: Session) -> Result:
         given = self._definition
         variables = {
@@ -294,7 +242,7 @@ class FunctionExecutionStep:
 
         The waits are taken from `task`, or from the saved state if `task` is None.
         """
-        if self._cancel_deadline == math.inf and self._is_cancelled():
+        if self._cancel_deadline == math.inf and self._must_end():
             self._cancel_deadline = asyncio.get_running_loop().time() + CANCEL_GRACE_SECONDS
             return await self._run_snippet(python, CANCEL_SNIPPET, {"__answers": {}})
         stored, early = self._runner.answers(self._place, self._task)
@@ -310,18 +258,9 @@ class FunctionExecutionStep:
             )
             if item is not None:
                 answers[number] = plain_data.decode(item.value)
+                await self._note_answer(task, number, item.value)
         self._last_wait = max(self._last_wait, 0 if task.runtime else task.last_wait)
         return await self._run_snippet(python, RESUME_SNIPPET, {"__answers": answers})
-
-    def _answer_key(self, number: str, *, early: bool) -> str:
-        name = self._place.key
-        rest = f"{EARLY_ANSWER_PREFIX}{name}/{self._task.instance_id}" if early else f"{ANSWER_PREFIX}{name}"
-        return f"{self._place.queue}{rest}/{number}"
-
-    def _answer_keys(self, number: str, *, early: bool) -> list[str]:
-        """Return the keys of an answer and of its `Answerer`, in the order in which to delete them."""
-        key = self._answer_key(number, early=early)
-        return [key] if early else [key, f"{self._place.sibling(ANSWERER_PREFIX)}/{number}"]
 
     async def _run_snippet(self, python: Session, source: str, values: dict[str, Any]) -> Result:
         """Run a snippet in the function's interpreter. If it blocks, store the blocking source line.
@@ -334,11 +273,18 @@ class FunctionExecutionStep:
         running = asyncio.ensure_future(
             python.run(source, values=values, timeout=PRACTICALLY_INFINITE_SECONDS)
         )
+        stopping = asyncio.ensure_future(self._runner.stopping.wait())
+        wait = partial(asyncio.wait, timeout=2 * REPORT_INTERVAL_SECONDS, return_when=asyncio.FIRST_COMPLETED)
         try:
-            while not (await asyncio.wait([running], timeout=2 * REPORT_INTERVAL_SECONDS))[0]:
-                if self._is_cancelled():
+            while running not in (await wait([running, stopping]))[0]:
+                if stopping.done():
+                    await python.kill(Shutdown())
+                    break
+                if self._must_end():
                     deadline = min(deadline, loop.time() + CANCEL_GRACE_SECONDS)
                 if loop.time() > deadline:
+                    await python.kill(Killed())
+                    await self._add_usage(await running)
                     raise TimeoutError
                 lines = [place] if (place := python.last_sleep_source_line()) else self._task.lines
                 asks = {number: (wait[0], wait[1]) for number, wait in self._task.asks.items()}
@@ -346,18 +292,25 @@ class FunctionExecutionStep:
                 await self._store_why_cannot_suspend(
                     PendingWaitsReport(asks, self._task.approvals, lines, stays, warnings=self._task.warnings)
                 )
-            self._add_usage(running.result())
+            await self._add_usage(await running)
             return running.result()
         finally:
+            stopping.cancel()
             running.cancel()
-            await asyncio.wait([running])
+            await asyncio.wait([running, stopping])
 
-    def _add_usage(self, result: Result) -> None:
-        state = self._state
+    async def _add_usage(self, result: Result) -> None:
+        state, stderr = self._state, SLEEP_MARKER.sub(b"", result.stderr_bytes)[-MAX_OUTPUT_BYTES:]
+        if b'File "' in stderr:
+            stored = [
+                await self._read_value(self._place.sibling(kind)) for kind in (ORIGIN_PREFIX, DIGEST_PREFIX)
+            ]
+            origin = Origin.of(*stored) or Origin()
+            stderr = with_user_frames(stderr, origin.file or f"<{self._definition.name:.100}>", origin.offset)
         self._state = replace(
             state,
             stdout=(state.stdout + result.stdout_bytes)[-MAX_OUTPUT_BYTES:],
-            stderr=(state.stderr + SLEEP_MARKER.sub(b"", result.stderr_bytes))[-MAX_OUTPUT_BYTES:],
+            stderr=(state.stderr + stderr)[-MAX_OUTPUT_BYTES:],
             cpu=state.cpu + result.cpu,
             memory=max(state.memory, result.memory),
         )
@@ -400,79 +353,38 @@ class FunctionExecutionStep:
         while time.time() < deadline:
             if (
                 time.time() >= report.until
-                or self._is_cancelled()
+                or self._must_end()
+                or self._runner.stopping.is_set()
                 or self._runner.has_answer(self._place, task)
             ):
                 return True
             await asyncio.sleep(REPORT_INTERVAL_SECONDS / 4)
         return False
 
-    async def _save_session_and_waits(self, python: Session, report: PendingWaitsReport) -> None:
-        """Save the interpreter session, and record which timers and answers the function is waiting for."""
-        cid = str(
-            await python.save_provisionally(self._runner.sessions, self._place.account, self._state.cid)
-        )
-        task = self._task.as_suspended(report, time.time(), self._last_wait)
-        state_key, state = (
-            self._place.sibling(STATE_PREFIX),
-            replace(self._state, cid=cid).content(),
-        )
-        stored, early = self._runner.answers(self._place, task)
-        used = [
-            key
-            for numbers in (stored, early)
-            for number in numbers
-            # This includes the count of unsaved timers, whose name is not a number.
-            if parse_wait_number(number) <= self._last_wait and number not in task.asks
-            for key in self._answer_keys(number, early=numbers is early)
-        ]
-        put, batch = {str(self._place): task.content(), state_key: state}, MAX_TRANSACTION_KEYS // 2
-        put[self._attempts_key] = end_attempt(self._runs, "", time.time()).content()
-        try:
-            saved = bool(
-                await self._worker.write_records({str(self._place): self._version}, put, used[:batch], [cid])
-            )
-        except LimitError:
-            await self._runner.release_saved_state(cid, self._place.account)
-            raise
-        if not saved:  # unless the response to the write was lost, another node has the function now
-            found = await self._worker.read_record(state_key)
-            if found is None or found.value != state:
-                await self._runner.release_saved_state(cid, self._place.account)
-            return
-        for first in range(batch, len(used), batch):
-            await self._worker.write_records({}, {}, used[first : first + batch])
-
-    async def _store_why_cannot_suspend(self, report: PendingWaitsReport) -> bool:
-        """Store the reason why the function cannot be suspended, unless that reason is already stored.
-
-        Returns whether this node still holds the claim on the function.
-        """
-        self._runner.staying.add(self._place)
-        self._runner.wakeup.set()
-        task = replace(self._task.with_pending_waits(report, time.time()), fence=self._fence)
-        if replace(self._task, fence=self._fence) == task:
-            return True
-        return await self._write_function_record(task, [])
-
-    async def _write_function_record(self, task: Function, stale_answers: list[str]) -> bool:
-        """Write the record of a running function. Return whether this node still holds the claim on it."""
-        key = str(self._place)
-        write = self._worker.write_when_possible if stale_answers else self._worker.write_records
-        try:
-            await write({key: self._version}, {key: task.content()}, stale_answers)
-        except LimitError as error:  # a full store must not end a function that is running
-            _log.warning("cannot record what %s waits for: %s", self._place, error)
-            return True
-        found = await self._worker.read_record(key)  # the response to the write may have been lost
-        if found is None or found.value != task.content():
-            return False
-        self._task, self._version = task, found.version
-        return True
+    async def _continue_as_new(self, arguments: list[object]) -> None:
+        """Replace this execution with its successor, waiting if there is no space for that."""
+        for attempt in itertools.count():
+            if self._must_end():
+                await self.end(Killed())
+                return
+            try:
+                if await self._start_successor(arguments):
+                    return
+            except (BrokenError, ClosedError, LimitError) as error:
+                if isinstance(error, LimitError) and error.limit == "work-bytes":
+                    raise
+                stays = [f"its successor to be stored ({error})"]
+                if not attempt and not await self._store_why_cannot_suspend(PendingWaitsReport(stays=stays)):
+                    return
+            if self._runner.stopping.is_set():
+                await self._hand_over()
+                return
+            delay = exponential_delay(attempt, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
+            await self._wait_until_runnable(PendingWaitsReport(), delay)
 
     async def _handle_start_error(self, error: Exception) -> None:
         """Give up the claim on the function so that another node can run it, and record the start error."""
-        if self._is_cancelled():
+        if self._must_end():
             await self.end(Killed())
             return
         # A saved function holds days of progress: no error of a single node may discard that.
@@ -483,46 +395,3 @@ class FunctionExecutionStep:
         task = replace(self._task, begun=self._task.begun - 1, holder=0, fence=0)
         put = {str(self._place): task.content(), self._attempts_key: drop_last_attempt(self._runs).content()}
         await self._worker.write_when_possible({str(self._place): self._version}, put)
-
-    async def fail_after_last_attempt(self, holder: int) -> None:
-        """Fail the function, because every attempt to run it ended with the loss of its node.
-
-        `holder` is the lease of the last node that ran the function.
-        """
-        await self._load_records()
-        await self.end(NodeLost(current_attempt_node(self._runs) or f"that held lease {holder}"), free=holder)
-
-    async def end(self, reason: ExitReason, result: Result | None = None, *, free: int = 0) -> None:
-        """Replace the function's records with its result."""
-        place, state = self._place, self._state
-        self._runner.ending.add(place)
-        whole = replace(
-            result or Result(stdout_bytes=b"", stderr_bytes=b"", reason=reason),
-            reason=reason,
-            stdout_bytes=state.stdout,
-            stderr_bytes=state.stderr,
-            cpu=state.cpu,
-            memory=state.memory,
-            seconds=time.time() - self._task.started,
-        )
-        content, blobs = await pack_result(
-            whole,
-            None,
-            begun=self._task.turn + 1,
-            blobs=lambda: blobs_of(self._runner.session(place.account).session),
-            name=place.key,
-        )
-        expect = {str(place): self._version, **({f"{LEASE_HOLDER_PREFIX}{free}": 0} if free else {})}
-        gone = [place.sibling(kind) for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, STATE_PREFIX)]
-        gone.append(f"{place.queue}{CANCEL_PREFIX}{place.key}/{self._task.instance_id}")
-        last_errors = b"" if result is None else SLEEP_MARKER.sub(b"", result.stderr_bytes)
-        error = "" if whole.ok else describe_run_failure(reason, last_errors.decode(errors="replace"))
-        if self._traced is not None:
-            self._traced.ended(reason, ok=whole.ok)
-        runs = mark_lost_attempts(self._runs) if free else end_attempt(self._runs, error, time.time())
-        # `results` expects the attempts to precede the result.
-        put = {self._attempts_key: runs.content()}
-        put[place.sibling(RESULT_PREFIX)] = FunctionOutcome(content, time.time()).content()
-        if await self._worker.write_when_possible(expect, put, gone, blobs):
-            # No further answers can be written now. If this node dies here, they expire with the result.
-            await self._worker.delete_messages(place)

@@ -456,6 +456,7 @@ class Worker:
         blobs: Collection[str] = (),
         *,
         leased: bool = False,
+        space: Space = Space.FINISH,
     ) -> Committed:
         """Write the outcome of a task, retrying until the store responds.
 
@@ -468,7 +469,7 @@ class Worker:
             expect = {**expect, f"{LEASE_HOLDER_PREFIX}{self.mine}": self._holder_version}
         while True:
             try:
-                return await self._store.commit(
+                return await self._stores[space].commit(
                     expect=expect, put=put, delete=delete, lease=lease, blobs=blobs
                 )
             except (BrokenError, ClosedError):

@@ -1,0 +1,142 @@
+"""Builds and reads the stored code and settings of durable functions."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.errors import LimitError, LocalError
+from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES
+from wetware.sandbox.function_source import last_function_name, source_of
+from wetware.sandbox.source_text import reject_file_name
+from wetware.work.core.function_history import MAX_TEXT_LENGTH, Origin
+from wetware.work.core.functions import (
+    BUILT_IN_NAMES,
+    REGISTERED_FUNCTION_PREFIX,
+    REGISTERED_ORIGIN_PREFIX,
+    RUNTIME_OF_FORMAT_5,
+    RUNTIME_VERSION,
+    Function,
+    FunctionDefinition,
+)
+from wetware.work.core.records import needs_newer_node
+from wetware.work.stored_spec import CommonWorkSpec, duration_to_seconds, stored_spec
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from datetime import timedelta
+
+    from wetware.kv.client import Store
+    from wetware.wasm.limits import Limits
+
+__all__ = [
+    "MAX_NAME_LENGTH",
+    "FunctionSpec",
+    "build_definition",
+    "encode_definition",
+    "new_execution",
+    "read_registered",
+]
+
+MAX_DEFINITION_BYTES: Final = MAX_TRANSACTION_BYTES - 8192
+"""The maximum size of a function's source, arguments and settings, which one transaction writes."""
+_NEEDS_NEW_RUNTIME_PATTERN: Final = re.compile(r"\b(approve|timedelta)\b")
+MAX_NAME_LENGTH: Final = 100
+
+
+class FunctionSpec(CommonWorkSpec, total=False):
+    """The inputs, permissions and limits of a durable function.
+
+    Attributes:
+        values: global variables, by name.
+        files: in-memory files, by name.
+        packages: the packages that it may import.
+        imports: modules to import in advance.
+        limits: the limits of its process, which lasts for one turn. So `deadline` and `cpu` are per turn.
+        env: the complete environment.
+    """
+
+    values: Mapping[str, object]
+    files: Mapping[str, bytes | str]
+    packages: Sequence[str]
+    imports: Sequence[str]
+    limits: Limits | Mapping[str, Any]
+    env: Mapping[str, str]
+
+
+def build_definition(
+    function: Callable[..., Any] | str,
+    spec: Mapping[str, Any],
+    method: str,
+    execution_timeout: float | str | timedelta | None,
+    filename: str,
+) -> tuple[FunctionDefinition, Origin]:
+    """Validate a function and its settings, and return its records, which have no arguments yet."""
+    if "secrets" in spec:
+        raise LocalError(
+            "a function cannot take `secrets`, since its memory is saved unencrypted: use "
+            "`secret_headers`, whose values the function never sees, or let the function call an object "
+            "that holds the secrets"
+        )
+    stored = stored_spec(spec, FunctionSpec, method)
+    variables = [*(spec.get("capabilities") or ()), *(stored.get("values") or ()), *BUILT_IN_NAMES]
+    if isinstance(function, str):
+        source = function.removeprefix("\ufeff")
+        reject_file_name(source, accepts_path=False)
+        called, offset = last_function_name(source), 0
+    else:
+        source, called = source_of(function, variables), function.__name__
+        filename = filename or function.__code__.co_filename
+        # `source_of` puts one line before an indented function.
+        offset = function.__code__.co_firstlineno - 1 - source.startswith("if ")
+    # The capabilities come last, so that the same start has the same bytes in all versions.
+    if objects := stored.pop("capabilities", None):
+        stored["capabilities"] = objects
+    timeout = 0.0 if execution_timeout is None else duration_to_seconds(execution_timeout)
+    if execution_timeout is not None and not timeout:
+        raise LocalError("invalid execution_timeout of 0: use a positive duration, or leave it out")
+    given = FunctionDefinition(source, called, [], stored, timeout, "continue_as_new" in source)
+    return given, Origin(
+        called, code=given.code_version, file=str(filename)[-MAX_TEXT_LENGTH:], offset=offset
+    )
+
+
+def encode_definition(given: FunctionDefinition) -> bytes:
+    """Encode a definition. Raises `LimitError` if it is too large."""
+    content = given.content()
+    if len(content) > MAX_DEFINITION_BYTES:
+        raise LimitError(
+            f"source and arguments are too large: {len(content)} bytes (maximum {MAX_DEFINITION_BYTES}); "
+            "send the data as a blob, and pass its CID in `dirs`",
+            limit="work-bytes",
+            used=len(content),
+            allowed=MAX_DEFINITION_BYTES,
+        )
+    return content
+
+
+def new_execution(given: FunctionDefinition, now: float) -> Function:
+    """Return the record of a function that has not run yet, hidden from the nodes that would fail it."""
+    task = Function(started=now, named=needs_newer_node(given.spec))
+    if given.timeout or given.continues:
+        timeout = duration_to_seconds(given.timeout)
+        return replace(task, runtime=RUNTIME_VERSION, unique=True, expires=timeout and now + timeout)
+    if "grants" in given.spec or _NEEDS_NEW_RUNTIME_PATTERN.search(given.source):
+        return replace(task, runtime=RUNTIME_OF_FORMAT_5, unique=True)
+    return task
+
+
+async def read_registered(store: Store, function: str) -> tuple[FunctionDefinition, Origin] | None:
+    """Return the code that is registered under a name, if any."""
+    if not function.isidentifier() or len(function) > MAX_NAME_LENGTH:
+        return None
+    keys = [f"{kind}{function}" for kind in (REGISTERED_FUNCTION_PREFIX, REGISTERED_ORIGIN_PREFIX)]
+    found = {item.key: bytes(item.value) for item in (await store.capability.get(keys=keys)).items}
+    if keys[0] not in found:
+        return None
+    given, origin = FunctionDefinition.read(found[keys[0]]), Origin.of(found.get(keys[1]), None)
+    if origin is None or origin.code != given.code_version:  # an older client has registered it
+        origin = Origin(code=given.code_version)
+    return given, replace(origin, function=function, registered=True)

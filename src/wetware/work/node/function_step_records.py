@@ -1,0 +1,327 @@
+"""Reads and writes the records of a durable function during one step; `function_step.py` runs its code."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import time
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from wetware.base import plain_data
+from wetware.errors import LimitError, LocalError
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS, Space
+from wetware.process.reasons import Limit, NodeLost, Shutdown
+from wetware.sandbox.result import Result
+from wetware.services.blobs.client import blobs_of
+from wetware.work.core.function_history import FunctionEvent, History, describe_value
+from wetware.work.core.functions import (
+    ANSWER_PREFIX,
+    ANSWER_TIME_PREFIX,
+    ANSWERER_PREFIX,
+    ATTEMPTS_PREFIX,
+    CANCEL_PREFIX,
+    DEFINITION_PREFIX,
+    EARLY_ANSWER_PREFIX,
+    EXECUTION_TIMEOUT,
+    FAILED_PREFIX,
+    FUNCTION_PREFIX,
+    FUNCTIONS_QUEUE,
+    HISTORY_PREFIX,
+    RESULT_PREFIX,
+    STATE_PREFIX,
+    UNSAVED_TIMERS_PREFIX,
+    Answerer,
+    Function,
+    FunctionDefinition,
+    FunctionOutcome,
+    PendingWaitsReport,
+    State,
+    parse_wait_number,
+)
+from wetware.work.core.records import LEASE_HOLDER_PREFIX, AttemptHistory, RecordKey
+from wetware.work.function_records import StoredFunction
+from wetware.work.job_records import read_result
+from wetware.work.node.attempts import (
+    current_attempt_node,
+    describe_run_failure,
+    end_attempt,
+    mark_lost_attempts,
+    read_stored_attempts,
+)
+from wetware.work.node.function_session import SLEEP_MARKER, Session
+from wetware.work.results import pack_result
+
+if TYPE_CHECKING:
+    from wetware.process.reasons import ExitReason
+    from wetware.sandbox.tracing import TracedSpan
+    from wetware.work.node.function_runner import FunctionRunner
+
+__all__ = ["StepRecords"]
+
+_log: Final = logging.getLogger("wetware.jobs")
+
+
+class StepRecords:
+    """The records of a function that this node has claimed, and the transactions that change them.
+
+    Args:
+        runner: the node's runner of functions.
+        place: the key of the function's record.
+        task: the function's record, as this node wrote it.
+        version: the version of that record.
+    """
+
+    def __init__(self, runner: FunctionRunner, place: RecordKey, task: Function, version: int) -> None:
+        self._runner = runner
+        self._worker = runner.worker
+        self._place = place
+        self._task = task
+        self._fence = task.fence or version
+        self._version = version
+        self._definition = FunctionDefinition()
+        self._state = State()
+        self._runs = AttemptHistory()
+        self._traced: TracedSpan | None = None
+        self._attempts_key = place.sibling(ATTEMPTS_PREFIX)
+        self._noted = task.asks  # the open questions that the history has
+        self._last_wait = task.waits
+        self._history = History.of(None, started=task.started)
+        self._history_key = place.sibling(HISTORY_PREFIX)
+        # The timers that expired in this step although the function could have been suspended for them.
+        self._unsaved_timers_key = self._answer_key(f"{UNSAVED_TIMERS_PREFIX}{task.turn}", early=True)
+        self._unsaved_timers = 0  # in this attempt
+        self._earlier_unsaved_timers = 0  # in the attempt that got furthest
+
+    def _must_end(self) -> bool:
+        return self._runner.must_end(self._place, self._task)
+
+    async def load_records(self) -> None:
+        """Load the function's attempts, source and arguments, and its last saved state."""
+        kinds = ATTEMPTS_PREFIX, HISTORY_PREFIX, DEFINITION_PREFIX, STATE_PREFIX
+        keys = [*map(self._place.sibling, kinds), self._unsaved_timers_key]
+        runs, history, given, state, timers = await asyncio.gather(*map(self._worker.read_record, keys))
+        self._runs = read_stored_attempts(runs)
+        self._history = History.of(history.value if history else None, started=self._task.started)
+        if given is not None:
+            self._definition = FunctionDefinition.read(given.value)
+        self._state = self._history.with_unsaved_output(State.read(state.value) if state else State())
+        if timers is not None:
+            self._earlier_unsaved_timers = int.from_bytes(timers.value)
+
+    async def _read_value(self, key: str) -> bytes | None:
+        return None if (found := await self._worker.read_record(key)) is None else found.value
+
+    async def _delete_inherited_messages(self) -> bool:
+        """Delete the answers to a previous execution. Return False if the claim is lost."""
+        if not self._history.has_predecessor:
+            return True
+        key, batch = str(self._place), MAX_TRANSACTION_KEYS // 2
+        keys = self._runner.inherited_messages(self._place, self._task)
+        for first in range(0, len(keys), batch):
+            if not await self._worker.write_when_possible(
+                {key: self._version}, {}, keys[first : first + batch]
+            ):
+                return False
+        return True
+
+    def _note_questions(self, task: Function) -> None:
+        """Add the questions that are new in `task` to the history."""
+        for number, (to, what, since) in task.asks.items():
+            if self._noted.get(number, [])[:2] != [to, what]:
+                event = FunctionEvent(since, "question", f"#{number} {what}", to)
+                self._history = self._history.with_events(event)
+        self._noted = task.asks
+
+    async def _note_answer(self, task: Function, number: str, answer: bytes) -> None:
+        """Add an answer to the history."""
+        given_at, answerer = await asyncio.gather(
+            self._read_value(self._answer_key(f"{ANSWER_TIME_PREFIX}{number}", early=True)),
+            self._read_value(f"{self._place.sibling(ANSWERER_PREFIX)}/{number}"),
+        )
+        account = "" if task.asks_person(number) else self._place.account
+        with contextlib.suppress(LocalError):
+            account = Answerer.read(answerer or b"").account
+        at = int.from_bytes(given_at[:8]) / 1e9 if given_at else time.time()
+        text = f"#{number} {describe_value(plain_data.decode(answer))}"
+        person = str(task.asks[number][0]) if number in task.asks else ""
+        self._history = self._history.with_events(FunctionEvent(at, "answer", text, person, account))
+
+    def _history_after_step(self, outcome: str, *, with_output: bool = False) -> History:
+        """Return the history with the end of this step, and with its output if no other record gets that."""
+        event = FunctionEvent(time.time(), "turn", f"turn {self._task.turn + 1}: {outcome}")
+        output = self._state if with_output else State()
+        return replace(self._history.with_events(event), stdout=output.stdout, stderr=output.stderr)
+
+    async def _confirm_unsaved_progress(self, *, timer_expired: bool) -> bool:
+        """Prepare to continue after a wait without a new saved state. Return False if the claim is lost.
+
+        Idempotency keys include the step number, so no later attempt may be suspended for this wait. A later
+        attempt finds a stored answer by itself, but its timers start again, so expired timers are counted.
+        """
+        self._unsaved_timers += timer_expired
+        put = {}
+        if self._unsaved_timers > self._earlier_unsaved_timers:
+            put[self._unsaved_timers_key] = self._unsaved_timers.to_bytes(8)
+            self._earlier_unsaved_timers = self._unsaved_timers
+        return bool(await self._worker.write_when_possible({str(self._place): self._version}, put))
+
+    def _answer_key(self, number: str, *, early: bool) -> str:
+        name = self._place.key
+        rest = f"{EARLY_ANSWER_PREFIX}{name}/{self._task.instance_id}" if early else f"{ANSWER_PREFIX}{name}"
+        return f"{self._place.queue}{rest}/{number}"
+
+    def _answer_keys(self, number: str, *, early: bool) -> list[str]:
+        """Return the keys of an answer and of its `Answerer`, in the order in which to delete them."""
+        key = self._answer_key(number, early=early)
+        return [key] if early else [key, f"{self._place.sibling(ANSWERER_PREFIX)}/{number}"]
+
+    async def _save_session_and_waits(self, python: Session, report: PendingWaitsReport) -> None:
+        """Save the interpreter session, and record which timers and answers the function is waiting for."""
+        cid = str(
+            await python.save_provisionally(self._runner.sessions, self._place.account, self._state.cid)
+        )
+        task = self._task.as_suspended(report, time.time(), self._last_wait)
+        state_key, state = (
+            self._place.sibling(STATE_PREFIX),
+            replace(self._state, cid=cid).content(),
+        )
+        stored, early = self._runner.answers(self._place, task)
+        used = [
+            key
+            for numbers in (stored, early)
+            for number in numbers
+            # This includes the count of unsaved timers, whose name is not a number.
+            if parse_wait_number(wait := number.removeprefix(ANSWER_TIME_PREFIX)) <= self._last_wait
+            and wait not in task.asks
+            for key in self._answer_keys(number, early=numbers is early)
+        ]
+        put, batch = {str(self._place): task.content(), state_key: state}, MAX_TRANSACTION_KEYS // 2
+        put[self._attempts_key] = end_attempt(self._runs, "", time.time()).content()
+        put[self._history_key] = self._history_after_step(
+            " at ".join(["suspended", *report.lines[:1]])
+        ).content()
+        try:
+            saved = bool(
+                await self._worker.write_records({str(self._place): self._version}, put, used[:batch], [cid])
+            )
+        except LimitError:
+            await self._runner.release_saved_state(cid, self._place.account)
+            raise
+        if not saved:  # unless the response to the write was lost, another node has the function now
+            found = await self._worker.read_record(state_key)
+            if found is None or found.value != state:
+                await self._runner.release_saved_state(cid, self._place.account)
+            return
+        for first in range(batch, len(used), batch):
+            await self._worker.write_records({}, {}, used[first : first + batch])
+
+    async def _store_why_cannot_suspend(self, report: PendingWaitsReport) -> bool:
+        """Store the reason why the function cannot be suspended, unless that reason is already stored.
+
+        Returns whether this node still holds the claim on the function.
+        """
+        self._runner.staying.add(self._place)
+        self._runner.wakeup.set()
+        task = replace(self._task.with_pending_waits(report, time.time()), fence=self._fence)
+        if replace(self._task, fence=self._fence) == task:
+            return True
+        return await self._write_function_record(task, [])
+
+    async def _write_function_record(self, task: Function, stale_answers: list[str]) -> bool:
+        """Write the record of a running function. Return whether this node still holds the claim on it."""
+        key = str(self._place)
+        write = self._worker.write_when_possible if stale_answers else self._worker.write_records
+        try:
+            put = {key: task.content(), self._history_key: self._history.content()}
+            await write({key: self._version}, put, stale_answers)
+        except LimitError as error:  # a full store must not end a function that is running
+            _log.warning("cannot record what %s waits for: %s", self._place, error)
+            return True
+        found = await self._worker.read_record(key)  # the response to the write may have been lost
+        if found is None or found.value != task.content():
+            return False
+        self._task, self._version = task, found.version
+        return True
+
+    async def _start_successor(self, arguments: list[object]) -> bool:
+        """Try to replace this execution. Return False if this node still holds the claim on it."""
+        place = self._place
+        # The account's own handle charges the arguments to its quota, and checks its right to the blobs.
+        store = self._runner.session(place.account).work.narrowed(f"{FUNCTIONS_QUEUE}/")
+        stored = await StoredFunction.read(store, place.key)
+        if stored is None or stored.versions[f"{FUNCTION_PREFIX}{place.key}"] != self._version:
+            return True
+        history = self._history_after_step("continued as new", with_output=True)
+        runs = end_attempt(self._runs, "", time.time())
+        self._runner.ending.add(place)
+        return await stored.start_successor(store, time.time(), history, runs, arguments)
+
+    async def _hand_over(self) -> None:
+        """Store the output of a step that this node's shutdown has ended, and let another node repeat it."""
+        task = replace(self._task, begun=self._task.begun - 1, holder=0, fence=0, stays=[])
+        put = {
+            str(self._place): task.content(),
+            self._attempts_key: end_attempt(self._runs, str(Shutdown()), time.time()).content(),
+            self._history_key: self._history_after_step(str(Shutdown()), with_output=True).content(),
+        }
+        await self._worker.write_when_possible({str(self._place): self._version}, put)
+
+    async def fail_after_last_attempt(self, holder: int) -> None:
+        """Fail the function, because every attempt to run it ended with the loss of its node.
+
+        `holder` is the lease of the last node that ran the function.
+        """
+        await self.load_records()
+        await self.end(NodeLost(current_attempt_node(self._runs) or f"that held lease {holder}"), free=holder)
+
+    async def end(self, reason: ExitReason, result: Result | None = None, *, free: int = 0) -> None:
+        """Replace the function's record with its result, and keep what `retry` and `restart` need."""
+        place, state, is_final = self._place, self._state, self._must_end()
+        if is_final and not self._runner.is_cancelled(place, self._task):
+            timeout = self._definition.timeout
+            reason = Limit(EXECUTION_TIMEOUT, None, timeout if 0 < timeout < 1e11 else None)
+        self._runner.ending.add(place)
+        whole = replace(
+            result or Result(stdout_bytes=b"", stderr_bytes=b"", reason=reason),
+            reason=reason,
+            stdout_bytes=state.stdout,
+            stderr_bytes=state.stderr,
+            cpu=state.cpu,
+            memory=state.memory,
+            seconds=time.time() - self._task.started,
+        )
+        content, blobs = await pack_result(
+            whole,
+            None,
+            begun=self._task.turn + 1,
+            blobs=lambda: blobs_of(self._runner.session(place.account).session),
+            name=place.key,
+        )
+        expect = {str(place): self._version, **({f"{LEASE_HOLDER_PREFIX}{free}": 0} if free else {})}
+        gone = [str(place), f"{place.queue}{CANCEL_PREFIX}{place.key}/{self._task.instance_id}"]
+        last_errors = b"" if result is None else SLEEP_MARKER.sub(b"", result.stderr_bytes)
+        error = "" if whole.ok else describe_run_failure(reason, last_errors.decode(errors="replace"))
+        if self._traced is not None:
+            self._traced.ended(reason, ok=whole.ok)
+        runs = mark_lost_attempts(self._runs) if free else end_attempt(self._runs, error, time.time())
+        # `results` expects the attempts to precede the result.
+        put = {self._attempts_key: runs.content()}
+        history = replace(self._history_after_step(error or "returned"), ended=time.time())
+        put[place.sibling(RESULT_PREFIX)] = FunctionOutcome(content, history.ended).content()
+        kept = {self._history_key: history.content()}
+        if may_retry := not (is_final or read_result("", 0, content).ok):
+            kept[place.sibling(FAILED_PREFIX)] = self._task.content()
+        dropped = [] if may_retry else [place.sibling(STATE_PREFIX), place.sibling(FAILED_PREFIX)]
+        try:
+            written = await self._worker.write_records(
+                expect, kept | put, gone + dropped, blobs, space=Space.SIGNAL
+            )
+        except LimitError as full:  # what is kept must not take the space that other work needs to start
+            _log.warning("%s ends without keeping its arguments and state: %s", place, full)
+            gone += map(place.sibling, (DEFINITION_PREFIX, STATE_PREFIX, FAILED_PREFIX, HISTORY_PREFIX))
+            written, may_retry = await self._worker.write_when_possible(expect, put, gone, blobs), False
+        if written and not may_retry:
+            # No further answers can be written now. If this node dies here, they expire with the result.
+            await self._worker.delete_messages(place)

@@ -1,0 +1,68 @@
+"""Shipping a fix for functions that an older release has suspended, while one of its nodes joins again."""
+
+import asyncio
+import json
+
+import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+from versions import LOOPBACK, ROOT, NodeProcess, checkout_or_skip, client_of, environment, ww
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
+
+SHARE = """async def share(total):
+    extra = await expect()
+    return (total + extra) // int(open("/data/parts").read())
+"""
+
+
+async def test_old_functions_can_be_retried_and_restarted_and_old_nodes_leave_them_alone(tmp_path):
+    old, new = environment(checkout_or_skip(5), tmp_path), environment(ROOT, tmp_path)
+    program, folder, names = tmp_path / "share.py", tmp_path / "volume", ["restarted", "retried"]
+    # Only a node with the volume can run the functions.
+    volume, dirs = ["--volume", f"data={folder}"], {"/data": "data"}
+    store = [*LOOPBACK, "--data", tmp_path / "data"]
+
+    async def command(env, *words, code=0):
+        return await asyncio.to_thread(ww, env, *words, code=code)
+
+    folder.mkdir()
+    program.write_text(SHARE)
+    with NodeProcess(old, *store, *volume) as keeper:
+        await command(old, "function", "register", program, "--volume", "data:/data")
+        async with client_of(keeper, tmp_path) as client:
+            for name in names:
+                await command(old, "function", "start", "--name", name, "share", 10)
+                while (await client.functions.state(name)).state == "running":  # noqa: ASYNC110
+                    await asyncio.sleep(0.1)
+        assert keeper.stop() == 0
+
+    with NodeProcess(new, *store, *volume) as keeper:
+        async with client_of(keeper, tmp_path) as client:
+            await client.functions.answer("retried/1", 2)
+            failed = await client.functions.wait("retried")
+            assert failed.stderr.splitlines()[1] == '  File "<share>", line 3, in share', failed
+        assert keeper.stop() == 0
+
+    (folder / "parts").write_text("4")
+    with NodeProcess(new, *store) as keeper:
+        async with client_of(keeper, tmp_path) as client:
+            functions = client.functions
+            await functions.register("def share(total): return -total", dirs=dirs)
+            await functions.start("share", 10, name="retried")
+            listed = json.loads(await command(new, "function", "ls", "--old-code", "--json"))
+            assert [each["name"] for each in listed["functions"]] == names
+            await command(new, "job", "retry", "functions", *names, code=1)  # one has not failed
+            assert "will repeat" in await command(new, "function", "restart", "restarted", "--json")
+            await functions.start("def f(): return 1", name="timed", execution_timeout="1h", dirs=dirs)
+            await functions.start("def f(n): return n or continue_as_new(2)", 0, name="next", dirs=dirs)
+            names += ["timed", "next"]
+
+            with NodeProcess(old, *LOOPBACK, *volume, "--blobs", tmp_path / "old") as late:
+                assert (await functions.wait(await functions.start("def f(): pass", dirs=dirs))).ok
+                assert len(json.loads(await command(old, "function", "ls", "--json"))["functions"]) == 5
+                assert [await functions.result(name) for name in names] == [None] * 4
+                assert late.stop() == 0
+            with NodeProcess(new, *LOOPBACK, *volume, "--blobs", tmp_path / "new"):
+                assert [(await functions.wait(name)).value for name in names] == [-10, 3, 1, 2]
+            shown = json.loads(await command(new, "function", "show", "retried", "--json"))
+            assert (shown["arguments"], shown["old_code"]) == ([10], True)
