@@ -7,6 +7,7 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LimitError, WetwareError
+from wetware.kv.core.transaction import Space
 from wetware.sandbox.result import Result
 from wetware.work.core.job_logs import LOG_REQUEST_PREFIX, LOGS_PREFIX, JobOutput, encode_logs, read_logs
 from wetware.work.results import MAX_OUTPUT_BYTES
@@ -64,7 +65,7 @@ class JobAttempt:
             stdout, stderr = self._printed()
             self._result = Result(stdout_bytes=stdout, stderr_bytes=stderr, reason=self.stop_reason)
         finally:
-            self._execution = None
+            self._execution = self._process = None
             self.waits.close()
         return self._result
 
@@ -96,8 +97,8 @@ class JobAttempt:
         async with self._storing:
             put = await self._changed_logs()
             try:
-                if put or delete:
-                    await self._worker.write_records(expect, put, delete)
+                if put or delete:  # the store's reserve is for results
+                    await self._worker.write_records(expect, put, delete, space=Space.NEW_DATA)
             except WetwareError as error:
                 _log.warning("cannot store the output of %s: %s", self.place, error)
 
