@@ -10,7 +10,9 @@ from types import SimpleNamespace
 
 import pytest
 import virtual_time
+from guests_fixtures import NEEDS_PYTHON_GUESTS
 from simulated_store import SimulatedStore
+from store_nodes import Nodes
 
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
 from wetware.errors import BrokenError, LimitError
@@ -149,7 +151,10 @@ def test_account_can_cancel_in_a_full_store_but_cannot_write_into_the_space_of_n
     async def history():
         cluster = Simulation(monkeypatch)
         await cluster.jobs.add(["a", "b"])
+        await cluster.jobs.use("item")
         await cluster.fill()
+        await cluster.jobs.use("item", keep="1h")
+        await cluster.jobs.pause()
         assert await cluster.jobs.cancel("a") == 1
         records = cluster.access._work
         exists = {"q/job/b": (await records.get("q/job/b")).version}
@@ -163,6 +168,37 @@ def test_account_can_cancel_in_a_full_store_but_cannot_write_into_the_space_of_n
                 await records.commit(expect=expect, put=put)
 
     virtual_time.run(history())
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+@NEEDS_PYTHON_GUESTS
+async def test_suspended_functions_are_answered_and_cancelled_in_a_full_store(tmp_path, monkeypatch):
+    monkeypatch.setattr(keyspace, "MAX_STORE_BYTES", LIMIT)
+    nodes = Nodes(tmp_path)
+    [store] = await nodes.start("anna")
+    async with contextlib.AsyncExitStack() as stack:
+        stack.push_async_callback(nodes.stop, "anna")
+        functions = (
+            await stack.enter_async_context(wetware.connect(ns="tests", runtime=nodes.runtime))
+        ).functions
+        source = (
+            "async def main():\n    reply = await expect('a number')\n    await sleep(2)\n    return reply"
+        )
+        for name in "ab":
+            await functions.start(source, name=name)
+        while {each.state async for each in functions.states()} != {"suspended"}:  # noqa: ASYNC110
+            await asyncio.sleep(0.1)
+        state = nodes.running["anna"][0].guests.store.own.engine.keyspace
+        await store.put("a", bytes(LIMIT - state.size - 1000))
+        await nodes.until(lambda: state.has_reserve)
+        monkeypatch.setattr(keyspace, "MAX_STORE_BYTES", LIMIT - 4000)
+        with pytest.raises(LimitError, match="the store is full"):
+            await functions.start(source, name="c")
+        assert await functions.answer("a/1", 7)
+        assert await functions.cancel("b") == 1
+        assert (await functions.wait("a")).value == 7
+        assert not (await functions.wait("b")).ok
 
 
 def test_results_after_a_cursor_transfer_no_older_records_and_await_the_whole_backlog(monkeypatch):

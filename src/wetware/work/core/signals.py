@@ -1,4 +1,4 @@
-"""Recognises the writes with which an account answers, cancels or pauses its unfinished work. No I/O.
+"""Recognises the writes with which an account answers, pauses or cancels its unfinished work. No I/O.
 
 Without them, a function that waits for an answer could not finish in a full store. An account can put
 anything into these records, so they get `Space.SIGNAL`, which ends below the space that nodes need.
@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.kv.core.transaction import Space
 from wetware.work.core import functions, records
+from wetware.work.core.job_logs import LOG_REQUEST_PREFIX
 from wetware.work.core.records import RecordKey
 from wetware.work.core.timetable import SCHEDULE_PREFIX
 
@@ -21,10 +22,15 @@ if TYPE_CHECKING:
 __all__ = ["with_signal_space"]
 
 _SIGNAL_KINDS: Final = {
+    records.JOB_PREFIX: (
+        records.DONE_PREFIX,
+        records.ATTEMPT_HISTORY_PREFIX,
+        records.EXPIRY_PREFIX,
+        LOG_REQUEST_PREFIX,
+    ),
     records.QUEUE_CONFIG_KEY: (records.PROGRAM_KEY,),
     records.PROGRAM_KEY: (records.PROGRAM_KEY,),
     SCHEDULE_PREFIX: (SCHEDULE_PREFIX,),
-    records.JOB_PREFIX: (records.DONE_PREFIX, records.ATTEMPT_HISTORY_PREFIX, records.EXPIRY_PREFIX),
     functions.FUNCTION_PREFIX: (
         functions.ANSWER_PREFIX,
         functions.ANSWERER_PREFIX,
@@ -39,11 +45,11 @@ _SIGNAL_KINDS: Final = {
         functions.ATTEMPTS_PREFIX,
     ),
 }
-"""The kinds of records that answer, cancel or pause a task or a queue, by the kind of its own record."""
+"""The kinds of records that a signal may write, by the kind of the record that it requires."""
 
 
 def with_signal_space(root: str, wanted: Transaction) -> Transaction:
-    """Give `Space.SIGNAL` to a transaction that requires a task to exist, and only sends it such a signal.
+    """Give `Space.SIGNAL` to a transaction that requires work to exist, and only signals that work.
 
     `root` precedes every key.
     """
