@@ -153,9 +153,10 @@ def test_account_can_cancel_in_a_full_store_but_cannot_write_into_the_space_of_n
         await cluster.jobs.add(["a", "b"])
         await cluster.jobs.use("item")
         await cluster.fill()
-        await cluster.jobs.use("item", keep="1h")
-        await cluster.jobs.pause()
         assert await cluster.jobs.cancel("a") == 1
+        await cluster.jobs.use("item", keep="1h")
+        assert len(cluster.keys("old")) == 1
+        await cluster.jobs.pause()
         records = cluster.access._work
         exists = {"q/job/b": (await records.get("q/job/b")).version}
         for expect, put in [
@@ -187,7 +188,7 @@ async def test_suspended_functions_are_answered_and_cancelled_in_a_full_store(tm
         )
         for name in "ab":
             await functions.start(source, name=name)
-        while {each.state async for each in functions.states()} != {"suspended"}:  # noqa: ASYNC110
+        while any([it.state != "waiting" or not it.asks async for it in functions.states()]):  # noqa: ASYNC110
             await asyncio.sleep(0.1)
         state = nodes.running["anna"][0].guests.store.own.engine.keyspace
         await store.put("a", bytes(LIMIT - state.size - 1000))

@@ -89,7 +89,7 @@ async def _check_result_expiry(health: ClusterHealth) -> Outcome:
         queues.append(f"{more} more queues")
     # This is the default, so it is only advice. The check of the store fails when space gets short.
     found = f"results without `keep` stay in the store until they are removed: {', '.join(queues)}"
-    return "ok", found, "ww job use --keep for new results, and ww job rm for these"
+    return "ok", found, "ww job use --keep, or ww job rm"
 
 
 async def _check_tenant_packages(health: ClusterHealth) -> Outcome:

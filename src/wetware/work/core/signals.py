@@ -8,9 +8,10 @@ Tests: `tests/work/test_full_store.py`.
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from wetware.kv.core.transaction import Space
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS, Space
 from wetware.work.core import functions, records
 from wetware.work.core.job_logs import LOG_REQUEST_PREFIX
 from wetware.work.core.records import RecordKey
@@ -28,6 +29,7 @@ _SIGNAL_KINDS: Final = {
         records.EXPIRY_PREFIX,
         LOG_REQUEST_PREFIX,
     ),
+    records.DONE_PREFIX: (records.EXPIRY_PREFIX,),  # `keep` was set later
     records.QUEUE_CONFIG_KEY: (records.PROGRAM_KEY,),
     records.PROGRAM_KEY: (records.PROGRAM_KEY,),
     SCHEDULE_PREFIX: (SCHEDULE_PREFIX,),
@@ -53,9 +55,14 @@ def with_signal_space(root: str, wanted: Transaction) -> Transaction:
 
     `root` precedes every key.
     """
-    for key, version in wanted.expected.items():
-        if version and (task := RecordKey.parse(key.removeprefix(root))) is not None:
-            allowed = tuple(f"{root}{task.sibling(kind)}/" for kind in _SIGNAL_KINDS.get(task.kind, ()))
-            if all(f"{written}/".startswith(allowed) for written in wanted.puts):
-                return wanted._replace(space=Space.SIGNAL)
+    required = (
+        RecordKey.parse(key.removeprefix(root)) for key, version in wanted.expected.items() if version
+    )
+    allowed = tuple(
+        f"{root}{place.sibling(kind)}/"
+        for place in islice(filter(None, required), MAX_TRANSACTION_KEYS)  # its size is not checked yet
+        for kind in _SIGNAL_KINDS.get(place.kind, ())
+    )
+    if allowed and all(f"{key}/".startswith(allowed) for key in wanted.puts):
+        return wanted._replace(space=Space.SIGNAL)
     return wanted
