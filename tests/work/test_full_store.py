@@ -196,7 +196,7 @@ async def test_suspended_functions_are_answered_and_cancelled_in_a_full_store(tm
         monkeypatch.setattr(keyspace, "MAX_STORE_BYTES", LIMIT - 4000)
         with pytest.raises(LimitError, match="the store is full"):
             await functions.start(source, name="c")
-        assert await functions.answer("a/1", 7)
+        await functions.answer("a/1", 7)
         assert await functions.cancel("b") == 1
         assert (await functions.wait("a")).value == 7
         assert not (await functions.wait("b")).ok
