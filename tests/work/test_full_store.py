@@ -14,7 +14,7 @@ from guests_fixtures import NEEDS_PYTHON_GUESTS
 from simulated_store import SimulatedStore
 from store_nodes import Nodes
 
-import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
+import wetware.capnp.rpc.vat  # it makes capabilities of servers
 from wetware.errors import BrokenError, LimitError
 from wetware.kv import Store
 from wetware.kv.core import keyspace
