@@ -23,7 +23,7 @@ from wetware.work.core.functions import RESULT_PREFIX, RESULT_RETENTION_SECONDS,
 from wetware.work.core.records import RecordKey
 from wetware.work.function_questions import FunctionQuestions
 from wetware.work.functions import Functions
-from wetware.work.node import function_runner, function_step
+from wetware.work.node import function_runner, function_step, function_step_records
 from wetware.work.node import worker as worker_module
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.worker import Worker
@@ -125,7 +125,7 @@ async def history(seed, monkeypatch):
     cluster = Cluster(chance)
     cluster.now = lambda: 1e9 + loop.time()
     clock = SimpleNamespace(time=cluster.now)
-    for module in (function_step, function_runner, worker_module):
+    for module in (function_step, function_step_records, function_runner, worker_module):
         monkeypatch.setattr(module, "time", clock)
     monkeypatch.setattr(function_runner, "MAX_ATTEMPTS_PER_STEP", 1000)
 
@@ -217,7 +217,7 @@ async def history(seed, monkeypatch):
     assert calls.keys() == {(name, step) for name in names for step in range(1, WAITS + 2)}
     written = Counter(key for key in engine.written if f"/{RESULT_PREFIX}" in key)
     assert set(written.values()) == {1}, "a result was overwritten"
-    return calls, sum("/early/" in key for key in engine.written)
+    return calls, sum("/early/" in key and "/at-" not in key for key in engine.written)
 
 
 async def refund(name):

@@ -33,6 +33,7 @@ from wetware.work.jobs import Jobs
 from wetware.work.node import (
     function_runner,
     function_step,
+    function_step_records,
     job_runner,
     replica_runner,
     task_runner,
@@ -153,6 +154,7 @@ class Work(RuleBasedStateMachine):
         modules = (
             function_runner,
             function_step,
+            function_step_records,
             job_runner,
             replica_runner,
             task_runner,

@@ -323,7 +323,7 @@ class FunctionRunner(TaskRunner[Function]):
         long_ago = time.time() - RESULT_RETENTION_SECONDS
         expired = [(place, version) for place, (at, version) in self._results.items() if at < long_ago]
         # Older versions delete a result without the records that are kept with it.
-        if time.monotonic() > self._next_sweep:
+        if time.time() > self._next_sweep:
             left = self._described - self._results.keys()
             expired += [
                 (each, 0)
@@ -331,7 +331,7 @@ class FunctionRunner(TaskRunner[Function]):
                 if each._replace(kind=FUNCTION_PREFIX) not in self._function_records
             ]
             if len(expired) <= EXPIRED_RESULTS_PER_STEP:
-                self._next_sweep = time.monotonic() + SWEEP_INTERVAL_SECONDS
+                self._next_sweep = time.time() + SWEEP_INTERVAL_SECONDS
         await asyncio.gather(*starmap(self._delete_result, expired[:EXPIRED_RESULTS_PER_STEP]))
 
     async def _delete_result(self, place: RecordKey, version: int) -> None:
