@@ -6,6 +6,7 @@ One function is really suspended. The others are copies of its records, each wit
 """
 
 import asyncio
+import itertools
 import sys
 import tempfile
 import time
@@ -16,6 +17,8 @@ from sizes import sized
 from wetware.kv.blob_owners import parse_holds
 from wetware.kv.blob_references import RECORD_PREFIX
 from wetware.kv.core.transaction import Transaction
+from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
+from wetware.services.blobs.core.manifest import Entry, Manifest
 
 IDLE_SECONDS = sized(60, 0.1)
 
@@ -32,17 +35,26 @@ async def report_idle_cost(node):
     print(f"{count} suspended: {100 * (time.process_time() - before) / IDLE_SECONDS:.2f} % of a core")
 
 
-async def copy_function(node, records, name):
-    store, puts = node.features.kv.store, {}
-    for key, value in records.items():
+def write_blob(blobs, content, hold):
+    """Write a blob's files directly, which is many times faster than an upload."""
+    entry = Entry("", len(content), digest_of(content))
+    manifest = Manifest([entry], directory=False).encode()
+    cid = BlobCid.of(manifest)
+    blobs.content_path(entry.content.key).write_bytes(content)
+    (blobs.root / "manifests" / cid.hex).write_bytes(manifest)
+    blobs.add_hold_within_limit(cid, hold)
+    return cid
+
+
+async def copy_function(node, records, names):
+    blobs, puts = (await node.guests.blobs.ensure_open()).store, {}
+    for name, (key, value) in itertools.product(names, records.items()):
         copy = key.removesuffix("original") + name
         puts[copy] = value
         if key.startswith(RECORD_PREFIX) and "/state/" in key:
-            cid = await node.blobs.put(name.encode(), pin=False)
             _, hold = parse_holds(key.removeprefix(RECORD_PREFIX), value)[0]
-            await store.blobs.fetch_and_hold(cid, hold)
-            puts[copy] += f"\n{cid} {hold.owner}".encode()
-    await store.commit(Transaction(puts=puts))
+            puts[copy] += f"\n{write_blob(blobs, name.encode(), hold)} {hold.owner}".encode()
+    await node.features.kv.store.commit(Transaction(puts=puts))
 
 
 async def measure(folder, number):
@@ -58,9 +70,9 @@ async def measure(folder, number):
             await asyncio.sleep(0.2)
             items, _, _ = await node.features.kv.store.page("", "", 1000)
             records = {item.key: item.value for item in items if item.key.endswith("/original")}
-        for first in range(1, number, 20):
-            names = map(str, range(first, min(first + 20, number)))
-            await asyncio.gather(*(copy_function(node, records, name) for name in names))
+        for first in range(1, number, 10):
+            names = map(str, range(first, min(first + 10, number)))
+            await copy_function(node, records, names)
         await report_idle_cost(node)
 
 
