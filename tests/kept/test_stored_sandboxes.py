@@ -16,6 +16,8 @@ from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.kept.node.index import SandboxIndex
 from wetware.kept.node.ledger import Address, Record
 from wetware.kept.records import new_id
+from wetware.kv.core import keyspace
+from wetware.kv.core.transaction import Transaction
 from wetware.sandbox.snapshots.session_store import SessionStore
 from wetware.services.blobs import incoming
 from wetware.services.blobs.usage import AccountUsage
@@ -145,3 +147,16 @@ async def test_sleeping_sandbox_frees_its_state_without_a_garbage_collection(tmp
             await until(lambda: not any(each() for each in held))
         finally:
             gc.enable()
+
+
+async def test_full_store_saves_and_wakes_sandboxes_but_accepts_no_new_one(tmp_path, monkeypatch):
+    async with kept_cluster(tmp_path) as cluster:
+        sandboxes, store = await sandboxes_of(cluster), cluster.nodes[0].features.kv.store
+        box = await new_sandbox(sandboxes, "x = 7")
+        await store.commit(Transaction(puts={"a": bytes(100_000)}))
+        await store.own.engine.open_reserve()
+        monkeypatch.setattr(keyspace, "MAX_STORE_BYTES", 100_000)
+        assert await box.pause()
+        assert ((await box.run("x")).value, box.notice) == (7, "")
+        with pytest.raises(LimitError, match="the store is full"):
+            await new_sandbox(sandboxes)

@@ -8,6 +8,7 @@ from store_nodes import Nodes
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, RemoteError
 from wetware.kv import cluster_names, store_neighbours
+from wetware.kv.core import keyspace
 from wetware.kv.core.transaction import Transaction
 from wetware.schema.capstore_capnp import CapStore
 from wetware.schema.cluster_capnp import Signer
@@ -195,5 +196,29 @@ async def test_background_writes_of_names_are_repeated_until_they_succeed(tmp_pa
         await until_record_is_gone()
         failures.clear()
         assert await node.cap_store.compare_and_set("cluster/stamp", Stamp(b"second"))
+    finally:
+        await nodes.stop("anna")
+
+
+async def test_full_store_restores_and_deletes_names_but_accepts_no_new_one(tmp_path, monkeypatch):
+    monkeypatch.setattr(store_neighbours, "DISCOVERY_TIMEOUT_SECONDS", 0.2)
+    nodes, key = Nodes(tmp_path), cluster_names.RECORD_PREFIX + "cluster/stamp"
+    await nodes.start("anna")
+    node = nodes.running["anna"][0]
+    store, provider = node.guests.store, Provider(node)
+    try:
+        await provider.store.set("cluster/stamp", Stamp(b"first"))
+        await store.commit(Transaction(puts={"a": bytes(10_000)}))
+        await store.own.engine.open_reserve()
+        monkeypatch.setattr(keyspace, "MAX_STORE_BYTES", 10_000)
+        with pytest.raises(LimitError, match="the store is full"):
+            await provider.store.set("cluster/other", Stamp(b""))
+        watch = node.cap_store.watch("cluster/")
+        await wait_for_state(watch, "live")
+        await store.revoke_leases([(await store.get([key]))[0][0].lease])
+        await wait_for_state(watch, "live")
+        await provider.end()
+        await nodes.until(lambda: not store.own.engine.keyspace.version(key))
+        assert await node.cap_store.delete("cluster/stamp")
     finally:
         await nodes.stop("anna")

@@ -15,7 +15,7 @@ from simulated_store import SimulatedStore
 from store_nodes import Nodes
 
 import wetware.capnp.rpc.vat  # it makes capabilities of servers
-from wetware.errors import BrokenError, LimitError
+from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.kv import Store
 from wetware.kv.core import keyspace
 from wetware.kv.core.transaction import Space
@@ -218,6 +218,42 @@ def test_results_after_a_cursor_transfer_no_older_records_and_await_the_whole_ba
         [last] = [done async for done in cluster.jobs.results(results[-2].version)]
         assert (last.key, len(last.attempts)) == (results[-1].key, 1)
         assert received == [f"done/{last.key}", f"runs/{last.key}"]
+        await cluster.stop()
+
+    virtual_time.run(history())
+
+
+def test_reasons_for_an_accounts_refused_jobs_do_not_use_up_the_reserve(monkeypatch):
+    async def refuse(*_):
+        raise LocalError("x" * 200)
+
+    async def history():
+        cluster = Simulation(monkeypatch)
+        monkeypatch.setattr(worker, "MAX_REASONS_IN_RESERVE", 20)
+        monkeypatch.setattr(job_runner.JobRunner, "check_task", refuse)
+        await cluster.jobs.use("item")
+        await cluster.jobs.add([str(number) for number in range(200)])
+        await cluster.fill()
+        cluster.start_node()
+        await asyncio.sleep(10)
+        assert LIMIT < cluster.state.size < keyspace.size_limit(Space.SIGNAL)
+        await cluster.stop()
+
+    virtual_time.run(history())
+
+
+def test_full_store_without_a_reserve_collects_no_leases_and_drains_once_it_has_one(monkeypatch):
+    async def history():
+        cluster = Simulation(monkeypatch)
+        cluster.state.has_reserve = False
+        await cluster.jobs.use("item")
+        await cluster.jobs.add(["a"])
+        await cluster.fill()
+        cluster.start_node()
+        await asyncio.sleep(120)
+        assert len(cluster.state.leases) <= 1
+        cluster.state.has_reserve = True
+        assert len([done async for done in cluster.jobs.results()]) == 1
         await cluster.stop()
 
     virtual_time.run(history())

@@ -31,7 +31,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.backoff import exponential_delay
 from wetware.errors import RemoteError, WetwareError
-from wetware.kv.core.transaction import CompactedError, Lease, Transaction
+from wetware.kv.core.transaction import CompactedError, Lease, Space, Transaction
 from wetware.services.capstore.liveness import is_lost
 from wetware.services.capstore.shared_names import RemoteLocation
 
@@ -160,6 +160,7 @@ class ClusterNames:
 
     async def _write(self, name: str, number: int, expected: dict[str, int] | None) -> Committed:
         value = {RECORD_PREFIX + name: self._encode_record(number)}
+        space = Space.SIGNAL if name in self._expired else Space.NEW_DATA
         for attempt in range(2):
             async with self._lease_lock:
                 if not self._lease:
@@ -168,7 +169,7 @@ class ClusterNames:
                     )
                 lease = self._lease
             try:
-                return await self._store.commit(Transaction(expected or {}, value, (), lease))
+                return await self._store.commit(Transaction(expected or {}, value, (), lease, space))
             except RemoteError:
                 if attempt:
                     raise
@@ -188,7 +189,7 @@ class ClusterNames:
     async def _delete(self, name: str, version: int | None = None) -> None:
         key = RECORD_PREFIX + name
         expected = {} if version is None else {key: version}
-        committed = await self._store.commit(Transaction(expected, {key: _TOMBSTONE}))
+        committed = await self._store.commit(Transaction(expected, {key: _TOMBSTONE}, space=Space.FINISH))
         if not committed:
             return
         self._apply_record_to_table(name, _TOMBSTONE, committed.revision)

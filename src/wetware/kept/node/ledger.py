@@ -10,6 +10,7 @@ Invariants:
 2. `Record.running` is set with the claim, and cleared with the last save. If it is set while the sandbox has
    no holder, state was lost.
 3. A node that rewrites a record keeps the fields of later versions, and never rewrites a damaged record.
+4. A full store rejects only new sandboxes. The others use its reserve, since their records hardly grow.
 
 Tests: `tests/kept/test_fencing.py`, `tests/kept/test_stored_sandboxes.py`.
 """
@@ -27,6 +28,7 @@ from weakref import WeakValueDictionary
 
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.kept.records import NoSandboxError, SandboxInfo, SandboxOptions
+from wetware.kv.core.transaction import Space
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
@@ -212,8 +214,12 @@ class Ledger:
     """Reads and changes the records, on behalf of the node `me`."""
 
     def __init__(self, store: InternalRecords, sessions: SessionStore, me: str) -> None:
-        self.store, self.sessions, self.me = store, sessions, me
+        self.store, self.sessions, self.me = store.with_space(Space.START), sessions, me
+        self._stores = {space: store.with_space(space) for space in Space}
         self._slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
+
+    def _store_for(self, entry: Entry, space: Space) -> InternalRecords:
+        return self._stores[space if entry.version else Space.NEW_DATA]
 
     def save_slots(self, account: str) -> asyncio.Semaphore:
         """Bound an account's snapshots in memory, because many sandboxes can become idle together."""
@@ -275,7 +281,7 @@ class Ledger:
     ) -> Entry | None:
         """Replace a record, and with `cid` the saved state. Return None if `entry` is no longer current."""
         address = entry.address
-        done = await self.store.commit(
+        done = await self._store_for(entry, Space.FINISH if cid or release else Space.START).commit(
             expect={address.record: entry.version, address.holder: entry.token},
             put={address.record: record.encode(), **({address.state: cid} if cid else {})},
             delete=[address.holder] if release else (),
@@ -294,7 +300,7 @@ class Ledger:
         """Become a sandbox's holder, and create its record if it is new. None if `entry` is outdated."""
         address = entry.address
         # Two transactions, because a lease is attached to all keys of one.
-        held = await self.store.commit(
+        held = await self._store_for(entry, Space.START).commit(
             expect={address.record: entry.version, address.holder: entry.token},
             put={address.holder: self.me},
             lease=lease,

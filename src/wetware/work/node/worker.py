@@ -64,6 +64,8 @@ LEASE_CHECK_INTERVAL_SECONDS: Final = 1.0
 LAST_WRITES_SECONDS: Final = 3.0
 """How long a stopping node waits for the tasks that it has ended to store their output."""
 MAX_RETRY_SECONDS_WHILE_STORE_FULL: Final = 30.0
+MAX_REASONS_IN_RESERVE: Final = 1000
+"""Further reasons for waiting count as new data, because an account can cause any number of them."""
 MAX_TASKS_PER_CLAIM: Final = MAX_TRANSACTION_KEYS // 9
 """The maximum number of tasks in one claim, which uses up to nine keys for each, and one for the lease."""
 
@@ -187,7 +189,9 @@ class Worker:
                     if key in self._waiting_records:
                         await self._take_lease()
                     if key in self._waiting_records:
-                        await self._store.put(key, self._waiting_records[key], lease=self._lease)
+                        are_few = len(self._waiting_records) <= MAX_REASONS_IN_RESERVE
+                        store = self._stores[Space.FINISH if are_few else Space.NEW_DATA]
+                        await store.put(key, self._waiting_records[key], lease=self._lease)
                     else:
                         await self._store.delete(key)
                 except (BrokenError, ClosedError):
@@ -213,11 +217,13 @@ class Worker:
             await asyncio.gather(*(runner.stop() for runner in self._runners))
 
     async def _take_lease(self) -> None:
-        async with self._lease_lock:  # all kinds of tasks share one lease
+        # All kinds of tasks share one lease. It is released at once if its record cannot be written.
+        async with self._lease_lock, contextlib.AsyncExitStack() as taken:
             if not self.mine:
-                lease = await self._held.enter_async_context(self._store.lease(LEASE_SECONDS))
+                lease = await taken.enter_async_context(self._store.lease(LEASE_SECONDS))
                 key = f"{LEASE_HOLDER_PREFIX}{lease.number}"
                 self._holder_version = await self._store.put(key, self.name, lease=lease)
+                self._held.push_async_exit(taken.pop_all())
                 self.mine, self._lease = lease.number, lease
 
     async def _monitor_lease(self) -> None:
