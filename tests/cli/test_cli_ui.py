@@ -113,6 +113,17 @@ async def post(page, **fields):
     return await ask(page, "/act", method="POST", body=body, headers=[GIVEN, ("origin", page)])
 
 
+async def test_ended_function_shows_its_arguments_and_history_and_can_be_restarted(page, client):
+    await client.functions.start("def f(order): pass", 4711, name="f", dirs={"/data": "missing"})
+    await client.functions.cancel("f")
+    await client.functions.wait("f")
+    view = (await ask(page, "/detail?kind=function&name=f"))[1]
+    assert (view["item"], view["can_retry"], "not registered" in view["code"]) == ("[4711]", False, True)
+    assert "it was cancelled" in str(await post(page, what="retry", kind="function", name="f"))
+    assert await post(page, what="restart", kind="function", name="f") == (200, {})
+    assert (await ask(page, "/detail?kind=function&name=f"))[1]["history"][-1]["kind"] == "restarted"
+
+
 async def test_failed_function_is_counted_in_the_work_summary(page, client):
     failed = FunctionOutcome(pack(Exited(1), None, begun=1), 2e9)
     await (await client.reached()).work.put("functions/ended/f", failed.content())
@@ -145,6 +156,22 @@ async def test_operator_can_cancel_retry_and_remove_a_job_of_another_account(pag
     assert await post(page, what="remove", **subject) == (200, {})
     assert (await ask(page, f"/detail?{urlencode(subject)}"))[0] == 404
     assert (await ask(page, "/overview"))[1]["problems"] == []
+
+
+async def test_operator_can_pause_and_resume_a_queue_and_a_schedule(page, node):
+    jobs = await node.jobs("letters")
+    await jobs.use("item")
+    await jobs.schedule("yearly", cron="@yearly")
+    (row,) = (await ask(page, "/list?kind=schedules"))[1]["rows"]
+    subject = {name: row[name] for name in ("account", "queue", "name")}
+    for action, kind, expected in (
+        ("pause work", "queue", (True, False)),
+        ("pause work", "schedule", (True, True)),
+        ("resume work", "queue", (False, True)),
+        ("resume work", "schedule", (False, False)),
+    ):
+        assert await post(page, what=action, kind=kind, **subject) == (200, {})
+        assert (await jobs.is_paused(), (await jobs.schedules())["yearly"].paused) == expected
 
 
 async def test_output_files_of_a_job_are_served_only_at_a_signed_url_and_with_restrictive_headers(
@@ -181,7 +208,7 @@ async def test_page_restricted_to_approvals_accepts_answers_and_rejects_other_ac
             assert "problems" not in overview
             for path in ("/state", "/work", "/list?kind=queues", "/detail", "/blobs", "/store", "/output?2"):
                 assert (await ask(page, path))[0] == 403
-            for action in ("kill", "retry", "take back"):
+            for action in ("kill", "retry", "pause work", "take back"):
                 assert (await post(page, what=action, process=str(process.pid), leash=""))[0] == 403
             approval, question = (each["key"] for each in overview["questions"])
             # For `ask`, a refusal with a reason would be a true value.
@@ -303,6 +330,13 @@ async def test_browser_shows_process_arguments_as_plain_text_and_kills_a_process
         await browser.run("document.querySelector('input').value = '12'")
         await browser.click("button", "Answer")
         await browser.shows("The answer was sent")
+        await client.functions.start("def g(order): pass", 4711, name="g", dirs={"/data": "missing"})
+        await browser.run("location.hash = '/function//g'")
+        await browser.shows("4711", "not registered")
+        await browser.click("button", "Restart")
+        await browser.shows("Its effects will repeat")
+        await browser.run("document.getElementById('ask-yes').click()")
+        await browser.shows("restarted", "with code")
         await browser.run("window.fetch = () => new Promise(() => {})")  # as if the cluster were lost
         await browser.shows("The cluster is not responding", "The data below is from")
         await browser.run("location.hash = '/store'")

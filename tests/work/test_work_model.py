@@ -33,6 +33,7 @@ from wetware.work.jobs import Jobs
 from wetware.work.node import (
     function_runner,
     function_step,
+    function_step_records,
     job_runner,
     replica_runner,
     task_runner,
@@ -144,7 +145,7 @@ class Work(RuleBasedStateMachine):
         service = StoreService(lambda: self.store)
         service.keep = nothing
 
-        async def run_job(_node, _use, item):
+        async def run_job(_node, _use, item, *_):
             return result(code=item)
 
         async def spawn(program, *, env, **_spec):
@@ -153,6 +154,7 @@ class Work(RuleBasedStateMachine):
         modules = (
             function_runner,
             function_step,
+            function_step_records,
             job_runner,
             replica_runner,
             task_runner,

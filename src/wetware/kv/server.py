@@ -16,7 +16,6 @@ Tests: `tests/kv/test_server.py` and `test_store_usage.py`.
 from __future__ import annotations
 
 import asyncio
-import math
 import weakref
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, NoReturn, TypeVar
@@ -26,6 +25,7 @@ from wetware.base.quota import AccountQuotas, Quota
 from wetware.capnp.hooks import LATER
 from wetware.cluster.core.policy import tenant_prefix
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, RemoteError, WetwareError
+from wetware.kv.client import lease_seconds
 from wetware.kv.core.transaction import MAX_KEY_BYTES, MAX_PAGE_ITEMS, CompactedError, Lease
 from wetware.kv.embedded import decode_commit_result
 from wetware.kv.transaction_reader import read_transaction
@@ -64,8 +64,6 @@ _RESERVED_KEY_MESSAGE: Final = (
 )
 MAX_RESPONSE_BYTES: Final = 32 << 20
 """The maximum total size of the values in one response."""
-MIN_LEASE_SECONDS: Final = 1.0
-MAX_LEASE_SECONDS: Final = 86_400.0
 
 _QUORUM_CHECK_SECONDS: Final = 0.5
 """How long a write waits before the node checks whether the store still has a quorum."""
@@ -363,18 +361,20 @@ class StoreHandle(Store_Server):
             )
         return {"items": self._item_fields(found), "revision": revision}
 
-    async def list(self, *, prefix: str, after: str, limit: int, context: Any) -> Any:
+    async def list(self, *, prefix: str, after: str, limit: int, since: int, context: Any) -> Any:
         after, prefix = self._prefix + after if after else "", self._prefix + prefix
         engine = self._engine([prefix])
         while True:
             found, more, revision = await engine.page(
-                prefix, after, min(limit or MAX_PAGE_ITEMS, MAX_PAGE_ITEMS)
+                prefix, after, min(limit or MAX_PAGE_ITEMS, MAX_PAGE_ITEMS), since
             )
-            items = [item for item in found if self._is_visible(item.key)]
+            items = [item for item in found if item.version > since and self._is_visible(item.key)]
             if items or not more:
                 return {"items": self._item_fields(items), "more": more, "revision": revision}
-            internal = next(each for each in _INTERNAL_PREFIXES if found[-1].key.startswith(each))
-            after = f"{internal}\U0010ffff"  # skip all internal records with this prefix
+            after = found[-1].key
+            if not self._is_visible(after):
+                internal = next(each for each in _INTERNAL_PREFIXES if after.startswith(each))
+                after = f"{internal}\U0010ffff"  # skip all internal records with this prefix
 
     async def watch(self, *, prefix: str, since: int, context: Any) -> Any:
         prefix = self._prefix + prefix
@@ -451,12 +451,7 @@ class StoreHandle(Store_Server):
         return fields | {"found": self._item_fields(outcome.found)} if outcome.found else fields
 
     async def lease(self, *, seconds: float, context: Any) -> Any:
-        if not MIN_LEASE_SECONDS <= seconds <= MAX_LEASE_SECONDS or math.isnan(seconds):
-            raise LimitError(
-                f"invalid lease duration {seconds:g}: use {MIN_LEASE_SECONDS:g} to "
-                f"{MAX_LEASE_SECONDS:g} seconds",
-                limit="seconds of a lease",
-            )
+        seconds = lease_seconds(seconds)
         engine, holder = self._engine(()), self.holder
         holder.quota.acquire(_LEASE_QUOTA)
         try:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core.group import ReplicaState
+from wetware.kv.core.reserve import RESERVE_META_ENTRY
 from wetware.kv.remote import ReplicaConnector
 from wetware.schema.store_capnp import Member
 
@@ -78,7 +79,6 @@ class StoreNeighbours:
         self.announce = announce
         self._joined = self._changed = asyncio.get_running_loop().time()
         self._known_peers: frozenset[str] = frozenset()
-        self._reached_peers: set[str] = set()
         self._reported_states: dict[str, tuple[ReplicaState, float]] = {}
         """Replica states from direct responses, with their time. They override heartbeats, which lag."""
 
@@ -186,6 +186,11 @@ class StoreNeighbours:
         """See `leader.Neighbours`."""
         self._reported_states[peer] = copy, asyncio.get_running_loop().time()
 
+    def supporting_reserve(self) -> set[str]:
+        """See `leader.Neighbours`."""
+        reported = (each.beat.peer.text for each in self._records() if RESERVE_META_ENTRY in each.beat.meta)
+        return {self.me, *reported}
+
     def zones(self) -> Mapping[str, str]:
         """See `leader.Neighbours`."""
         reported = (
@@ -204,13 +209,15 @@ class StoreNeighbours:
         known = next((record.beat.peer for record in self._records() if record.beat.peer.text == peer), None)
         if known is None:
             raise BrokenError(f"{peer} is not in this cluster")
-        member = (await (await self._peers.peering(known)).store()).member
-        self._reached_peers.add(peer)
-        return member
+        return (await (await self._peers.peering(known)).store()).member
 
-    def was_reached(self, peer: str) -> bool:
-        """See `leader.Neighbours`."""
-        return peer in self._reached_peers
+    async def is_running(self, peer: str, start: int) -> bool:
+        """See `lease_expiry.Homes`."""
+        return await self._peers.liveness.is_running(peer, start)
+
+    async def has_exited(self, peer: str, start: int) -> bool:
+        """See `lease_expiry.Homes`."""
+        return await self._peers.liveness.has_exited(peer, start)
 
     async def any_has_store(self) -> bool:
         """Return whether any other node has a store. This queries the nodes, because heartbeats can lag."""

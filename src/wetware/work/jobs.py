@@ -28,13 +28,15 @@ from typing import TYPE_CHECKING, Any, Final, Unpack
 
 from wetware.base import plain_data
 from wetware.base.renamed import renamed_keywords
-from wetware.errors import LocalError, WetwareError
+from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.process.reasons import Killed
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.host_objects import exported
+from wetware.work.core.groups import GROUP_CLAIM_PREFIX
+from wetware.work.core.job_logs import LOG_REQUEST_PREFIX, LOGS_PREFIX, JobOutput
 from wetware.work.core.records import (
     ATTEMPT_HISTORY_PREFIX,
     DONE_PREFIX,
@@ -50,11 +52,12 @@ from wetware.work.core.records import (
     needs_newer_node,
 )
 from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
-from wetware.work.core.replicas import SERVICE_KEY
+from wetware.work.core.retries import mentions_job_api
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable, normalize_cron_expression, start_timetable
 from wetware.work.core.waiting import WaitingReason
 from wetware.work.guest_objects import QueueObject
 from wetware.work.job_checks import (
+    check_group,
     check_integer,
     check_key,
     check_size,
@@ -63,9 +66,11 @@ from wetware.work.job_checks import (
     parse_rate,
     source_of,
     validate_files,
+    validate_groups,
     validate_job_items,
 )
 from wetware.work.job_files import may_be_data_only, storable_job_files
+from wetware.work.job_outputs import JobOutputs
 from wetware.work.job_records import (
     read_attempt_history,
     read_attempts,
@@ -74,9 +79,9 @@ from wetware.work.job_records import (
     read_retention,
 )
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
-from wetware.work.queue_records import QueueRecords
+from wetware.work.pausable_queue import PausableQueue, is_paused
 from wetware.work.results import pack
-from wetware.work.stored_spec import duration_to_seconds, referenced_blobs, stored_spec
+from wetware.work.stored_spec import duration_to_seconds, stored_spec
 from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
@@ -87,7 +92,7 @@ if TYPE_CHECKING:
     from wetware.capnp.runtime import Server
     from wetware.work.access import Access
 
-__all__ = ["Attempt", "JobResult", "JobSpec", "JobState", "Jobs"]
+__all__ = ["Attempt", "JobOutput", "JobResult", "JobSpec", "JobState", "Jobs"]
 
 
 MAX_PROGRAM_BYTES: Final = 512 * 1024
@@ -101,13 +106,22 @@ _CONCURRENT_DELETIONS: Final = 8
 
 _DUE_TIME_STEP_SECONDS: Final = 1e-6
 """The offset between the due times of jobs that are added together. It preserves their order."""
+_NO_PROGRAM: Final = "the queue has no program: set one with `use`"
 _TIMESTAMP_LENGTH: Final = len(" 2026-12-23T03:00:00Z")
-_JOB_RECORD_KINDS: Final = (JOB_PREFIX, DONE_PREFIX, EXPIRY_PREFIX, ITEM_BLOB, ATTEMPT_HISTORY_PREFIX)
+_JOB_RECORD_KINDS: Final = (
+    JOB_PREFIX,
+    DONE_PREFIX,
+    EXPIRY_PREFIX,
+    ITEM_BLOB,
+    ATTEMPT_HISTORY_PREFIX,
+    LOGS_PREFIX,
+    LOG_REQUEST_PREFIX,
+)
 
 _log: Final = logging.getLogger("wetware.jobs")
 
 
-class Jobs(QueueRecords):
+class Jobs(PausableQueue, JobOutputs):
     """A durable queue of jobs. Get one from `client.jobs(name)` or `node.jobs(name)`.
 
     Args:
@@ -138,12 +152,17 @@ class Jobs(QueueRecords):
         max_attempts: int = 1,
         concurrency: int | None = None,
         rate: float | str | None = None,
+        group_concurrency: int | None = None,
+        group_rate: float | str | None = None,
         keep: float | str | dt.timedelta | None = None,
+        backoff: float | str | dt.timedelta | None = None,
+        max_backoff: float | str | dt.timedelta | None = None,
         **spec: Unpack[JobSpec],
     ) -> None:
         """Set the program and the settings of the queue. They also apply to waiting jobs and stored results.
 
-        This call is idempotent. It logs a warning if the connected node would refuse the jobs.
+        This call is idempotent, and a paused queue stays paused. It logs a warning if the connected node
+        would refuse the jobs.
 
         Args:
             program: Python source, which reads the job's item from `item`; a plain function, which is called
@@ -153,7 +172,11 @@ class Jobs(QueueRecords):
                 retried if it fails or its node is lost, so it must be idempotent.
             concurrency: the maximum number of jobs that run at a time in the whole cluster.
             rate: the maximum number of starts per second, or a string such as "10/m".
+            group_concurrency: like `concurrency`, for each group of jobs (see `add`).
+            group_rate: like `rate`, for each group of jobs.
             keep: how long results are retained, such as "7 days"; by default, until they are removed.
+            backoff: the delay before the first retry, by default one second. It doubles with each attempt.
+            max_backoff: the longest delay; by default five minutes, or `backoff` if that is longer.
             **spec: the inputs, rights and limits of each job: see `JobSpec`.
 
         Raises:
@@ -164,7 +187,9 @@ class Jobs(QueueRecords):
         check_integer("max_attempts", max_attempts, 1)
         if concurrency is not None:
             check_integer("concurrency", concurrency, 1)
-        validate_files(stored.get("files") or {})
+        if group_concurrency is not None:
+            check_integer("group_concurrency", group_concurrency, 1)
+        files = validate_files(stored.get("files") or {})
         source, suffix = await source_of(program, stored)
         use = QueueConfig(
             source,
@@ -176,28 +201,26 @@ class Jobs(QueueRecords):
             0.0 if keep is None else duration_to_seconds(keep),
             named=needs_newer_node(stored, "capabilities"),
             grants="grants" in stored,
+            backoff=None if backoff is None else duration_to_seconds(backoff),
+            max_backoff=None if max_backoff is None else duration_to_seconds(max_backoff),
+            job_api=mentions_job_api(source, *files.values()),
+            group_at_once=group_concurrency or 0,
+            group_rate=0.0 if group_rate is None else parse_rate(group_rate),
         )
-        content = use.content()
-        check_size("the program of a queue", content, MAX_PROGRAM_BYTES)
-        before = await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY)
+        check_size("the program of a queue", use.content(), MAX_PROGRAM_BYTES)
         self._program_just_set = True
         self.warn(await self._access.refusal_reason(stored))
-        if [item.value for item in before.values()] == [content]:
-            return
-        other = PROGRAM_KEY if use.kind == QUEUE_CONFIG_KEY else QUEUE_CONFIG_KEY
-        # Update the results first: if this call is interrupted, a retry still finds the old setting and
-        # finishes the work.
-        if use.keep != next((read_retention(item) for item in before.values()), None):
-            await self._set_result_expiry(use.keep)
-        change = partial(
-            Store.commit,
-            expect={SERVICE_KEY: 0},
-            put={use.kind: content},
-            delete=[other],
-            blobs=referenced_blobs(stored),
-        )
-        if not await self._send_request(change):
-            raise LocalError(f"{self.name!r} is the name of a service: choose another name for the queue")
+        while True:
+            before = await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY)
+            use = replace(use, paused=is_paused(before))
+            if [item.value for item in before.values()] == [use.content()]:
+                return
+            # Update the results first: if this call is interrupted, a retry still finds the old setting and
+            # finishes the work.
+            if use.keep != next((read_retention(item) for item in before.values()), None):
+                await self._set_result_expiry(use.keep)
+            if await self._replace_config(before, use):
+                return
 
     async def _set_result_expiry(self, keep: float) -> None:
         """Make each stored result expire `keep` seconds after its job ended. 0 disables expiry."""
@@ -229,6 +252,7 @@ class Jobs(QueueRecords):
         priority: int = 0,
         delay: float | str | dt.timedelta = 0.0,
         files: Mapping[str, Mapping[str, bytes | str]] | None = None,
+        group: str | Mapping[str, str] | None = None,
     ) -> int:
         """Add jobs, which start in this order. Return how many of them are new.
 
@@ -239,6 +263,8 @@ class Jobs(QueueRecords):
             delay: how long the jobs wait before they may start.
             files: additional files for individual jobs, by job key and then by file name. Each job also gets
                 the queue's files.
+            group: the group of all these jobs, such as a customer or a host, or the groups by job key. Groups
+                take turns, and each is limited by the queue's `group_concurrency` and `group_rate`.
 
         Raises:
             LocalError: an argument is invalid; no job was added.
@@ -246,6 +272,7 @@ class Jobs(QueueRecords):
                 says how many were added before the store filled up.
         """
         items = validate_job_items(self.name, jobs)
+        groups = validate_groups(items, group)
         check_integer("priority", priority)
         due = time.time() + seconds if (seconds := duration_to_seconds(delay)) else 0.0
         check_types(Mapping, files=files or {})
@@ -256,7 +283,12 @@ class Jobs(QueueRecords):
             )
         own = {key: validate_files(each) for key, each in (files or {}).items()}
         records = {
-            key: Job(item=item, priority=priority, due=due + position * _DUE_TIME_STEP_SECONDS)
+            key: Job(
+                item=item,
+                priority=priority,
+                due=due + position * _DUE_TIME_STEP_SECONDS,
+                group=groups.get(key, ""),
+            )
             for position, (key, item) in enumerate(items.items())
         }
         contents = {key: job.content() for key, job in records.items()}
@@ -360,10 +392,10 @@ class Jobs(QueueRecords):
     async def _waiting_reasons(self) -> list[WaitingReason]:
         if await self.has_program():
             return await self.waiting()
-        return [WaitingReason(JOB_PREFIX, "", "the queue has no program: set one with `use`")]
+        return [WaitingReason(JOB_PREFIX, "", _NO_PROGRAM)]
 
     async def retry(self, *keys: str) -> int:
-        """Requeue failed jobs with their original priority and files, and return how many were requeued.
+        """Requeue failed jobs with their priority, files and group, and return how many were requeued.
 
         Args:
             *keys: the keys of the jobs; by default, all failed jobs.
@@ -374,13 +406,16 @@ class Jobs(QueueRecords):
                 done := read_result(item.key, item.version, item.value)
             ).ok:
                 before = read_attempt_history(runs.get(key), item.version)
-                job = Job(item=done.item, priority=before.priority, files=before.files)
+                job = Job(item=done.item, priority=before.priority, files=before.files, group=before.group)
                 if job.files:
                     data_only = await self._access.blobs(partial(may_be_data_only, job.files))
                     job = replace(job, data_only=data_only)
                 if isinstance(done.item, BlobCid):
                     job = replace(job, item=None, large=str(done.item))
-                gone = [f"{kind}{key}" for kind in (DONE_PREFIX, EXPIRY_PREFIX, ATTEMPT_HISTORY_PREFIX)]
+                gone = [
+                    f"{kind}{key}"
+                    for kind in (DONE_PREFIX, EXPIRY_PREFIX, ATTEMPT_HISTORY_PREFIX, LOGS_PREFIX)
+                ]
                 again += await self._put_job(key, job, {item.key: item.version}, gone)
         return again
 
@@ -389,20 +424,35 @@ class Jobs(QueueRecords):
         return sum([await self._cancel(key) for key in distinct_keys(keys)])
 
     async def _cancel(self, key: str) -> bool:
+        try:
+            return await self._write_cancellation(key, with_output=True)
+        except LimitError:  # the output does not fit into the quota or the store
+            return await self._write_cancellation(key, with_output=False)
+
+    async def _write_cancellation(self, key: str, *, with_output: bool) -> bool:
         while item := (
             found := await self._get(
                 f"{JOB_PREFIX}{key}", f"{ATTEMPT_HISTORY_PREFIX}{key}", QUEUE_CONFIG_KEY, PROGRAM_KEY
             )
         ).get(f"{JOB_PREFIX}{key}"):
             job = Job.read(item.value)
+            output = JobOutput(0, 0.0)
+            if with_output:
+                output = await self._output_before_cancelling(key, job, item.version)
             attempts = [
                 [*each[:3], each.ended or time.time(), each.error or "cancelled"]
                 for each in read_attempts(found.get(f"{ATTEMPT_HISTORY_PREFIX}{key}"))[: job.begun]
             ]
             put = {
-                f"{ATTEMPT_HISTORY_PREFIX}{key}": AttemptHistory(attempts, job.priority, job.files).content(),
+                f"{ATTEMPT_HISTORY_PREFIX}{key}": AttemptHistory(
+                    attempts, job.priority, job.files, group=job.group
+                ).content(),
                 f"{DONE_PREFIX}{key}": pack(
-                    Killed(), BlobCid.parse(job.large) if job.large else job.item, begun=job.begun
+                    Killed(),
+                    BlobCid.parse(job.large) if job.large else job.item,
+                    begun=job.begun,
+                    stdout=output.stdout_bytes,
+                    stderr=output.stderr_bytes,
                 ),
             }
             if keep := read_retention(found.get(QUEUE_CONFIG_KEY) or found.get(PROGRAM_KEY)):
@@ -424,6 +474,7 @@ class Jobs(QueueRecords):
         zone: str | ZoneInfo = "UTC",
         priority: int = 0,
         skip_if_running: bool = False,
+        group: str | None = None,
     ) -> None:
         """Create or replace a schedule, which adds exactly one job to the queue at each run time.
 
@@ -438,20 +489,30 @@ class Jobs(QueueRecords):
             zone: the time zone of the cron expression.
             priority: as for `add`.
             skip_if_running: whether to skip a run if the schedule's previous job is still waiting or running.
+            group: the group of each job, as for `add`.
 
         Raises:
             LocalError: an argument is invalid.
         """
         check_key(self.name, key, reserve=_TIMESTAMP_LENGTH)
         check_integer("priority", priority)
+        if group is not None:
+            check_group(group)
         zone_name: Any = getattr(zone, "key", zone)
         check_types(str, cron=cron, zone=zone_name)
         seconds = 0.0 if every is None else duration_to_seconds(every)
         wanted = Timetable(
-            every=seconds, cron=normalize_cron_expression(cron), zone=zone_name, item=item, priority=priority
+            every=seconds,
+            cron=normalize_cron_expression(cron),
+            zone=zone_name,
+            item=item,
+            priority=priority,
+            group=group or "",
         )
         times = start_timetable(replace(wanted, skip_if_running=bool(skip_if_running)), time.time())
         check_size(f"the item of {key!r}", times.content(), MAX_INLINE_ITEM_BYTES)
+        if not await self.has_program():
+            self.warn(_NO_PROGRAM)
         at = f"{SCHEDULE_PREFIX}{key}"
         while True:
             found = (await self._get(at)).get(at)
@@ -491,7 +552,7 @@ class Jobs(QueueRecords):
         """
         await self._send_request(lambda store: store.delete(QUEUE_CONFIG_KEY, PROGRAM_KEY, QUEUE_CLAIM_KEY))
         # Schedules create jobs, and jobs create the other records, so each stage is listed after the last.
-        for kinds in ([SCHEDULE_PREFIX], _JOB_RECORD_KINDS[:1], _JOB_RECORD_KINDS[1:]):
+        for kinds in ([SCHEDULE_PREFIX], _JOB_RECORD_KINDS[:1], [*_JOB_RECORD_KINDS[1:], GROUP_CLAIM_PREFIX]):
             listings = await asyncio.gather(*map(self._list_records, kinds))
             await self._delete([item.key for items in listings for item in items])
 

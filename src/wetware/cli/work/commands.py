@@ -14,15 +14,19 @@ import click
 from wetware.admin.command_error import CommandError
 from wetware.admin.plurals import pluralize
 from wetware.base.units import format_duration
-from wetware.cli.app import LazyGroup, json_option
+from wetware.cli.app import JSON_FLAG_KEY, LazyGroup, json_option
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
-from wetware.cli.results import Block, Table, Text
+from wetware.cli.results import Block, SilentResult, Table, Text
+from wetware.cli.work.function_reruns import RerunFunctions, retry_functions
 from wetware.cli.work.function_table import FunctionTable, PartialOutput
+from wetware.cli.work.job_logs import AttemptLog, existing_state, follow_output
 from wetware.work.core.functions import FUNCTIONS_QUEUE
+from wetware.work.core.job_logs import JobOutput
+from wetware.work.core.records import PAUSED_REASON
 from wetware.work.core.timetable import SCHEDULE_PREFIX
 
 if TYPE_CHECKING:
@@ -95,6 +99,7 @@ class QueueList:
     """The queues of this account, with the number of jobs in each state."""
 
     queues: Mapping[str, Counter[str]]
+    paused: Sequence[str] = ()
     output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -106,14 +111,21 @@ class QueueList:
         """Return a table of the queues."""
         states = ("waiting", "running", "done", "failed")
         rows = [
-            (name, *(str(count[state]) for state in states), _percent_finished(count))
+            (
+                f"{name} (paused)" if name in self.paused else name,
+                *(str(count[state]) for state in states),
+                _percent_finished(count),
+            )
             for name, count in self.queues.items()
         ]
         return [Table("queues", ("queue", *states, "progress"), rows)]
 
     def to_json(self) -> dict[str, object]:
         """Return the number of jobs by queue and state."""
-        return {"queues": {name: dict(count) for name, count in self.queues.items()}}
+        return {
+            "queues": {name: dict(count) for name, count in self.queues.items()},
+            "paused": list(self.paused),
+        }
 
 
 def describe_why_waiting(job: JobState) -> str:
@@ -137,6 +149,7 @@ class JobList:
     jobs: Sequence[JobState]
     schedules: Mapping[str, Timetable]
     waiting: Sequence[WaitingReason] = ()
+    paused: bool = False
     output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -156,10 +169,11 @@ class JobList:
             for job in self.jobs
         ]
         jobs = Table("jobs", ("key", "state", "tries", "end"), rows)
+        pause = [Text(PAUSED_REASON)] if self.paused else []
         if not self.schedules:
-            return [jobs]
+            return [jobs, *pause]
         times = [
-            (key, _describe_timetable(each), format_timestamp(each.due))
+            (key, _describe_timetable(each), "paused" if each.paused else format_timestamp(each.due))
             for key, each in self.schedules.items()
         ]
         held = [
@@ -167,14 +181,16 @@ class JobList:
             for each in self.waiting
             if each.task.startswith(SCHEDULE_PREFIX)
         ]
-        return [jobs, Table("schedules", ("key", "times", "next"), times), *held]
+        return [jobs, Table("schedules", ("key", "times", "next"), times), *held, *pause]
 
     def to_json(self) -> dict[str, object]:
         """Return the jobs and the schedules."""
         return {
+            "paused": self.paused,
             "jobs": [
                 {
                     "key": job.key,
+                    "group": job.group or None,
                     "state": job.state,
                     "tries": job.begun,
                     "waiting": [asdict(each) for each in job.waiting],
@@ -183,7 +199,7 @@ class JobList:
                 for job in self.jobs
             ],
             "schedules": [
-                {"key": key, "times": _describe_timetable(each), "next": each.due}
+                {"key": key, "times": _describe_timetable(each), "next": each.due, "paused": each.paused}
                 for key, each in self.schedules.items()
             ],
         }
@@ -211,7 +227,10 @@ def ls(*, queue: str | None, **options: Any) -> QueueList | JobList | FunctionTa
                 jobs = await client.jobs(queue)
                 await _warn_if_queue_is_missing(client, queue)
                 return JobList(
-                    [state async for state in jobs.states()], await jobs.schedules(), await jobs.waiting()
+                    [state async for state in jobs.states()],
+                    await jobs.schedules(),
+                    await jobs.waiting(),
+                    await jobs.is_paused(),
                 )
             found = {}
             for name in await client.queues():
@@ -219,14 +238,14 @@ def ls(*, queue: str | None, **options: Any) -> QueueList | JobList | FunctionTa
                 if name == FUNCTIONS_QUEUE:
                     states += [each.state async for each in client.functions.states()]
                 found[name] = Counter[str](states)
-            return QueueList(found)
+            return QueueList(found, [name for name in found if await (await client.jobs(name)).is_paused()])
 
     return asyncio.run(fetch())
 
 
 @dataclass(frozen=True, slots=True)
 class Output:
-    """The output and the exit reason of a job."""
+    """The output and the exit reason of a durable function."""
 
     result: JobResult
     output_stream: Literal["stdout", "stderr"] = "stdout"
@@ -258,30 +277,48 @@ class Output:
 )
 @queue_argument
 @click.argument("key")
+@click.option("--attempt", type=click.IntRange(1), help="Show this attempt instead of the latest.")
+@click.option("--follow", "-f", is_flag=True, help="Keep printing output until the job has finished.")
 @client_options
 @json_option
-def logs(*, queue: str, key: str, **options: Any) -> Output | PartialOutput:
-    """Show the tail of stdout and stderr from the last attempt of job KEY, once the job has finished."""
+def logs(
+    *, queue: str, key: str, attempt: int | None, follow: bool, **options: Any
+) -> Output | PartialOutput | SilentResult:
+    """Show the last 64 KiB of stdout and of stderr of job KEY, which may still be running."""
+    if follow and click.get_current_context().meta.get(JSON_FLAG_KEY):
+        raise click.UsageError("--follow prints plain output: omit it or --json")
 
-    async def fetch() -> JobResult | PartialOutput | None:
+    async def fetch() -> Output | PartialOutput | SilentResult:
         async with cluster_connection(reconnect=True, **options) as client:
-            if queue == FUNCTIONS_QUEUE:
-                if (written := await client.functions.output(key)) is not None:
-                    return PartialOutput(*written)
-                if (result := await client.functions.result(key)) is not None:
-                    return result
-            return await (await client.jobs(queue)).result(key)
+            if queue == FUNCTIONS_QUEUE and (found := await _function_output(client, key)) is not None:
+                if follow or attempt:
+                    raise click.UsageError(f"{key!r} is a durable function: omit --follow and --attempt")
+                return found
+            jobs = await client.jobs(queue)
+            state = await existing_state(jobs, key)
+            if follow:
+                if state.state == "waiting":
+                    note(_describe_state(state))
+                await follow_output(jobs, state, attempt)
+                return SilentResult()
+            output = await jobs.output(key, attempt=attempt)
+            if output is None and state.reason is None:
+                hint = "--follow waits for its output"
+                raise CommandError(_describe_state(state), exit_code=ExitCode.NOT_FOUND, hint=hint)
+            return AttemptLog(state, output or JobOutput(0, 0.0))
 
-    result = asyncio.run(fetch())
-    if isinstance(result, PartialOutput):
-        return result
-    if result is None:
-        raise CommandError(
-            f"{queue} has no result for {key!r}",
-            exit_code=ExitCode.NOT_FOUND,
-            hint=f"`ww work ls {queue}` lists its jobs",
-        )
-    return Output(result)
+    return asyncio.run(fetch())
+
+
+async def _function_output(client: ClusterClient, name: str) -> Output | PartialOutput | None:
+    if (written := await client.functions.output(name)) is not None:
+        return PartialOutput(*written)
+    result = await client.functions.result(name)
+    return None if result is None else Output(result)
+
+
+def _describe_state(job: JobState) -> str:
+    return ": ".join(filter(None, [f"the job {job.key!r} is {job.state}", describe_why_waiting(job)]))
 
 
 @dataclass(frozen=True, slots=True)
@@ -312,14 +349,33 @@ class RetryResult:
 @click.argument("keys", metavar="[KEY]...", nargs=-1)
 @client_options
 @json_option
-def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult:
-    """Retry the failed jobs with these keys, or all failed jobs. This resets their attempt counts."""
+def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult | RerunFunctions:
+    """Retry the failed jobs with these keys, or all failed jobs. This resets their attempt counts.
 
-    async def fetch() -> RetryResult:
+    For the queue `functions`, this works like `ww function retry`.
+    """
+
+    async def fetch() -> RetryResult | RerunFunctions:
+        if queue == FUNCTIONS_QUEUE:
+            async with cluster_connection(reconnect=True, **options) as client:
+                # An ordinary queue may have this name too.
+                if await anext((await client.jobs(queue)).states(), None) is None:
+                    return await retry_functions(client, keys)
         async with _open_job_queue(queue, options) as jobs:
+            await _note_jobs_that_have_not_failed(jobs, keys)
             return RetryResult(await jobs.retry(*keys))
 
     return asyncio.run(fetch())
+
+
+async def _note_jobs_that_have_not_failed(jobs: Jobs, keys: Sequence[str]) -> None:
+    for key in keys:
+        if (state := await jobs.state(key)) is None:
+            note(f"{jobs.name} has no job {key!r}")
+        elif state.state != "failed":
+            note(f"the job {key!r} is {state.state}: only failed jobs are retried")
+    if not await jobs.has_program():
+        note(f"the queue {jobs.name} has no program; `ww job ls` lists the queues")
 
 
 class RemovedJobs(Removal):

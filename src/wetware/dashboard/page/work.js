@@ -16,9 +16,9 @@ const clamped = (text) => text && h("span.detail", null, text);
 /** Fetch the page of a list that the address selects, and show it with its filters. */
 async function list(route, query, columns, empty) {
   const { state, search } = route.query;
-  const { rows, total, counts } = await get("/list", { state, search, ...query, offset: offsetOf(route) });
+  const { rows, total, counts, paused } = await get("/list", { state, search, ...query, offset: offsetOf(route) });
   const content = [filters(route, counts), table(rows, rowKey, columns, state || search || total ? "Nothing matches." : empty), pager(route, total)];
-  return { content, counts };
+  return { content, counts, paused };
 }
 
 function reasonSection(reasons = []) {
@@ -63,11 +63,19 @@ function cancelOrRemove(subject, view, parent) {
   return button(label, () => confirmed(`${label} ${kind}`, `${label} ${kind} ${name}?`, text, run), { danger: true });
 }
 
+const pausedBadge = (paused) => paused && badge("paused");
+
+/** The button that pauses or resumes a queue or a schedule. */
+function pauseOrResume(kind, { account, name, queue = name }, paused) {
+  const [label, what] = paused ? ["Resume", "resume work"] : ["Pause", "pause work"];
+  return button(label, () => act({ what, kind, account, queue, name }, `${label}d ${name}.`), { about: name });
+}
+
 // --- jobs
 export async function queues(route) {
   const count = (state) => (row) => (row.counts[state] ? link(number(row.counts[state]), ["queue", row.account, row.name], { state }) : h("span.muted", null, "0"));
   const { content } = await list(route, { kind: "queues" }, {
-    Queue: (row) => [link(row.name, ["queue", row.account, row.name]), owner(row)],
+    Queue: (row) => [link(row.name, ["queue", row.account, row.name]), owner(row), row.paused && [" ", badge("paused")]],
     "#Waiting": count("waiting"),
     "#Running": count("running"),
     "#Done": count("done"),
@@ -89,7 +97,7 @@ const jobColumns = (queue) => ({
 
 export async function queue(route) {
   const [, account, name] = route.path;
-  const { content, counts } = await list(route, { kind: "jobs", account, name }, jobColumns(name), "The queue has no jobs.");
+  const { content, counts, paused } = await list(route, { kind: "jobs", account, name }, jobColumns(name), "The queue has no jobs.");
   if (!Object.values(counts).some(Boolean)) {
     const { rows, total } = await get("/list", { kind: "queues", account, search: name });
     if (total === rows.length && !rows.some((row) => row.name === name)) return [heading([link("Queues", ["queues"])], name), muted("There is no such queue.")];
@@ -97,7 +105,7 @@ export async function queue(route) {
   const count = plural(counts.failed + counts.cancelled, "job");
   const retry = () => act({ what: "retry all", kind: "job", account, queue: name }, "The jobs were added again.");
   const ask = () => confirmed("Retry", `Retry ${count} in ${name}?`, "All failed and cancelled jobs of the queue run again.", retry);
-  return [heading([link("Queues", ["queues"])], name, null, counts.failed > 0 && button("Retry all failed", ask)), content];
+  return [heading([link("Queues", ["queues"])], name, pausedBadge(paused), typeof paused === "boolean" && pauseOrResume("queue", { account, name }, paused), counts.failed > 0 && button("Retry all failed", ask)), content];
 }
 
 export async function job({ path: [kind, account, queue, name] }) {
@@ -106,7 +114,7 @@ export async function job({ path: [kind, account, queue, name] }) {
   const retry = ["failed", "cancelled"].includes(view.state) && button("Retry", () => act({ what: "retry", ...subject }, `Added ${name} again.`));
   return [
     heading([link("Queues", ["queues"]), link(queue, ["queue", account, queue])], name, badge(view.state), retry, cancelOrRemove(subject, view, address(["queue", account, queue]))),
-    facts({ ...usage(view), Due: view.due > Date.now() / 1000 && time(view.due) }),
+    facts({ ...usage(view), Group: view.group, Due: view.due > Date.now() / 1000 && time(view.due) }),
     reasonSection(view.reasons),
     errorSection(view),
     attemptSection(view),
@@ -175,6 +183,26 @@ function answerForm(subject, { address }) {
     button("Answer", send, { about: address }));
 }
 
+function historySection({ history = [], earlier_events: earlier }) {
+  const rows = history.map((event, at) => ({ ...event, key: String(earlier + at) }));
+  return rows.length > 0 && section("History", earlier > 0 && muted(`Not kept: ${plural(earlier, "earlier event")}.`), table(rows, (row) => row.key, {
+    Time: (row) => time(row.time),
+    Event: (row) => row.kind,
+    Who: (row) => row.who || clamped(row.account),
+    What: (row) => row.text,
+  }));
+}
+
+function retryAndRestart(subject, view) {
+  const { name } = subject;
+  const restart = () => act({ what: "restart", ...subject }, `Restarted ${name}.`);
+  const warning = "It runs from the beginning, with the code that is registered now and new idempotency keys. Its effects will repeat.";
+  return [
+    view.can_retry && button("Retry", () => act({ what: "retry", ...subject }, `${name} continues from its saved state.`)),
+    !view.missing && button("Restart", () => confirmed("Restart function", `Restart function ${name}?`, warning, restart), { danger: true }),
+  ];
+}
+
 export async function durableFunction({ path: [kind, account, name] }, { questions }) {
   const subject = { kind, account, name };
   const view = await get("/detail", subject);
@@ -186,16 +214,18 @@ export async function durableFunction({ path: [kind, account, name] }, { questio
       !wait.to && answerForm(subject, wait));
   };
   return [
-    heading([link("Functions", ["functions"])], name, badge(view.state), cancelOrRemove(subject, view, address(["functions"]))),
-    facts({ ...usage(view), Started: time(view.started), "Next timer": time(view.due), "Not suspended because of": view.stays?.join(", ") }),
+    heading([link("Functions", ["functions"])], name, badge(view.state), ...retryAndRestart(subject, view), cancelOrRemove(subject, view, address(["functions"]))),
+    facts({ ...usage(view), Started: time(view.started), "Next timer": time(view.due), "Times out": time(view.expires), "Not suspended because of": view.stays?.join(", "), Code: view.code, File: view.file }),
+    view.missing && muted(`Missing: ${view.missing}.`),
     reasonSection(view.reasons),
     view.waits?.length > 0 && section("Waits for", view.warnings.map((text) => h("p.banner.error", null, `It may wait forever: ${text}`)), h("ul.cards", null, view.waits.map(waitCard))),
     textSection("Waits at", view.lines?.join("\n")),
     errorSection(view),
+    historySection(view),
     attemptSection(view),
     textSection("Arguments", view.item),
     outputSections(view),
-    textSection("Source", view.source?.trimEnd().split("\n").map((line, at) => `${String(at + 1).padStart(3)}  ${line}`).join("\n")),
+    textSection("Source", view.source && view.source.trimEnd().split("\n").map((line, at) => `${String(at + view.first_line).padStart(3)}  ${line}`).join("\n")),
   ];
 }
 
@@ -209,9 +239,9 @@ export async function schedules(route) {
     Schedule: (row) => [link(row.name, ["schedule", row.account, row.queue, row.name]), owner(row)],
     Queue: (row) => link(row.queue, ["queue", row.account, row.queue]),
     Runs: timesOf,
-    "Next run": (row) => time(row.next),
+    "Next run": (row) => pausedBadge(row.paused) || time(row.next),
     "Last run": (row) => row.last && [link(time(Date.parse(row.last.name.slice(-20)) / 1000) || row.last.name, ["job", row.account, row.queue, row.last.name]), " ", badge(row.last.state)],
-    Actions: runNow,
+    Actions: (row) => [runNow(row), " ", pauseOrResume("schedule", row, row.paused)],
   }, ["There are no schedules. Add one with ", code("ww job schedule"), "."]);
   return [heading([], "Schedules"), content];
 }
@@ -223,8 +253,8 @@ export async function schedule(route) {
     get("/list", { kind: "runs", account, name: queue, search: name, offset: offsetOf(route) }),
   ]);
   return [
-    heading([link("Schedules", ["schedules"])], name, null, runNow({ account, queue, name })),
-    facts({ Queue: link(queue, ["queue", account, queue]), Runs: timesOf(view), "Next run": time(view.next) }),
+    heading([link("Schedules", ["schedules"])], name, pausedBadge(view.paused), runNow({ account, queue, name }), pauseOrResume("schedule", { account, queue, name }, view.paused)),
+    facts({ Queue: link(queue, ["queue", account, queue]), Runs: timesOf(view), "Next run": !view.paused && time(view.next) }),
     section("Last runs", table(runs.rows, rowKey, jobColumns(queue), "No run is stored."), pager(route, runs.total)),
     textSection("Item", view.item),
   ];

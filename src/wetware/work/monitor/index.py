@@ -28,12 +28,14 @@ from wetware.work.core.functions import (
 from wetware.work.core.records import (
     ATTEMPT_HISTORY_PREFIX,
     DONE_PREFIX,
+    EXPIRY_PREFIX,
     JOB_PREFIX,
     LEASE_HOLDER_PREFIX,
     PROGRAM_KEY,
     QUEUE_CONFIG_KEY,
     AttemptHistory,
     Job,
+    QueueConfig,
     RecordKey,
 )
 from wetware.work.core.replicas import (
@@ -156,7 +158,9 @@ class WorkGroup:
         self.jobs = Table()
         self.functions = Table()
         self.attempts: dict[str, bytes] = {}  # decoded only for the jobs that are listed
+        self.expiring = set[str]()  # the keys of the results that have an expiry
         self.last_activity = 0.0
+        self.paused = False
         self.schedules: dict[str, Timetable] = {}
         self.last_runs: dict[str, str] = {}  # the key of each schedule's latest job
         self.reasons: dict[str, WaitingReason] = {}
@@ -178,6 +182,11 @@ class WorkGroup:
     def is_queue(self) -> bool:
         """True if this is a job queue."""
         return bool(self.jobs.entries or self.schedules) or self.has_program
+
+    @property
+    def unexpiring_results(self) -> int:
+        """The number of results that were stored without `keep`."""
+        return sum(map(self.jobs.count, OUTCOMES)) - len(self.expiring)
 
     def last_attempt(self, key: str) -> tuple[str, float, str]:
         """Return the node, time and error of a job's last attempt, if known.
@@ -257,6 +266,8 @@ class WorkIndex:
             group = groups[place.name] = WorkGroup(place.account, place.name)
         if place.kind in (JOB_PREFIX, DONE_PREFIX, FUNCTION_PREFIX, RESULT_PREFIX):
             self._apply_task_record(group, place, value, version, now)
+        elif place.kind == EXPIRY_PREFIX:
+            (group.expiring.discard if value is None else group.expiring.add)(place.key)
         elif place.kind == ATTEMPT_HISTORY_PREFIX:
             _set_or_remove(group.attempts, place.key, value)
         elif place.kind in (
@@ -325,6 +336,10 @@ class WorkIndex:
     def _apply_non_task_record(
         self, group: WorkGroup, place: RecordKey, value: bytes | None, now: float
     ) -> None:
+        if place.kind == PROGRAM_KEY:  # a paused queue always has this key
+            if group.paused:  # the pause does not count as a stall
+                group.paused, group.last_activity = False, now
+            group.paused = value is not None and QueueConfig.read(value).paused
         if place.kind == SERVICE_KEY:
             service = None if value is None else Service.read(value)
             # The numbers of all accounts are added up, so an absurd one would break everybody's metrics.
@@ -354,7 +369,7 @@ class WorkIndex:
                 group.last_runs.pop(place.key, None)
                 return
             after = group.schedules[place.key] = Timetable.read(value)
-            if before is not None and self.counters is not None:
+            if before is not None and not before.paused and self.counters is not None:
                 self.counters.missed_runs += _count_missed_runs(before, after)
 
     def finish_loading(self, counters: Counters) -> None:

@@ -32,7 +32,8 @@ class Query(NamedTuple):
     """A request for one page of a list.
 
     Attributes:
-        kind: "queues", "jobs", "services", "functions", "schedules", "runs" or "problems".
+        kind: "queues", "jobs", "services", "functions", "schedules", "runs", "problems", or "unexpiring" for
+            the queues with results that never expire.
         account: list only this account's work; None lists the work of all accounts.
         name: the name of the queue, when listing jobs or runs.
         state: only jobs or functions in this state, or problems of this kind.
@@ -73,7 +74,11 @@ def work_metrics(index: WorkIndex, now: float) -> list[Metric]:
     """Return the metrics of all accounts' work."""
     totals, groups, counters = _work_totals_row(index, None), index.groups(None), index.counters
     assert counters is not None, "the index is loaded"
-    due = [oldest[0] for group in groups if (oldest := group.jobs.longest_waiting_entry(now))]
+    due = [
+        oldest[0]
+        for group in groups
+        if not group.paused and (oldest := group.jobs.longest_waiting_entry(now))
+    ]
     asked = [wait.since for group in groups for wait in group.approvals()]
     found = Counter(problem.kind for problem in find_problems(index, None, now))
     metrics = [
@@ -144,6 +149,12 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
         case "queues":
             queues = [group for group in groups if group.is_queue and search in group.name.casefold()]
             return page(queues, lambda group: _queue_row(group, now))
+        case "unexpiring":
+            counts = [(group, count) for group in groups if (count := group.unexpiring_results) > 0]
+            counts.sort(key=lambda each: -each[1])
+            return page(
+                counts, lambda each: {"account": each[0].account, "name": each[0].name, "results": each[1]}
+            )
         case "services":
             services = [group for group in groups if group.service and search in group.name.casefold()]
             return page(services, lambda group: _service_row(index, group))
@@ -152,7 +163,8 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
             return page([each for each in keys if search in each[1].casefold()], _schedule_row)
         case "jobs" | "runs":
             tables = [(group, group.jobs) for group in groups if group.name == query.name]
-            return _task_page(index, tables, query, JOB_STATES)
+            paused = next((group.paused for group, _ in tables if group.has_program), None)
+            return _task_page(index, tables, query, JOB_STATES) | {"paused": paused}
         case "functions":
             tables = [(group, group.functions) for group in groups if group.functions.entries]
             return _task_page(index, tables, query, FUNCTION_STATES)
@@ -210,6 +222,7 @@ def _queue_row(group: WorkGroup, now: float) -> Row:
         "account": group.account,
         "name": group.name,
         "counts": _count_tasks_by_state([group.jobs], JOB_STATES),
+        "paused": group.paused,
         "oldest": 0.0 if oldest is None else oldest[0],
     }
 
@@ -239,5 +252,6 @@ def _schedule_row(found: tuple[WorkGroup, str]) -> Row:
         "every": _finite_time_or_zero(schedule.every),
         "cron": f"{schedule.cron} ({schedule.zone})"[:MAX_TEXT_LENGTH],
         "next": _finite_time_or_zero(schedule.due),
+        "paused": schedule.paused,
         "last": None if entry is None else {"name": last, "state": entry.state},
     }

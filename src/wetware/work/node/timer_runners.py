@@ -11,6 +11,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from wetware.errors import LimitError
+from wetware.kv.core.transaction import Space
+from wetware.work.core.job_logs import LOGS_PREFIX
 from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, EXPIRY_PREFIX, JOB_PREFIX, Task
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable
@@ -51,6 +53,10 @@ class ScheduleRunner(_TimerRunner[Timetable]):
 
     kind: ClassVar[str] = SCHEDULE_PREFIX
     record: ClassVar[type[Timetable]] = Timetable
+    claim_space: ClassVar[Space] = Space.NEW_DATA  # the claim adds a job
+
+    def on_task(self, place: RecordKey, task: Timetable | None, version: int) -> None:
+        super().on_task(place, None if task is None or task.paused else task, version)
 
     async def prepare_claim(self, place: RecordKey, task: Timetable) -> Claim:
         if task.skip_if_running and task.last:
@@ -84,5 +90,5 @@ class ExpiryRunner(_TimerRunner[Task]):
     def claim(self, place: RecordKey, task: Task) -> tuple[dict[str, bytes], list[str]]:
         return {}, [
             str(place),
-            *(place.sibling(kind) for kind in (DONE_PREFIX, ATTEMPT_HISTORY_PREFIX)),
+            *(place.sibling(kind) for kind in (DONE_PREFIX, ATTEMPT_HISTORY_PREFIX, LOGS_PREFIX)),
         ]

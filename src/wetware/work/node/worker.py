@@ -30,10 +30,12 @@ from wetware.kv.core.transaction import (
     MAX_TRANSACTION_BYTES,
     MAX_TRANSACTION_KEYS,
     CompactedError,
+    Space,
     Transaction,
 )
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.work.answers import delete_messages
+from wetware.work.core.groups import GROUP_CLAIM_PREFIX, group_claim_records
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import LEASE_HOLDER_PREFIX, QUEUE_CLAIM_KEY, WORK_PREFIX, QueueClaim, RecordKey
 from wetware.work.core.waiting import waiting_reason_key
@@ -59,15 +61,25 @@ RETRY_DELAY_SECONDS: Final = 0.5
 """The delay before a failed request to the store is retried."""
 LEASE_CHECK_INTERVAL_SECONDS: Final = 1.0
 """How often the node checks that it still has its lease."""
+LAST_WRITES_SECONDS: Final = 3.0
+"""How long a stopping node waits for the tasks that it has ended to store their output."""
 MAX_RETRY_SECONDS_WHILE_STORE_FULL: Final = 30.0
-MAX_TASKS_PER_CLAIM: Final = MAX_TRANSACTION_KEYS // 8
-"""The maximum number of tasks in one claim, which uses up to seven keys for each, and one for the lease."""
+MAX_REASONS_IN_RESERVE: Final = 1000
+"""Further reasons for waiting count as new data, because an account can cause any number of them."""
+MAX_TASKS_PER_CLAIM: Final = MAX_TRANSACTION_KEYS // 9
+"""The maximum number of tasks in one claim, which uses up to nine keys for each, and one for the lease."""
 
 _log = logging.getLogger("wetware.jobs")
 
 
 class _LeaseLostError(Exception):
     """This node's lease has expired, so other nodes may have taken over its tasks."""
+
+
+def _serializes_claims(key: str) -> bool:
+    """Return whether a key is that of a `QueueClaim` or `GroupClaim` record."""
+    place = RecordKey.parse(key)
+    return place is not None and place.kind in (QUEUE_CLAIM_KEY, GROUP_CLAIM_PREFIX)
 
 
 class Worker:
@@ -99,7 +111,8 @@ class Worker:
         self.quota = quota or WorkQuota()
         self.mine = 0
         self.cut_off = asyncio.Event()
-        self._store = store
+        self._stores = {space: store.with_space(space) for space in Space}
+        self._store = self._stores[Space.FINISH]
         self._clock = ClockWatch()
         self._paused = False  # True while no tasks start because the clock is wrong
         self.name = name
@@ -149,6 +162,8 @@ class Worker:
                         break
         for runner in self._runners:
             runner.on_node_stopping()
+        if runs := [run for runner in self._runners for run in runner.tasks_to_finish]:
+            await asyncio.wait(runs, timeout=LAST_WRITES_SECONDS)
 
     def set_waiting_reason(self, target: RecordKey, waiting: WaitingReason | None) -> None:
         """Record why this node is not starting a task or a whole queue. None clears the reason."""
@@ -174,7 +189,9 @@ class Worker:
                     if key in self._waiting_records:
                         await self._take_lease()
                     if key in self._waiting_records:
-                        await self._store.put(key, self._waiting_records[key], lease=self._lease)
+                        are_few = len(self._waiting_records) <= MAX_REASONS_IN_RESERVE
+                        store = self._stores[Space.FINISH if are_few else Space.NEW_DATA]
+                        await store.put(key, self._waiting_records[key], lease=self._lease)
                     else:
                         await self._store.delete(key)
                 except (BrokenError, ClosedError):
@@ -200,11 +217,13 @@ class Worker:
             await asyncio.gather(*(runner.stop() for runner in self._runners))
 
     async def _take_lease(self) -> None:
-        async with self._lease_lock:  # all kinds of tasks share one lease
+        # All kinds of tasks share one lease. It is released at once if its record cannot be written.
+        async with self._lease_lock, contextlib.AsyncExitStack() as taken:
             if not self.mine:
-                lease = await self._held.enter_async_context(self._store.lease(LEASE_SECONDS))
+                lease = await taken.enter_async_context(self._store.lease(LEASE_SECONDS))
                 key = f"{LEASE_HOLDER_PREFIX}{lease.number}"
                 self._holder_version = await self._store.put(key, self.name, lease=lease)
+                self._held.push_async_exit(taken.pop_all())
                 self.mine, self._lease = lease.number, lease
 
     async def _monitor_lease(self) -> None:
@@ -247,7 +266,7 @@ class Worker:
                         # A `QueueClaim` record that is newer than the tasks loaded so far would let a claim
                         # exceed the queue's limit. The watch delivers it later, after the tasks that were
                         # claimed with it.
-                        if item.version <= since or not item.key.endswith(f"/{QUEUE_CLAIM_KEY}"):
+                        if item.version <= since or not _serializes_claims(item.key):
                             self._dispatch_change(item.key, item.value, item.version, item.created)
                 for runner in self._runners:
                     runner.on_synced()
@@ -374,9 +393,12 @@ class Worker:
                 for choice, _ in wanted.values()
                 if choice.queue_claim
             }
+            group_claims = [choice.group_claim for choice, _ in wanted.values() if choice.group_claim]
+            expect |= {update.key: update.version for update in group_claims}
+            puts |= group_claim_records(group_claims)
             expect |= {key: update.version for key, update in queue_claims.items()}
             puts |= {key: QueueClaim(update.until).content() for key, update in queue_claims.items()}
-            outcome = await self._store.commit(expect=expect, put=puts, delete=deletes)
+            outcome = await self._stores[runner.claim_space].commit(expect=expect, put=puts, delete=deletes)
             if outcome:
                 return len(wanted)
             versions = {item.key: item.version for item in outcome.found}
@@ -387,6 +409,10 @@ class Worker:
                 for key, (choice, claim) in wanted.items()
                 if versions.get(key) == choice.version
                 and f"{LEASE_HOLDER_PREFIX}{choice.holder}" not in versions
+                and (
+                    not choice.group_claim
+                    or versions.get(choice.group_claim.key, 0) == choice.group_claim.version
+                )
                 and (
                     not choice.queue_claim
                     or versions.get(f"{choice.place.queue}{QUEUE_CLAIM_KEY}", 0) == choice.queue_claim.version
@@ -436,6 +462,7 @@ class Worker:
         blobs: Collection[str] = (),
         *,
         leased: bool = False,
+        space: Space = Space.FINISH,
     ) -> Committed:
         """Write the outcome of a task, retrying until the store responds.
 
@@ -448,7 +475,7 @@ class Worker:
             expect = {**expect, f"{LEASE_HOLDER_PREFIX}{self.mine}": self._holder_version}
         while True:
             try:
-                return await self._store.commit(
+                return await self._stores[space].commit(
                     expect=expect, put=put, delete=delete, lease=lease, blobs=blobs
                 )
             except (BrokenError, ClosedError):

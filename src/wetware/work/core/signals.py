@@ -1,0 +1,68 @@
+"""Recognises the writes with which an account answers, pauses or cancels its unfinished work. No I/O.
+
+Without them, a function that waits for an answer could not finish in a full store. An account can put
+anything into these records, so they get `Space.SIGNAL`, which ends below the space that nodes need.
+
+Tests: `tests/work/test_full_store.py`.
+"""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import TYPE_CHECKING, Final
+
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS, Space
+from wetware.work.core import functions, records
+from wetware.work.core.job_logs import LOG_REQUEST_PREFIX
+from wetware.work.core.records import RecordKey
+from wetware.work.core.timetable import SCHEDULE_PREFIX
+
+if TYPE_CHECKING:
+    from wetware.kv.core.transaction import Transaction
+
+__all__ = ["with_signal_space"]
+
+_SIGNAL_KINDS: Final = {
+    records.JOB_PREFIX: (
+        records.DONE_PREFIX,
+        records.ATTEMPT_HISTORY_PREFIX,
+        records.EXPIRY_PREFIX,
+        LOG_REQUEST_PREFIX,
+    ),
+    records.DONE_PREFIX: (records.EXPIRY_PREFIX,),  # `keep` was set later
+    records.QUEUE_CONFIG_KEY: (records.PROGRAM_KEY,),
+    records.PROGRAM_KEY: (records.PROGRAM_KEY,),
+    SCHEDULE_PREFIX: (SCHEDULE_PREFIX,),
+    functions.FUNCTION_PREFIX: (
+        functions.ANSWER_PREFIX,
+        functions.ANSWERER_PREFIX,
+        functions.CANCEL_PREFIX,
+        functions.RESULT_PREFIX,
+        functions.EARLY_ANSWER_PREFIX,  # each answer's time is stored there
+        functions.HISTORY_PREFIX,
+        # `continue_as_new` also needs these:
+        functions.FUNCTION_PREFIX,
+        functions.DEFINITION_PREFIX,
+        functions.ORIGIN_PREFIX,
+        functions.ATTEMPTS_PREFIX,
+    ),
+}
+"""The kinds of records that a signal may write, by the kind of the record that it requires."""
+
+
+def with_signal_space(root: str, wanted: Transaction) -> Transaction:
+    """Give `Space.SIGNAL` to a transaction that requires work to exist, and only signals that work.
+
+    `root` precedes every key.
+    """
+    required = (
+        RecordKey.parse(key.removeprefix(root)) for key, version in wanted.expected.items() if version
+    )
+    allowed = tuple(
+        f"{root}{place.sibling(kind)}/"
+        for place in islice(filter(None, required), MAX_TRANSACTION_KEYS)  # its size is not checked yet
+        for kind in _SIGNAL_KINDS.get(place.kind, ())
+    )
+    if allowed and all(f"{key}/".startswith(allowed) for key in wanted.puts):
+        return wanted._replace(space=Space.SIGNAL)
+    return wanted
