@@ -11,7 +11,7 @@ from memory_cluster import EXIT_7
 
 import wetware.guest
 from wetware.errors import BrokenError, LocalError
-from wetware.guest import channel, connect, granted, host
+from wetware.guest import channel, connect, granted, host, job
 from wetware.guest.functions import approve, ask, expect, sleep
 from wetware.testing import NO_ANSWER, Call, Fake, LocalCluster
 
@@ -35,6 +35,7 @@ def test_every_module_of_the_sdk_imports_outside_a_sandbox():
         lambda: ask("ada", "why?"),
         lambda: sleep("3 days"),
         expect,
+        job.current,
         channel.open_streams,
         host.thread_count,
     ],
@@ -90,6 +91,8 @@ async def test_function_gets_its_answers_and_skips_its_timers(ww_run_function):
     run = await ww_run_function(refund, 150, answers=[True])
     assert "NameError" in run.result.stderr
     assert not run.result.ok
+
+    assert (await ww_run_function("def count(n): continue_as_new(n + 1)", 1)).successor == [2]
 
 
 @pytest.mark.parametrize(

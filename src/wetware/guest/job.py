@@ -17,6 +17,7 @@ from wetware.base.job_protocol import (
 )
 from wetware.base.units import parse_duration
 from wetware.errors import LocalError
+from wetware.guest.host import require_sandbox
 
 if TYPE_CHECKING:
     import datetime as dt
@@ -55,6 +56,7 @@ def take_info(environment: list[tuple[str, str]]) -> None:
 def current() -> JobInfo:
     """Return the running job. Raises `LocalError` in any other process."""
     if not _encoded_info:
+        require_sandbox()
         raise LocalError("this process is not a job: use `wetware.guest.job` only in the program of a queue")
     return JobInfo(**plain_data.decode(_encoded_info[0].encode()))
 

@@ -21,7 +21,7 @@ except ModuleNotFoundError:
     ) from None
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable
+    from collections.abc import AsyncIterator, Coroutine
 
 __all__ = ["ww_cluster", "ww_fake", "ww_node", "ww_run_function"]
 
@@ -50,6 +50,6 @@ def ww_fake() -> type[Fake]:
 
 
 @pytest.fixture
-def ww_run_function(ww_node: Node) -> partial[Awaitable[FunctionRun]]:
+def ww_run_function(ww_node: Node) -> partial[Coroutine[object, object, FunctionRun]]:
     """Provide `run_function` for the node `ww_node`."""
     return partial(run_function, ww_node)

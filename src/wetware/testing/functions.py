@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import math
 import time
 from collections import deque
@@ -37,11 +38,13 @@ class FunctionRun:
         result: its value or failure, and all of its output.
         questions: the addressee and the text of each question, in order. `expect` has an empty addressee.
         skipped_seconds: the time for which it would have waited for its timers.
+        successor: the arguments that it gave to `continue_as_new`, or None. The successor is not run.
     """
 
     result: Result
     questions: Sequence[tuple[str, str]]
     skipped_seconds: float
+    successor: Sequence[object] | None
 
 
 async def run_function(
@@ -68,7 +71,7 @@ async def run_function(
     variables = [*(spec.get("capabilities") or ()), *(spec.get("values") or ())]
     if isinstance(function, str):
         source, name = function, last_function_name(function)
-    elif callable(function):
+    elif inspect.isfunction(function):
         source, name = source_of(function, [*variables, *BUILT_IN_NAMES]), function.__name__
     else:
         raise LocalError(f"cannot run {function!r:.80}: pass a function or its source code")
@@ -101,8 +104,10 @@ class _Driver:
 
     async def run(self, begin: str, arguments: Sequence[object]) -> FunctionRun:
         result = await self._step(begin, {"__arguments": list(arguments)})
+        successor = None
         while result.ok and isinstance(result.value, dict):
             if result.value.get("done"):
+                successor = result.value.get("successor")
                 result = await self._step(RESULT_SNIPPET, {})
                 break
             self._report = PendingWaitsReport.parse(result.value)
@@ -120,7 +125,7 @@ class _Driver:
                 f"it asked {list(self._questions.values())}"
             )
         whole = replace(result, stdout_bytes=bytes(self._stdout), stderr_bytes=bytes(self._stderr))
-        return FunctionRun(whole, list(self._questions.values()), self._skipped)
+        return FunctionRun(whole, list(self._questions.values()), self._skipped, successor)
 
     async def _step(self, source: str, values: dict[str, object]) -> Result:
         result = await self._session.run(source, values=values, timeout=PRACTICALLY_INFINITE_SECONDS)
