@@ -28,8 +28,8 @@ def complete_tree(fleet):
 def test_tree_survives_the_loss_of_a_node_and_leaves_no_orphans(fleet, tmp_path, victim):
     local = "--no-multicast", "--listen", "127.0.0.1:0"
     fleet.meet([fleet.start(*local, "--data", str(tmp_path / name)) for name in "abc"])
-    wait_for_three_voters(fleet, fleet.nodes[0])
     fleet.ww("service", "run", "tree", "--grant", "cluster", TREE, code=0)
+    wait_for_three_voters(fleet, fleet.nodes[0])
     root, *others = until(lambda: complete_tree(fleet))
     far = next(each for each in reversed(others) if each["node"] != root["node"])
     lost = (root if victim == "root" else far)["node"]

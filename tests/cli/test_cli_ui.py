@@ -25,6 +25,7 @@ from wetware.dashboard.programs import ProgramViews
 from wetware.leashes.approvals.control_sockets import ControlConnections
 from wetware.process.reasons import Exited
 from wetware.schema.host_object_capnp import HostObject
+from wetware.spawn.lineage import starting_child
 from wetware.work.core.functions import Function, FunctionOutcome
 from wetware.work.results import pack
 
@@ -280,14 +281,15 @@ async def test_static_files_have_a_content_security_policy(page):
 async def test_browser_shows_process_arguments_as_plain_text_and_kills_a_process_after_confirmation(
     page, node, client, tmp_path
 ):
-    process = await node.spawn(SPIN, args=[SCRIPT])
+    with starting_child("<b>worker</b>", 731):
+        process = await node.spawn(SPIN, args=[SCRIPT])
     async with opened(f"{page}/#expired", tmp_path / "browser") as browser:
         await browser.shows("open the address that `ww ui` printed")
         await browser.run(f"location.hash = '{TOKEN}'")  # a new token does not reload the page
         await browser.shows("Nothing needs attention")
         assert await browser.run("location.hash") == ""
         await browser.run("location.hash = '/processes'")
-        await browser.shows("1 process on 1 node", SCRIPT, "anna")
+        await browser.shows("1 process on 1 node", SCRIPT, "anna", "<b>worker</b>", "731")
         assert await browser.run("document.title") == "wetware"
         await browser.run("document.querySelector('button[aria-label^=Kill]').click()")
         await browser.shows("Kill process")
