@@ -10,6 +10,7 @@ from memory_cluster import WAIT_SECONDS
 
 import wetware
 from wetware import Cluster, Node
+from wetware.cli.work.function_reruns import rerun_functions
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LimitError, LocalError
 from wetware.kv.client import Store
@@ -309,6 +310,18 @@ async def test_function_that_ends_in_a_full_store_frees_its_arguments(node, monk
     await node.functions.answer("f/1", 0)
     assert "ZeroDivisionError" in (await node.functions.wait("f")).stderr
     assert "full store" in (await node.functions.details("f")).missing
+
+
+async def test_restart_of_several_functions_reports_each_even_at_the_quota(node, records):
+    async def restart(name):
+        if name == "g":
+            raise LimitError("over its quota")
+
+    for name in "fg":
+        outcome = FunctionOutcome(pack(Exited(1), None, begun=1), time.time())
+        await records.put(f"ended/{name}", outcome.content())
+    report = await rerun_functions(node, ["f", "g"], restart, "restarted")
+    assert (report.notes, report.refused) == ({"f": "restarted"}, {"g": "over its quota"})
 
 
 def test_history_is_bounded_and_ignores_damaged_and_foreign_entries():

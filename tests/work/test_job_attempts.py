@@ -16,14 +16,14 @@ from wetware.process.reasons import Exited, Killed, Shutdown
 from wetware.sandbox.result import Result
 from wetware.work.core.job_logs import MAX_LOG_BYTES, JobOutput, encode_logs, read_logs
 from wetware.work.core.quota import WorkQuota
-from wetware.work.core.records import QueueConfig
+from wetware.work.core.records import Job, QueueConfig
 from wetware.work.core.retries import MAX_DELAY_SECONDS, mentions_job_api, retry_delay
 from wetware.work.core.stalls import CAPACITY_DEADLOCK, LIMIT_DEADLOCK
 from wetware.work.core.waiting import StartError, classify_start_error
 from wetware.work.node import job_runner
 from wetware.work.node.grants import _AwaitedQueue
 from wetware.work.node.job_slots import MAX_PARENTS_PER_SLOT
-from wetware.work.node.job_waits import JobWaits
+from wetware.work.node.job_waits import MAX_POLLED_KEYS, JobWaits
 
 
 async def printing_queue(world, seconds, **settings):
@@ -198,6 +198,9 @@ async def test_backlog_shows_that_no_slot_is_free_with_one_record_and_no_warning
     await jobs.add({str(n): 5 for n in range(10)})
     await asyncio.sleep(8)
     assert "no free slot" in (await jobs.state("9")).waiting[0].reason
+    await jobs.add(["later"], delay=3e9)
+    assert (await jobs.state("later")).waiting == ()
+    await jobs.remove("later")
     assert len([done async for done in jobs.results()]) == 10
     await asyncio.sleep(5)
     assert (await jobs.waiting(), jobs._warned) == ([], set())
@@ -211,6 +214,39 @@ def test_one_look_at_unfinished_work_is_not_waiting():
     waits.on_poll("q", "a", finished=False)
     waits.on_poll("q", "a", finished=True)
     assert changes == [{"q"}, set()]
+
+
+def test_polling_is_noticed_after_many_single_looks():
+    waits = JobWaits((changes := []).append)
+    for key in [*range(MAX_POLLED_KEYS), "child", "child"]:
+        waits.on_poll("q", key, finished=False)
+    assert changes == [{"q"}]
+
+
+@simulated
+async def test_job_that_has_stopped_polling_takes_its_slot_again(world):
+    async def run(node, use, item, attempt):
+        for _ in range(2):
+            await _AwaitedQueue(jobs, attempt.waits).states()
+        return await world.run(node, use, item)
+
+    job_runner._run, jobs = run, world.queue()
+    world.node()
+    await jobs.use("1")
+    for key in "abc":
+        await jobs.add({key: 100})
+        await asyncio.sleep(10)
+    assert await states(jobs) == {"a": "running", "b": "running", "c": "waiting"}
+
+
+@simulated
+async def test_stored_time_that_is_no_float_does_not_stop_other_accounts(world):
+    jobs = await printing_queue(world, 10)
+    world.node()
+    await asyncio.sleep(3)
+    await world.records.put("work/bob/q/job/x", Job(due=10**400).content())
+    await asyncio.sleep(20)
+    assert (await jobs.state("a")).reason == Exited(1)
 
 
 @simulated

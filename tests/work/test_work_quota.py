@@ -1,6 +1,7 @@
 """The storage quota for an account's work."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -10,7 +11,8 @@ from wetware.cluster.core.policy import Policy
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LimitError
 from wetware.work.core.quota import WorkQuota
-from wetware.work.core.records import DONE_PREFIX, JOB_PREFIX, RecordKey
+from wetware.work.core.records import DONE_PREFIX, JOB_PREFIX, QueueConfig, RecordKey
+from wetware.work.core.timetable import Timetable
 
 JOB_A, JOB_B, DONE_A = (
     RecordKey("work/ada/q/", *each) for each in ((JOB_PREFIX, "a"), (JOB_PREFIX, "b"), (DONE_PREFIX, "a"))
@@ -38,6 +40,19 @@ def test_account_is_over_quota_only_when_its_results_exceed_the_limit():
     assert str(quota.exceeded_results_limit("ada")).startswith("reached its results limit of 100 B")
     quota.record_change(DONE_A, None)
     assert quota.exceeded_results_limit("ada") is None
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "record"),
+    [("use", "program", QueueConfig("1")), ("every/a", "every/a", Timetable(every=5.0))],
+)
+def test_account_over_its_quota_can_pause_but_store_nothing_more(before, after, record):
+    before, after = f"work/ada/q/{before}", f"work/ada/q/{after}"
+    quota, paused = WorkQuota(lambda _: 1), replace(record, paused=True).content()
+    quota.record_change(RecordKey.parse(before), record.content())
+    quota.admit("ada", {after: paused}, {before} - {after})
+    with pytest.raises(LimitError):
+        quota.admit("ada", {after: paused + b',"paused":true'}, {before} - {after})
 
 
 class TestOnANode:

@@ -129,6 +129,12 @@ class _FunctionResultRecords(QueueRecords):
     _results = RESULT_PREFIX
     _attempts = ATTEMPTS_PREFIX
 
+    async def task_and_result(self, name: str) -> tuple[Item | None, Item | None]:
+        """Read both records at one revision, since the end and a retry each replace one with the other."""
+        task, result = f"{FUNCTION_PREFIX}{name}", f"{RESULT_PREFIX}{name}"
+        found = await self._get(task, result)
+        return found.get(task), found.get(result)
+
     async def _load_result(
         self, key: str, version: int, content: bytes, attempts: tuple[Attempt, ...] = ()
     ) -> JobResult:
@@ -311,10 +317,8 @@ class Functions:
     async def state(self, name: str) -> FunctionState | None:
         """Return the state of one function, or None if it does not exist."""
         _check_name(name)
-        # In this order, a function that ends in between is found.
-        active = await self._with_function_records(lambda store: store.get(f"{FUNCTION_PREFIX}{name}"))
+        active, ended = await self._queue.task_and_result(name)
         if active is None:
-            ended = await self._with_function_records(lambda store: store.get(f"{RESULT_PREFIX}{name}"))
             return None if ended is None else _finished_function_state(name, ended.value)
         answered = {
             item.key

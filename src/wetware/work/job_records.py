@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from typing import TYPE_CHECKING
 
 from wetware.errors import LocalError, WetwareError
@@ -78,6 +79,8 @@ def read_job_state(item: Item, runs: Item | None, reasons: Iterable[WaitingReaso
     state.attempts = read_attempts(runs)[: job.begun]
     state.group = job.group
     state.due = job.due if job.due >= 1 else 0.0  # smaller values only store the order of jobs
+    if job.due > time.time():  # it needs no slot yet
+        reasons = [each for each in reasons if not each.is_routine]
     state.waiting = () if job.holder else tuple(each for each in reasons if each.applies_to(JOB_PREFIX, key))
     return state
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Literal
 
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import Block, Fields, Text
-from wetware.errors import LocalError
+from wetware.errors import LimitError, LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -28,7 +28,7 @@ class RerunFunctions:
 
     @property
     def exit_code(self) -> int:
-        """1 if a function's state did not allow it, 127 if a name was not found, else 0."""
+        """1 if a function's state or a limit did not allow it, 127 if a name was not found, else 0."""
         return 1 if self.refused else ExitCode.NOT_FOUND if self.missing else ExitCode.OK
 
     def output_blocks(self) -> Sequence[Block]:
@@ -57,7 +57,7 @@ async def rerun_functions(
                 missing.append(name)
                 continue
             await action(name)
-        except LocalError as error:
+        except (LimitError, LocalError) as error:
             refused[name] = str(error)
         else:
             details = await client.functions.details(name)

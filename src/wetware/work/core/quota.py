@@ -6,6 +6,7 @@ Every node watches all records of work, so it can count them without writing any
 2. Results are never dropped. If results alone fill the quota, further jobs fail without running, and can be
    retried. So an account uses at most about twice its quota, plus the jobs in progress.
 3. Accounts without a quota are not counted.
+4. A pause takes no quota, so an account can always stop the queue or schedule that has filled it.
 
 Tests: `tests/work/test_work_quota.py`.
 """
@@ -18,7 +19,8 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import LimitError
 from wetware.process.reasons import Limit
 from wetware.work.core.functions import RESULT_PREFIX
-from wetware.work.core.records import DONE_PREFIX, JOBS_GRANT, RecordKey
+from wetware.work.core.records import DONE_PREFIX, JOBS_GRANT, PROGRAM_KEY, QUEUE_CONFIG_KEY, RecordKey
+from wetware.work.core.timetable import SCHEDULE_PREFIX
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -26,6 +28,7 @@ if TYPE_CHECKING:
 __all__ = ["WorkQuota"]
 
 _RESULT_PREFIXES: Final = (DONE_PREFIX, RESULT_PREFIX)
+_PAUSED_FIELD: Final = b',"paused":true'
 
 
 @dataclass(slots=True)
@@ -116,4 +119,9 @@ class WorkQuota:
 
 
 def _size(key: str, value: bytes) -> int:
-    return len(key) + len(value)
+    size, rest = len(key) + len(value), key.split("/", 3)[-1]
+    if rest == PROGRAM_KEY:  # a pause moves the queue's record to this key
+        size -= len(PROGRAM_KEY) - len(QUEUE_CONFIG_KEY)
+    if (rest == PROGRAM_KEY or rest.startswith(SCHEDULE_PREFIX)) and _PAUSED_FIELD in value:
+        size -= len(_PAUSED_FIELD)
+    return size

@@ -26,6 +26,8 @@ Tests: `tests/work/test_work_records.py`.
 
 from __future__ import annotations
 
+import math
+import sys
 from dataclasses import dataclass, field, fields
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
@@ -109,6 +111,8 @@ class Record:
                     f"a stored job, service or function record is damaged: "
                     f"its {name} is a {type(value).__name__}"
                 )
+            if type(value) is int and float in allowed[name] and abs(value) > sys.float_info.max:
+                found[name] = math.inf if value > 0 else -math.inf  # or arithmetic with it would raise
         return cls(**found)
 
 

@@ -143,6 +143,8 @@ class JobRunner(TaskRunner[Job]):
     def retry_postponed(self, *, freed: bool = False) -> None:
         super().retry_postponed(freed=freed)
         if not freed:
+            for attempt in self._attempts.values():
+                attempt.waits.tick()
             self._slot_use.report_stalls()
 
     def decode_task(self, content: bytes) -> Job:

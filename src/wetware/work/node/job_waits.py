@@ -1,13 +1,13 @@
 """Notices that a job waits for other work, from the calls on its queue and function capabilities.
 
 A job waits during a blocking call. It also waits from the second time that it finds the same work unfinished
-until it finds that work finished; a single look, as into a cache, is not waiting.
+until it finds that work finished or stops looking; a single look, as into a cache, is not waiting.
 """
 
 from __future__ import annotations
 
 import contextlib
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -15,6 +15,16 @@ if TYPE_CHECKING:
 __all__ = ["JobWaits"]
 
 MAX_POLLED_KEYS: Final = 1000
+"""All further keys of a queue count as one."""
+MAX_MISSED_POLLS: Final = 3
+_SLACK_TICKS: Final = 2
+
+
+class _Poll(NamedTuple):
+    """The tick of the latest look at some work, and the tick until which the job counts as waiting for it."""
+
+    seen: int
+    until: int
 
 
 class JobWaits:
@@ -27,7 +37,8 @@ class JobWaits:
     def __init__(self, on_change: Callable[[frozenset[str]], None] | None = None) -> None:
         self._on_change = on_change
         self._blocked: list[str] = []
-        self._polled: dict[tuple[str, int], bool] = {}  # True from the second look on
+        self._polled: dict[tuple[str, int], _Poll] = {}
+        self._ticks = 0
         self._queues: frozenset[str] = frozenset()
 
     @contextlib.contextmanager
@@ -46,9 +57,20 @@ class JobWaits:
         target = queue, hash(str(key))
         if finished:
             self._polled.pop(target, None)
-        elif target in self._polled or len(self._polled) < MAX_POLLED_KEYS:
-            self._polled[target] = target in self._polled
+        else:
+            if target not in self._polled and len(self._polled) >= MAX_POLLED_KEYS:
+                target = queue, 0
+            now, until = self._ticks, 0
+            if (last := self._polled.get(target)) is not None:
+                until = max(last.until, now + MAX_MISSED_POLLS * (now - last.seen) + _SLACK_TICKS)
+            self._polled[target] = _Poll(now, until)
         self._update()
+
+    def tick(self) -> None:
+        """End the waits for which the job no longer polls. Call this about once a second."""
+        self._ticks += 1
+        if self._queues:
+            self._update()
 
     def close(self) -> None:
         """Record that the job has ended. Calls that are still in progress no longer count."""
@@ -58,9 +80,8 @@ class JobWaits:
 
     def _update(self) -> None:
         if self._on_change is not None:
-            queues = frozenset(
-                (*self._blocked, *(queue for (queue, _), again in self._polled.items() if again))
-            )
+            polled = (queue for (queue, _), poll in self._polled.items() if poll.until > self._ticks)
+            queues = frozenset((*self._blocked, *polled))
             if queues != self._queues:
                 self._queues = queues
                 self._on_change(queues)
