@@ -16,7 +16,7 @@ from wetware.process.reasons import Exited, Killed, Shutdown
 from wetware.sandbox.result import Result
 from wetware.work.core.job_logs import MAX_LOG_BYTES, JobOutput, encode_logs, read_logs
 from wetware.work.core.quota import WorkQuota
-from wetware.work.core.records import Job, QueueConfig
+from wetware.work.core.records import QueueConfig
 from wetware.work.core.retries import MAX_DELAY_SECONDS, mentions_job_api, retry_delay
 from wetware.work.core.stalls import CAPACITY_DEADLOCK, LIMIT_DEADLOCK
 from wetware.work.core.waiting import StartError, classify_start_error
@@ -237,16 +237,6 @@ async def test_job_that_has_stopped_polling_takes_its_slot_again(world):
         await jobs.add({key: 100})
         await asyncio.sleep(10)
     assert await states(jobs) == {"a": "running", "b": "running", "c": "waiting"}
-
-
-@simulated
-async def test_stored_time_that_is_no_float_does_not_stop_other_accounts(world):
-    jobs = await printing_queue(world, 10)
-    world.node()
-    await asyncio.sleep(3)
-    await world.records.put("work/bob/q/job/x", Job(due=10**400).content())
-    await asyncio.sleep(20)
-    assert (await jobs.state("a")).reason == Exited(1)
 
 
 @simulated

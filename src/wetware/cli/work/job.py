@@ -340,6 +340,8 @@ def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> CancelledJob
         cancelled = [key for key in keys if await jobs.cancel(key)]
         missing = [key for key in keys if key not in cancelled]
         states = {key: f"already {found.state}" for key in missing if (found := await jobs.state(key))}
+        if missing and queue == FUNCTIONS_QUEUE:
+            note("for a durable function, use `ww function cancel`")
         return CancelledJobs(cancelled, missing, states=states)
 
     return call_with_queue(queue, options, cancel_all)

@@ -25,7 +25,7 @@ import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.backoff import exponential_delay
-from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
+from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, WetwareError
 from wetware.kv.core.transaction import (
     MAX_TRANSACTION_BYTES,
     MAX_TRANSACTION_KEYS,
@@ -80,6 +80,18 @@ def _serializes_claims(key: str) -> bool:
     """Return whether a key is that of a `QueueClaim` or `GroupClaim` record."""
     place = RecordKey.parse(key)
     return place is not None and place.kind in (QUEUE_CLAIM_KEY, GROUP_CLAIM_PREFIX)
+
+
+def _check_fits(expect: Collection[str], put: Mapping[str, bytes], delete: Collection[str]) -> None:
+    """Raise `LocalError` if no store would accept a transaction, however much space it has."""
+    try:
+        Transaction(
+            {RESERVED_PREFIX + key: 0 for key in expect},
+            {RESERVED_PREFIX + key: value for key, value in put.items()},
+            tuple(RESERVED_PREFIX + key for key in delete),
+        ).check()
+    except LimitError as error:
+        raise LocalError(str(error)) from None
 
 
 class Worker:
@@ -369,7 +381,7 @@ class Worker:
                     continue
                 await runner.check_task(choice.place, task)
                 claim = await runner.prepare_claim(choice.place, task)
-                Transaction({}, {RESERVED_PREFIX + key: value for key, value in claim.put.items()}).check()
+                _check_fits([choice.group_claim.key] if choice.group_claim else [], claim.put, claim.delete)
             except (BrokenError, ClosedError):
                 raise
             except Exception as error:  # noqa: BLE001 - rule 6
@@ -496,6 +508,7 @@ class Worker:
                 return await self.write_records(expect, put, delete, blobs, leased=leased)
             except LimitError as error:
                 if not attempt:
+                    _check_fits(expect, put, delete)  # or it would wait forever
                     _log.warning("cannot store the outcome of %s yet: %s", next(iter(expect)), error)
                 await asyncio.sleep(
                     exponential_delay(attempt, RETRY_DELAY_SECONDS, MAX_RETRY_SECONDS_WHILE_STORE_FULL)
