@@ -284,3 +284,24 @@ async def test_job_is_cancelled_even_if_its_output_does_not_fit(world):
     await asyncio.sleep(150)
     jobs._access._work = Store(world.service.internal_handle("work/ada/", None, admit))
     assert (await jobs.cancel("a"), (await jobs.result("a")).stdout) == (1, "")
+
+
+@simulated
+async def test_reason_given_to_fail_is_not_displaced_by_later_output(world):
+    async def run(*_):
+        return Result(stdout_bytes=b"", stderr_bytes=b"ww-job: do not retry: gone\nbye\n", reason=Exited(65))
+
+    jobs, job_runner._run = await printing_queue(world, 0), run
+    world.node()
+    assert [done.attempts[0].error[-6:] async for done in jobs.results()] == [": gone"]
+
+
+@simulated
+async def test_job_that_waits_for_its_group_names_the_limit(world):
+    jobs = world.queue()
+    world.node()
+    await jobs.use("1", group_rate="1/h")
+    await jobs.add({"x": 60, "y": 0}, group="g")
+    await asyncio.sleep(3)
+    reasons = {each.key: [*map(str, each.waiting)] async for each in jobs.states()}
+    assert reasons == {"x": [], "y": ["its group 'g' is limited to one start every 3600 s"]}

@@ -103,7 +103,7 @@ class FunctionDetails:
     def describe_code(self) -> str:
         """Return the version of its code, and how that compares with the registered one."""
         if self.old_code:
-            return f"{self.code} (old: {self.registered_code} is registered now)"
+            return f"{self.code} (old, replaced by {self.registered_code})"
         return self.code and f"{self.code} ({'current' if self.registered_code else 'not registered'})"
 
 

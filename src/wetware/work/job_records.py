@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 __all__ = [
     "read_attempt_history",
     "read_attempts",
+    "read_group_limits",
     "read_job_state",
     "read_result",
     "read_result_and_blob",
@@ -33,6 +34,18 @@ def read_retention(use: Item | None) -> float | None:
     with contextlib.suppress(LocalError):
         return QueueConfig.read(use.value).keep if use else None
     return None
+
+
+def read_group_limits(use: Item) -> str:
+    """Describe a queue's limits for each group; empty if it has none, or they cannot be read."""
+    limits = []
+    with contextlib.suppress(LocalError, ValueError):
+        config = QueueConfig.read(use.value)
+        if config.group_at_once > 0:
+            limits.append(f"{config.group_at_once} at a time")
+        if config.group_rate > 0:
+            limits.append(f"one start every {1 / config.group_rate:g} s")
+    return " and ".join(limits)
 
 
 def read_attempt_history(item: Item | None, version: int | None = None) -> AttemptHistory:
@@ -62,7 +75,9 @@ def read_attempts(item: Item | None, version: int | None = None) -> tuple[Attemp
     )
 
 
-def read_job_state(item: Item, runs: Item | None, reasons: Iterable[WaitingReason]) -> JobState:
+def read_job_state(
+    item: Item, runs: Item | None, reasons: Iterable[WaitingReason], group_limits: str = ""
+) -> JobState:
     """Return the state of a job from its record or its result. An unreadable record raises no error."""
     key = item.key.partition("/")[2]
     if item.key.startswith(DONE_PREFIX):
@@ -82,6 +97,9 @@ def read_job_state(item: Item, runs: Item | None, reasons: Iterable[WaitingReaso
     if job.due > time.time():  # it needs no slot yet
         reasons = [each for each in reasons if not each.is_routine]
     state.waiting = () if job.holder else tuple(each for each in reasons if each.applies_to(JOB_PREFIX, key))
+    if job.group and group_limits and not (job.holder or state.waiting) and job.due <= time.time():
+        reason = f"its group {job.group!r} is limited to {group_limits}"
+        state.waiting = (WaitingReason(f"{JOB_PREFIX}{key}", "", reason),)
     return state
 
 

@@ -74,6 +74,7 @@ from wetware.work.job_outputs import JobOutputs
 from wetware.work.job_records import (
     read_attempt_history,
     read_attempts,
+    read_group_limits,
     read_job_state,
     read_result,
     read_retention,
@@ -369,9 +370,9 @@ class Jobs(PausableQueue, JobOutputs):
             await self._records_by_key(DONE_PREFIX),
             await self._records_by_key(ATTEMPT_HISTORY_PREFIX),
         )
-        reasons = await self._waiting_reasons() if jobs else []
+        reasons, group_limits = await self._waiting_reasons() if jobs else ([], "")
         for key, item in (*(each for each in jobs.items() if each[0] not in results), *results.items()):
-            yield read_job_state(item, runs.get(key), reasons)
+            yield read_job_state(item, runs.get(key), reasons, group_limits)
 
     async def state(self, key: str) -> JobState | None:
         """Return the state of a job; None if there is no such job."""
@@ -381,7 +382,7 @@ class Jobs(PausableQueue, JobOutputs):
             None
             if item is None
             else read_job_state(
-                item, found.get(f"{ATTEMPT_HISTORY_PREFIX}{key}"), await self._waiting_reasons()
+                item, found.get(f"{ATTEMPT_HISTORY_PREFIX}{key}"), *await self._waiting_reasons()
             )
         )
 
@@ -389,10 +390,11 @@ class Jobs(PausableQueue, JobOutputs):
         """Return whether the queue's program has been set (with `Jobs.use`). Until then, jobs wait."""
         return bool(await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY))
 
-    async def _waiting_reasons(self) -> list[WaitingReason]:
-        if await self.has_program():
-            return await self.waiting()
-        return [WaitingReason(JOB_PREFIX, "", _NO_PROGRAM)]
+    async def _waiting_reasons(self) -> tuple[list[WaitingReason], str]:
+        """Return the reasons why jobs wait, and a description of the limits of each group."""
+        if found := await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY):
+            return await self.waiting(), read_group_limits(found.get(QUEUE_CONFIG_KEY) or found[PROGRAM_KEY])
+        return [WaitingReason(JOB_PREFIX, "", _NO_PROGRAM)], ""
 
     async def retry(self, *keys: str) -> int:
         """Requeue failed jobs with their priority, files and group, and return how many were requeued.

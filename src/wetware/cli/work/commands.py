@@ -374,6 +374,8 @@ async def _note_jobs_that_have_not_failed(jobs: Jobs, keys: Sequence[str]) -> No
             note(f"{jobs.name} has no job {key!r}")
         elif state.state != "failed":
             note(f"the job {key!r} is {state.state}: only failed jobs are retried")
+            if state.due > time.time():
+                note("to skip its delay, use `ww job cancel` first")
     if not await jobs.has_program():
         note(f"the queue {jobs.name} has no program; `ww job ls` lists the queues")
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.work.core.records import QueueConfig
 
-__all__ = ["mentions_job_api", "requested_delay", "retry_delay"]
+__all__ = ["mentions_job_api", "request_line", "requested_delay", "retry_delay"]
 
 FIRST_RETRY_SECONDS: Final = 1.0
 MAX_RETRY_SECONDS: Final = 300.0
@@ -44,6 +44,14 @@ def mentions_job_api(*contents: str | bytes) -> bool:
         _JOB_API_PATTERN.search(each.encode(errors="replace") if isinstance(each, str) else each)
         for each in contents
     )
+
+
+def request_line(reason: ExitReason, stderr: str) -> str:
+    """Return the line with which a program has requested or declined a retry; empty if it has not."""
+    for code, start in ((FAIL_EXIT_CODE, FAIL_LINE), (RETRY_EXIT_CODE, RETRY_LINE)):
+        if reason == Exited(code) and start in stderr:
+            return stderr[stderr.rindex(start) :].partition("\n")[0]
+    return ""
 
 
 def requested_delay(reason: ExitReason, stderr: bytes) -> float | None:

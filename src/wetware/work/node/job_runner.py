@@ -47,7 +47,7 @@ from wetware.work.core.records import (
     Task,
 )
 from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
-from wetware.work.core.retries import requested_delay, retry_delay
+from wetware.work.core.retries import request_line, requested_delay, retry_delay
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.waiting import StartError, classify_start_error
 from wetware.work.job_files import decode_job_files
@@ -297,7 +297,8 @@ class JobRunner(TaskRunner[Job]):
         delay, error = None, ""
         if not result.ok:
             delay = retry_delay(use, task.begun, result.reason, result.stderr_bytes)
-            error = describe_run_failure(result.reason, result.stderr)
+            cause = request_line(result.reason, result.stderr) or result.stderr
+            error = describe_run_failure(result.reason, cause)
             if delay is None and requested_delay(result.reason, result.stderr_bytes) is not None:
                 error = f"not retried, because max_attempts is {use.tries}; {error}"
         runs = end_attempt(runs, error, time.time())
