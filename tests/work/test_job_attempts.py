@@ -23,7 +23,7 @@ from wetware.work.core.waiting import StartError, classify_start_error
 from wetware.work.node import job_runner
 from wetware.work.node.grants import _AwaitedQueue
 from wetware.work.node.job_slots import MAX_PARENTS_PER_SLOT
-from wetware.work.node.job_waits import JobWaits
+from wetware.work.node.job_waits import MAX_POLLED_KEYS, JobWaits
 
 
 async def printing_queue(world, seconds, **settings):
@@ -198,6 +198,9 @@ async def test_backlog_shows_that_no_slot_is_free_with_one_record_and_no_warning
     await jobs.add({str(n): 5 for n in range(10)})
     await asyncio.sleep(8)
     assert "no free slot" in (await jobs.state("9")).waiting[0].reason
+    await jobs.add(["later"], delay=3e9)
+    assert (await jobs.state("later")).waiting == ()
+    await jobs.remove("later")
     assert len([done async for done in jobs.results()]) == 10
     await asyncio.sleep(5)
     assert (await jobs.waiting(), jobs._warned) == ([], set())
@@ -211,6 +214,29 @@ def test_one_look_at_unfinished_work_is_not_waiting():
     waits.on_poll("q", "a", finished=False)
     waits.on_poll("q", "a", finished=True)
     assert changes == [{"q"}, set()]
+
+
+def test_polling_is_noticed_after_many_single_looks():
+    waits = JobWaits((changes := []).append)
+    for key in [*range(MAX_POLLED_KEYS), "child", "child"]:
+        waits.on_poll("q", key, finished=False)
+    assert changes == [{"q"}]
+
+
+@simulated
+async def test_job_that_has_stopped_polling_takes_its_slot_again(world):
+    async def run(node, use, item, attempt):
+        for _ in range(2):
+            await _AwaitedQueue(jobs, attempt.waits).states()
+        return await world.run(node, use, item)
+
+    job_runner._run, jobs = run, world.queue()
+    world.node()
+    await jobs.use("1")
+    for key in "abc":
+        await jobs.add({key: 100})
+        await asyncio.sleep(10)
+    assert await states(jobs) == {"a": "running", "b": "running", "c": "waiting"}
 
 
 @simulated
@@ -258,3 +284,24 @@ async def test_job_is_cancelled_even_if_its_output_does_not_fit(world):
     await asyncio.sleep(150)
     jobs._access._work = Store(world.service.internal_handle("work/ada/", None, admit))
     assert (await jobs.cancel("a"), (await jobs.result("a")).stdout) == (1, "")
+
+
+@simulated
+async def test_reason_given_to_fail_is_not_displaced_by_later_output(world):
+    async def run(*_):
+        return Result(stdout_bytes=b"", stderr_bytes=b"ww-job: do not retry: gone\nbye\n", reason=Exited(65))
+
+    jobs, job_runner._run = await printing_queue(world, 0), run
+    world.node()
+    assert [done.attempts[0].error[-6:] async for done in jobs.results()] == [": gone"]
+
+
+@simulated
+async def test_job_that_waits_for_its_group_names_the_limit(world):
+    jobs = world.queue()
+    world.node()
+    await jobs.use("1", group_rate="1/h")
+    await jobs.add({"x": 60, "y": 0}, group="g")
+    await asyncio.sleep(3)
+    reasons = {each.key: [*map(str, each.waiting)] async for each in jobs.states()}
+    assert reasons == {"x": [], "y": ["its group 'g' is limited to one start every 3600 s"]}
