@@ -260,7 +260,9 @@ class Cluster:
             stack.push_async_callback(handoffs.close)
             listener = Listener(tls, self.server, self._keys.accepted_keys, self.ns, self._admit_connection)
             stack.push_async_callback(listener.close)
-            cluster_peers = ClusterPeers(self.me, peers, lambda: (r.beat.peer for r in membership.core.table))
+            cluster_peers = ClusterPeers(
+                self.me, peers, lambda: (r.beat.peer for r in membership.core.table), self.policy
+            )
             relays = Relays(self.pubsub, self.key, cluster_peers)
             stack.push_async_callback(relays.close)
             self._parts = _Components(membership, vat, peers, listener, relays)

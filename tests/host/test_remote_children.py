@@ -1,6 +1,7 @@
 """A process's children on other nodes: the right to spawn them, their limits, and their lifetime."""
 
 import asyncio
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -165,3 +166,48 @@ async def test_supervisor_in_a_guest_reports_the_traceback_of_a_remote_child(clu
     assert output.startswith("{'done': 0}\nthe supervisor gave up")
     assert "ValueError: planted" in output
     assert output.endswith("{'bad': 1}\n")
+
+
+async def test_child_is_not_placed_on_a_member_that_the_policy_does_not_accept_as_a_node(cluster):
+    here, there = cluster.clusters
+    policy = cluster.policy()
+    policy.accounts[there.me] = policy.accounts[cluster.keys["ada"].peer]  # a tenant has started this member
+    here.use_policy(policy)
+    host = Host(Mock(), (await start_root(cluster)).session)
+    children = [await host.spawn(SLEEPER, where=[]) for _ in range(4)]
+    assert {child.peer for child in children} == {here.me.text}
+    with pytest.raises(BrokenError, match="does not grant it 'peering'"):
+        await host.spawn(SLEEPER, node=there.me.text)
+
+
+async def test_guest_cannot_claim_another_parent_for_its_child(cluster):
+    root = await start_root(cluster)
+    lineage = {"child": "w", "parent": f"9@{cluster.clusters[1].me}"}
+    near, far = [(await spawn(cluster, root, number, lineage=lineage)).process.lineage for number in (0, 1)]
+    assert (near.child, near.parent) == ("w", "")
+    assert (far.child, far.parent) == ("w", f"{root.process.pid}@{cluster.clusters[0].me}")
+
+
+def leash_executor_on_other_node(cluster, **rules):
+    policy, account = cluster.policy(), cluster.keys["ada"].peer
+    policy.accounts[account] = replace(policy.accounts[account], leashes={"exec": rules})
+    cluster.clusters[1].use_policy(policy)
+
+
+async def test_leash_in_the_other_nodes_policy_binds_the_child_and_leaves_no_orphan(cluster):
+    leash_executor_on_other_node(cluster, max_calls={"spawn": 2})
+    root = await start_root(cluster)
+    child = await spawn(cluster, root, executor=True)
+    grandchild = await spawn(cluster, child)
+    for parent in (child, root):
+        with pytest.raises(RemoteError, match="spawn"):
+            await spawn(cluster, parent)
+    root.process.kill()
+    await asyncio.gather(child.process.monitor(), grandchild.process.monitor())
+
+
+async def test_placement_skips_a_node_whose_leash_allows_no_children(cluster):
+    leash_executor_on_other_node(cluster, only=["ps"])
+    host = Host(Mock(), (await start_root(cluster)).session)
+    children = [await host.spawn(SLEEPER, where=[]) for _ in range(4)]
+    assert {child.peer for child in children} == {cluster.clusters[0].me.text}

@@ -253,6 +253,18 @@ async def test_value_returns_to_its_position_when_processing_fails(place, error,
     assert seen == ["a", "a", "b"]
 
 
+async def test_processed_value_is_acknowledged_although_its_task_is_cancelled_then(place):
+    _, there = place.over(channel := Channel.make(str))
+    sending = asyncio.ensure_future(channel.send("a"))
+
+    async def handle(_value):
+        working.cancel()  # takes effect during the acknowledgement
+
+    working = asyncio.ensure_future(there.process_each(handle))
+    await asyncio.wait([working])
+    await sending
+
+
 async def test_unbuffered_send_returns_once_its_value_is_processed(place):
     _, there = place.over(channel := Channel.make(str))
     sending = asyncio.ensure_future(channel.send("a"))

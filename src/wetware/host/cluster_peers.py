@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from wetware.capnp.hooks import Hook
+    from wetware.cluster.core.policy import Policy
     from wetware.cluster.keys.identity import PeerId
     from wetware.cluster.net.liveness import Liveness
     from wetware.cluster.net.peers import Peers
@@ -31,12 +32,20 @@ class ClusterPeers:
         me: this node.
         peers: this node's connections.
         members: returns all known nodes.
+        policy: this node's policy.
     """
 
-    def __init__(self, me: PeerId, peers: Peers, members: Callable[[], Iterable[PeerId]]) -> None:
+    def __init__(
+        self, me: PeerId, peers: Peers, members: Callable[[], Iterable[PeerId]], policy: Policy
+    ) -> None:
         self.me = me
         self._peers = peers
         self._members = members
+        self._policy = policy
+
+    def is_accepted(self, peer: PeerId) -> bool:
+        """Return whether the policy lets `peer` act as a node. Any holder of the cluster key can join."""
+        return PEERING_GRANT in (self._policy.grant_of(peer) or ())
 
     @property
     def liveness(self) -> Liveness:

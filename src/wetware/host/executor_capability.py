@@ -42,6 +42,7 @@ from wetware.process.entry import INIT_PID, Entry
 from wetware.schema.core_capnp import Executor_Server, Limits
 from wetware.schema.inheritance_capnp import Inheritable_Server
 from wetware.services.volumes import local_volumes
+from wetware.spawn.lineage import Lineage
 from wetware.spawn.process_info import exit_reason_fields, info_fields
 from wetware.spawn.wire import decode_spawn_arguments, session_arguments
 from wetware.wasm.limits import DEFAULT_LIMITS
@@ -388,6 +389,9 @@ class ExecutorFacade(Executor_Server):
         )
         isolated = await self.prepare_spawn(program, asked=request.isolated)
         arguments = decode_spawn_arguments(request, guests.inherited_outputs(self.root))
+        if "lineage" in given and not (self.client_session and self.client_session.for_program):
+            # Only another node reports a parent. Listings would show a false one instead of the real one.
+            arguments["lineage"] = Lineage(arguments["lineage"].child, arguments["lineage"].restarts)
         detached, soon, sandbox = request.detached, request.soon, request.sandbox
         if request.retain_stdout:
             arguments["stdout"] = with_retention(arguments["stdout"], detached=detached)

@@ -9,6 +9,7 @@ Invariants:
 3. A restriction that cannot be enforced across nodes refuses the spawn.
 4. Only this node holds the executor that has spawned the child. The child ends when that is released
    (`client_session.py`): when the parent ends, or when the connection between the nodes is lost.
+5. A child's program, arguments and capabilities go only to a member that the policy accepts as a node.
 
 Tests: `tests/host/test_remote_children.py`.
 """
@@ -66,8 +67,7 @@ class RemoteChildren:
         _reserve_child(parent)
         holder: Executor | None = None
         try:
-            executor = await _executor_at(view, peer)
-            holder = (await executor.narrowed()).executor
+            executor, holder = await _executors_at(view, peer)
             forwarded = await _forwarded_request(view, parent, request, executor)
             spawned = await holder.spawn(request=forwarded)
             if request.link:
@@ -147,17 +147,24 @@ def _release_child(parent: Process, holder: Executor | None) -> None:
         release(holder)
 
 
-async def _executor_at(view: ExecutorFacade, peer: PeerId) -> Executor:
-    """Return the account's executor on a node. Every error is `disconnected`, so that callers fail over."""
+async def _executors_at(view: ExecutorFacade, peer: PeerId) -> tuple[Executor, Executor]:
+    """Return the account's executor on a node, and a narrowed one for the child.
+
+    Every refusal is `disconnected`, so that callers fail over.
+    """
+    if not view.remote_nodes.cluster.is_accepted(peer):
+        raise DisconnectedError(f"cannot spawn on {peer}: this node's policy does not grant it 'peering'")
     try:
         session = await view.remote_nodes.session_at(peer, view.account)
+        if not session.exec:
+            problem = "its policy grants no executor to this account"
+        elif session.local.revision < REMOTE_CHILDREN_REVISION:
+            problem = "it is too old to run the child of another node's process; upgrade it"
+        else:
+            return session.exec, (await session.exec.narrowed()).executor
     except (BrokenError, RemoteError) as error:
-        raise DisconnectedError(f"cannot spawn on {peer}: {error}") from None
-    if not session.exec:
-        raise DisconnectedError(f"cannot spawn on {peer}: its policy grants no executor to this account")
-    if session.local.revision < REMOTE_CHILDREN_REVISION:
-        raise DisconnectedError(f"{peer} is too old to run the child of another node's process: upgrade it")
-    return session.exec
+        problem = str(error)
+    raise DisconnectedError(f"cannot spawn on {peer}: {problem}")
 
 
 async def _forwarded_request(
