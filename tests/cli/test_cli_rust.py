@@ -10,6 +10,7 @@ from ww_process import SRC
 
 from wetware.admin.command_error import CommandError
 from wetware.cli.build import find_source
+from wetware.cli.new import new
 from wetware.toolchains import rust as rust_toolchain
 from wetware.toolchains.rust import compile_rust, find_rust, rust_install_hint
 
@@ -134,7 +135,7 @@ def test_python_entry_point_takes_precedence_over_cargo_toml(tmp_path):
 
 
 def test_ww_new_creates_a_rust_project(ww, tmp_path):
-    made = json.loads(ww("new", "--json", "rust", tmp_path / "3 d").stdout)
+    made = json.loads(ww("new", "--json", "--no-sdk", "rust", tmp_path / "3 d").stdout)
     assert set(made["files"]) == {
         "Cargo.toml",
         "README.md",
@@ -150,6 +151,18 @@ def test_ww_new_creates_a_rust_project(ww, tmp_path):
         assert "@" not in (tmp_path / "3 d" / path).read_text()
 
 
+@pytest.mark.parametrize(
+    ("version", "sdk", "included"), [("1.63", None, False), ("1.63", True, True), ("1.100", None, True)]
+)
+def test_ww_new_includes_the_sdk_if_rust_can_build_it(compilers, tmp_path, version, sdk, included):
+    (tools,) = compilers(["wasm32-wasip1"])
+    with (tools / "rustc").open("a") as rustc:
+        rustc.write(f"if target == '--version': print('rustc {version}.0')\n")
+    made = new.callback(language="rust", directory=str(tmp_path / "new"), sdk=sdk)
+    assert ("ww/schema/core.capnp" in made.files) == included
+    assert ("too old" in made.warning) == (version == "1.63")
+
+
 @pytest.mark.slow
 def test_rust_project_builds_reproducibly_and_runs(ww, tmp_path):
     rust = find_rust()
@@ -158,7 +171,7 @@ def test_rust_project_builds_reproducibly_and_runs(ww, tmp_path):
     cids = set()
     for place in ("a", "b"):
         (tmp_path / place).mkdir()
-        assert ww("new", "rust", "first", cwd=tmp_path / place).returncode == 0
+        assert ww("new", "--no-sdk", "rust", "first", cwd=tmp_path / place).returncode == 0
         built = ww("build", "--json", cwd=tmp_path / place / "first")
         assert built.returncode == 0, built.stderr
         cids.add(json.loads(built.stdout)["cid"])

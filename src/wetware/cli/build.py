@@ -111,8 +111,17 @@ class BuildResult:
     multiple=True,
     help="Use the Python wheels in this folder instead of downloading packages. Repeatable.",
 )
+@click.option(
+    "--schema",
+    "schemas",
+    type=click.Path(exists=True),
+    multiple=True,
+    help="Also generate bindings for this .capnp file, or for those in this folder. Repeatable.",
+)
 @json_option
-def build(*, source: str, output: str | None, find_links: tuple[str, ...]) -> BuildResult:
+def build(
+    *, source: str, output: str | None, find_links: tuple[str, ...], schemas: tuple[str, ...] = ()
+) -> BuildResult:
     """Build the program in SOURCE, a file or a folder (by default the current one), and print its CID.
 
     \b
@@ -123,6 +132,8 @@ def build(*, source: str, output: str | None, find_links: tuple[str, ...]) -> Bu
     Zig     a folder with a main.zig, or a .zig file
     Rust    a folder with a Cargo.toml, or a .rs file
 
+    In a Python, Go or Rust folder, each NAME.capnp (at the top or in schema/) becomes the module NAME_capnp.
+
     Builds are reproducible: the same sources and packages give the same CID. The exit code is 0 on success,
     126 if SOURCE contains no program, 127 if it does not exist, and 1 if the build fails.
     """  # noqa: D301  # \b stops click from rewrapping lines
@@ -132,6 +143,7 @@ def build(*, source: str, output: str | None, find_links: tuple[str, ...]) -> Bu
     found = find_source(Path(source))
     path = Path(output) if output is not None else Path(f"{found.name}.{_output_suffix(found)}")
     _check_output_path(path, found)
+    _generate_bindings(found, [Path(each) for each in schemas], note)
     wheels: Sequence[Wheel] = ()
     if found.language == "python":
         content, wheels = _build_python(Path(source), [Path(each) for each in find_links], note)
@@ -237,6 +249,29 @@ def _check_output_path(path: Path, source: Source) -> None:
 
 
 # --- building ---
+def _generate_bindings(source: Source, further: Sequence[Path], note: Callable[[str], object]) -> None:
+    if source.files:
+        if further:
+            raise click.UsageError("--schema applies only to the folder of a Python, Go or Rust project")
+        return
+    from wetware.capnp.errors import CompilerError
+    from wetware.toolchains.go_bindings import generate_go
+    from wetware.toolchains.schemas import find_schemas, generate_python, generate_rust, is_any_used
+
+    generate = {"python": generate_python, "go": generate_go, "rust": generate_rust}[source.language]
+    try:
+        with WaitIndicator() as waiting:
+            if schemas := find_schemas(source.folder, further):
+                waiting.begin(f"compiling the schemas of {source.name}", after=1.0)
+            generate(source.folder, schemas, note)
+    except CompilerError as problem:
+        if further or is_any_used(source.folder, schemas):
+            raise
+        note(f"generating no bindings, which the program does not import anyway: {problem}")
+    except OSError as problem:
+        raise CommandError(f"cannot generate the bindings: {problem.filename}: {problem.strerror}") from None
+
+
 def _build_python(
     path: Path, links: list[Path], note: Callable[[str], object]
 ) -> tuple[bytes, Sequence[Wheel]]:

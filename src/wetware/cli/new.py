@@ -71,20 +71,34 @@ class NewProject:
 )
 @click.argument("language", type=click.Choice(["python", "go", "c", "rust"]))
 @click.argument("directory", type=click.Path(file_okay=False))
+@click.option(
+    "--sdk/--no-sdk",
+    default=None,
+    help="Rust only: whether to include the SDK. By default it is included, unless Rust is too old for it "
+    "or the schema compiler is missing.",
+)
 @json_option
-def new(*, language: Literal["python", "go", "c", "rust"], directory: str) -> NewProject:
+def new(
+    *, language: Literal["python", "go", "c", "rust"], directory: str, sdk: bool | None = None
+) -> NewProject:
     """Create a project in LANGUAGE (python, go, c or rust) in DIRECTORY, which must be new or empty.
 
-    The project prints a greeting, uses its granted session (except in Rust), and has a test. Nothing is
+    The project prints a greeting, uses its granted session, and has a test. Nothing is
     downloaded, and existing files are never overwritten.
     """
     folder = Path(directory)
     name = project_name(folder)
+    warning = ""
+    if language == "rust":
+        sdk, warning = _check_rust(sdk=sdk)
+    elif sdk is not None:
+        raise click.UsageError(f"--sdk and --no-sdk apply only to Rust, but the language is {language}")
     files = project_files(language, name, folder.resolve().name)
+    if sdk:
+        files |= project_files("rust-sdk", name, folder.resolve().name) | _rust_sdk_files()
     _write(folder, files)
     built = shlex.quote(folder.resolve().name)  # as `ww build` names it
     steps = [] if directory == "." else [(f"cd {shlex.quote(directory)}", "go there")]
-    warning = ""
     if language == "python":
         steps += [
             ("ww run . Ada", "runs it"),
@@ -94,18 +108,39 @@ def new(*, language: Literal["python", "go", "c", "rust"], directory: str) -> Ne
         ]
     else:
         steps += [("ww build", f"compiles it to {built}.wasm"), (f"ww run {built}.wasm Ada", "runs it")]
-        if language != "rust":
+        if language != "rust" or sdk:
             granted = f"ww run --grant executor {built}.wasm Ada"
             steps.append((granted, "lets it use the executor of its session"))
         steps.append((_TEST_COMMANDS[language], "tests it"))
     if language == "go" and find_go() is None:
         warning = f"no Go compiler was found: {go_install_hint()}"
-    if language == "rust":
-        from wetware.toolchains.rust import find_rust, rust_install_hint
-
-        if find_rust() is None:
-            warning = f"no Rust compiler with a WASI target was found: {rust_install_hint()}"
     return NewProject(folder, language, sorted(files), steps, warning)
+
+
+def _check_rust(*, sdk: bool | None) -> tuple[bool, str]:
+    """Return whether to include the SDK, and a warning about missing tools."""
+    from wetware.toolchains.rust import find_rust, rust_install_hint, sdk_problem
+
+    rust = find_rust()
+    warnings = [] if rust else [f"no Rust compiler with a WASI target was found: {rust_install_hint()}"]
+    problem = "" if sdk is False else sdk_problem(rust, Path())
+    if problem:
+        warnings.append(problem if sdk else f"the project has no SDK, and so no capabilities: {problem}")
+    return not problem if sdk is None else sdk, "\n".join(warnings)
+
+
+def _rust_sdk_files() -> dict[str, bytes]:
+    """Return a copy of the SDK's crate, with the schemas from which it generates its bindings."""
+    patterns = {
+        _sdk_directory("rust", "Cargo.toml"): ("*.toml", "*.md", "*.rs", "src/*.rs"),
+        Path(wetware.__file__).parent: ("schema/*.capnp", "capnp/standard/include/capnp/*.capnp"),
+    }
+    return {
+        f"ww/{path.relative_to(root).as_posix()}": path.read_bytes()
+        for root, own in patterns.items()
+        for pattern in own
+        for path in root.glob(pattern)
+    }
 
 
 def project_name(folder: Path) -> str:
@@ -134,7 +169,7 @@ def project_files(language: str, name: str, built: str = "") -> dict[str, bytes]
     files = {
         path.relative_to(root).as_posix().removesuffix(_TEMPLATE_SUFFIX): path.read_bytes()
         .replace(b"@NAME@", name.encode())
-        .replace(b"@CRATE@", (f"program-{name}" if name[0].isdigit() else name).encode())
+        .replace(b"@CRATE@", (f"program-{name}" if name[0].isdigit() or name == "ww" else name).encode())
         .replace(b"@FILE@", file.encode())
         for path in sorted(root.rglob(f"*{_TEMPLATE_SUFFIX}"))
     }
@@ -154,11 +189,15 @@ def go_sdk_directory() -> Path:
     Raises:
         CommandError: the folder is missing.
     """
+    return _sdk_directory("go", "go.mod")
+
+
+def _sdk_directory(language: str, manifest: str) -> Path:
     package = Path(wetware.__file__).parent
-    for place in (package / "sdk" / "go", package.parent.parent / "sdk" / "go"):
-        if (place / "go.mod").is_file():
+    for place in (package / "sdk" / language, package.parent.parent / "sdk" / language):
+        if (place / manifest).is_file():
             return place
-    raise CommandError("the Go module of wetware's SDK is missing", hint="reinstall wetware")
+    raise CommandError(f"wetware's {language.title()} SDK is missing", hint="reinstall wetware")
 
 
 def _go_mod(name: str, sdk: str) -> str:

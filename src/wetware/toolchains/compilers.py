@@ -32,6 +32,7 @@ __all__ = [
     "find_zig",
     "go_install_hint",
     "run_compiler",
+    "run_go",
     "zig_install_hint",
 ]
 
@@ -85,16 +86,17 @@ def compile_zig(source: Path, folder: Path, output: Path) -> None:
 
 def compile_go(what: str, folder: Path, output: Path) -> None:
     """Compile a Go package or file for WASI preview 1; modules come from Go's cache or its proxy."""
+    arguments = ["build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", str(output), what]
+    run_go(arguments, folder, {"GOOS": "wasip1", "GOARCH": "wasm"})
+
+
+def run_go(arguments: Sequence[str], folder: Path, environment: Mapping[str, str]) -> str:
+    """Run the `go` command in `folder`, and return its output."""
     go = find_go()
     if go is None:
         raise CommandError("no Go compiler was found", hint=go_install_hint())
-    target = {"GOOS": "wasip1", "GOARCH": "wasm", "GOWORK": "off"}
     try:
-        run_compiler(
-            [go, "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", str(output), what],
-            folder,
-            target,
-        )
+        return run_compiler([go, *arguments], folder, {**environment, "GOWORK": "off"})
     except CommandError as problem:
         if any(sign in str(problem) for sign in _NETWORK_ERRORS):
             problem.hint = "Go needs to download each module once: try again when its proxy is reachable"

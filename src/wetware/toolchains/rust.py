@@ -12,21 +12,26 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
+import tomllib
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.admin.command_error import CommandError, ExitCode
+from wetware.capnp.errors import CompilerError
+from wetware.capnp.generate.compiler import find_compiler
 from wetware.toolchains.compilers import run_compiler
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
 
-__all__ = ["RustToolchain", "compile_rust", "find_rust", "rust_install_hint"]
+__all__ = ["RustToolchain", "compile_rust", "find_rust", "rust_install_hint", "sdk_problem", "uses_sdk"]
 
 _TARGETS: Final = ("wasm32-wasip1", "wasm32-wasi")
+_MIN_SDK_VERSION: Final = (1, 85)
 _SYSTEM_BIN: Final = "/usr/bin"
 _OFFLINE_HINT: Final = "cargo needs to download each crate once: try again when its registry is reachable"
 _HINTS_BY_ERROR_TEXT: Final = {
@@ -85,6 +90,28 @@ def rust_install_hint() -> str:
     return f"{debian}; or {other}" if shutil.which("apt") else other
 
 
+def uses_sdk(folder: Path) -> bool:
+    """Return whether the project depends on the crate `ww`."""
+    try:
+        dependencies = tomllib.loads((folder / "Cargo.toml").read_text(encoding="utf-8")).get("dependencies")
+    except (OSError, ValueError):  # cargo reports it
+        return False
+    return isinstance(dependencies, dict) and "ww" in dependencies
+
+
+def sdk_problem(rust: RustToolchain | None, folder: Path) -> str:
+    """Return why the installed tools cannot build the SDK, with the remedy, or an empty string."""
+    found = rust and re.search(r"rustc (\d+)\.(\d+)", run_compiler([rust.rustc, "--version"], folder))
+    if found and (int(found[1]), int(found[2])) < _MIN_SDK_VERSION:
+        needed = ".".join(map(str, _MIN_SDK_VERSION))
+        return f"{found[0]} is too old for the SDK; install Rust {needed} or newer (https://rustup.rs)"
+    try:
+        find_compiler()
+    except CompilerError as problem:
+        return str(problem)
+    return ""
+
+
 def compile_rust(source: Path | None, folder: Path, output: Path) -> None:
     """Compile a project, or a single file; crates come from cargo's cache or its registry."""
     rust = find_rust(folder)
@@ -110,11 +137,14 @@ def _compile(rust: RustToolchain, source: Path | None, folder: Path, output: Pat
         options = ["--edition", "2021", "-O", "-C", "strip=symbols", f"--remap-path-prefix={folder}=."]
         run_compiler([rust.rustc, *options, "--target", rust.target, "-o", str(output), str(source)], folder)
         return
-    environment = {
-        "RUSTC": rust.rustc,
-        "CARGO_PROFILE_RELEASE_STRIP": "symbols",
-        "CARGO_BUILD_RUSTFLAGS": _rustc_flags(),
-    }
+    environment = {"RUSTC": rust.rustc, "CARGO_PROFILE_RELEASE_STRIP": "symbols"}
+    hidden = {"cargo": os.environ.get("CARGO_HOME") or str(Path.home() / ".cargo")}
+    if uses_sdk(folder):
+        if problem := sdk_problem(rust, folder):
+            raise CommandError(problem)
+        environment["CAPNP"] = find_compiler()
+        hidden["target"] = str(folder / os.environ.get("CARGO_TARGET_DIR", "target"))  # has the bindings
+    environment["CARGO_BUILD_RUSTFLAGS"] = _rustc_flags(hidden)
     command = [rust.cargo, "build", "--release", "--bins", "--target", rust.target]
     run_compiler(command, folder, environment)
     # This compiles nothing: it only reports the paths of the binaries.
@@ -133,15 +163,15 @@ def _compile(rust: RustToolchain, source: Path | None, folder: Path, output: Pat
     shutil.copyfile(next(iter(programs.values())), output)
 
 
-def _rustc_flags() -> str:
-    """Return the user's compiler flags, plus a flag that removes local crate paths from the binary.
+def _rustc_flags(hidden: Mapping[str, str]) -> str:
+    """Return the user's compiler flags, plus flags that replace the paths in `hidden` by their keys.
 
     The project's own files need no such flag, because their paths are relative. Of cargo's environment
     variables for flags, the one used here has the lowest precedence, and cargo splits its value at spaces.
     """
     flags = os.environ.get("CARGO_BUILD_RUSTFLAGS", "")
-    home = os.environ.get("CARGO_HOME") or str(Path.home() / ".cargo")
-    return flags if len(home.split()) != 1 else f"{flags} --remap-path-prefix={home}=cargo".strip()
+    added = [f"--remap-path-prefix={path}={name}" for name, path in hidden.items() if len(path.split()) == 1]
+    return " ".join([flags, *added]).strip()
 
 
 def _built_binaries(messages: str) -> dict[str, str]:
