@@ -80,7 +80,7 @@ async def test_page_can_show_pause_resume_and_kill_a_process(page, node):
         assert await act(page, what, shown["key"]) == (200, {})
         assert (process.info().state == "paused") == (after == "paused")
     status, content = await ask(page, f"/output?{shown['key']}")
-    assert (status, "detached" in content["error"]) == (502, True)
+    assert (status, "not retained" in content["error"]) == (502, True)
     assert await act(page, "kill", shown["key"]) == (200, {})
     assert str(await process.monitor()) == "killed"
     assert (await ask(page, "/state"))[1]["processes"] == []

@@ -164,7 +164,7 @@ async def test_supervisor_in_a_guest_reports_the_traceback_of_a_remote_child(clu
     root = await cluster.nodes[0].spawn(TREE, args=args, executor="cluster", stdout="capture")
     output = (await root.stdout.read()).decode()
     assert output.startswith("{'done': 0}\nthe supervisor gave up")
-    assert "ValueError: planted" in output
+    assert "ValueError: planted\n" in output
     assert output.endswith("{'bad': 1}\n")
 
 

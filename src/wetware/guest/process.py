@@ -52,7 +52,7 @@ class Ended:
             case "trapped":
                 return f"trapped: {reason.trapped}"
             case "node_lost":
-                return "its node was lost"
+                return "was lost with its node"
             case _:
                 return self.kind
 

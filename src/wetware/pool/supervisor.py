@@ -316,7 +316,7 @@ class _ChildRun:
             if not watching.cancelled():
                 normal, why = watching.result()
             if not (normal or self._stopped.is_set()) and (lines := await last_stderr_lines(process)):
-                why += f"; its last lines on stderr:\n{lines}"
+                why += f"\nlast lines on stderr:\n{lines}"
         except asyncio.CancelledError:
             _fire_and_forget(process.kill())
             raise

@@ -287,9 +287,10 @@ class Supervision:
         while ends[0] < now - self._period:
             ends.popleft()
         if len(ends) > self._intensity:
+            why, newline, details = why.partition("\n")
             self._give_up_reason = (
                 f"{child.name} {why}; restart limit exceeded: {len(ends)} exits within {self._period:g} s "
-                f"(maximum {self._intensity})"
+                f"(maximum {self._intensity}){newline}{details}"
             )
             self._begin_shutdown()
             return
