@@ -52,3 +52,5 @@ async def test_store_and_blob_handles_survive_a_lost_connection(tmp_path):
             assert await blobs.read(await blobs.put(b"data")) == b"data"
             with pytest.raises(RemoteError):
                 await reader.put("c", "3")
+            await client.connection.close()
+            assert [item.key async for item in reader.items()] == ["a", "b"]

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from wetware.kv.client import Store, store_of
+from wetware.kv.client import Store, item_from_message, store_of
 from wetware.services.blobs.client import Blobs, blobs_of
 
 if TYPE_CHECKING:
+    from collections.abc import AsyncIterator
+
     from wetware.client.connections import FailoverClient
     from wetware.kv.core.transaction import Committed, Event, Item
     from wetware.schema.blobs_capnp import Blobs as BlobsClient
@@ -49,6 +51,19 @@ class FailoverStore(Store):
 
     async def get(self, key: str) -> Item | None:
         return await self._client.repeat(lambda _: self._store_of_current_session().get(key))
+
+    async def items(self, prefix: str = "") -> AsyncIterator[Item]:
+        after, more = "", True
+
+        async def next_page(_: object) -> tuple[list[Item], bool]:
+            page = await self.capability.list(prefix=prefix, after=after)
+            return [item_from_message(found) for found in page.items], page.more
+
+        while more:
+            items, more = await self._client.repeat(next_page)
+            for item in items:
+                after = item.key
+                yield item
 
     async def revision(self) -> int:
         return await self._client.repeat(lambda _: self._store_of_current_session().revision())
