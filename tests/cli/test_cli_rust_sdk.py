@@ -7,33 +7,25 @@ import shutil
 import subprocess
 
 import pytest
+from rust_sdk import CHEAP_BUILD, skip_without_rust_sdk
 from ww_process import SRC
 
 import wetware
 from wetware.capnp.generate.compiler import find_compiler
 from wetware.capnp.loading import load
 from wetware.services.channels.server import NodeChannels
-from wetware.toolchains.rust import find_rust, rust_install_hint, sdk_problem
+from wetware.toolchains.rust import find_rust
 from wetware.toolchains.schemas import INCLUDE
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
 ROOT = SRC.parent
 POLYGLOT = ROOT / "tests" / "guests" / "polyglot"
-CHEAP_BUILD = {
-    "CARGO_TARGET_DIR": os.environ.get("CARGO_TARGET_DIR", str(ROOT / "build" / "cargo")),
-    "CARGO_PROFILE_RELEASE_OPT_LEVEL": "0",
-    "CARGO_PROFILE_RELEASE_LTO": "off",
-}
 
 
 @pytest.fixture(scope="module")
 def project(ww, tmp_path_factory):
-    rust = find_rust()
-    if rust is None:
-        pytest.skip(f"no Rust compiler with a target for WASI: {rust_install_hint()}")
-    if problem := sdk_problem(rust, ROOT):
-        pytest.skip(problem)
+    skip_without_rust_sdk()
     folder = tmp_path_factory.mktemp("rust") / "sdk-test"
     assert ww("new", "rust", folder).returncode == 0
     shutil.copy(folder / "src" / "main.rs", folder / "template.rs")
