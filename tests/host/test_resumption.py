@@ -7,7 +7,7 @@ import pytest
 from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all
 from programs_of_nodes import Program, introduced_capability
 
-from wetware import Node
+from wetware import Channel, Node
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import BrokenError
@@ -90,6 +90,30 @@ async def test_derived_capability_resumes_after_reconnection(two):
     two.cut()
     await again(lambda: held.set(id="x", cap=None))
     assert list(gift.kept) == ["x"]
+
+
+@pytest.mark.parametrize("call", ["take", "processing"])
+async def test_unacknowledged_value_returns_to_a_programs_channel_when_the_connection_is_cut(two, call):
+    one, other = two.programs
+    channel = Channel.make(str, 2)
+    other.kept["channel"] = channel.capability
+    remote = Channel((await one.kept["other"]._as(CapStore).get(id="channel")).cap, str)
+    await channel.send("first")
+    async with contextlib.AsyncExitStack() as stack:
+        taking = (
+            remote.capability.take() if call == "take" else stack.enter_async_context(remote.processing())
+        )
+        held = await taking
+        waiting = asyncio.ensure_future(remote.receive())  # must not get the value that returns
+        await asyncio.sleep(0)
+        await one.kept["other"]._as(CapStore).set(id="round trip", cap=None)
+        two.cut()
+        assert await channel.receive() == "first"
+        with pytest.raises(BrokenError):
+            await waiting
+        await channel.send("second")
+        assert await again(remote.receive) == "second"
+        del held
 
 
 async def test_call_in_flight_when_the_connection_is_cut_fails_with_an_error_that_it_may_have_taken_effect(

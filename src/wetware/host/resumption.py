@@ -10,6 +10,7 @@ Invariants:
 4. The capabilities of a program that has exited are reported as ended.
 5. Only the node that held the capabilities can get them back: they are stored under its key and the
    connection's name.
+6. Retention does not hold back the values of a program's channel: unacknowledged ones are rejected at once.
 
 Tested in `tests/host/test_resumption.py`.
 """
@@ -26,6 +27,7 @@ from wetware.capnp.rpc.core.capability import BrokenCap, Cap
 from wetware.capnp.rpc.core.remote import ImportCap
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import BrokenError, WetwareError
+from wetware.schema.channel_capnp import Delivery
 from wetware.services.capstore.liveness import final_target, is_lost
 
 if TYPE_CHECKING:
@@ -64,6 +66,16 @@ class _RetainedExports:
     def __init__(self, held: dict[int, Client | None], until: float) -> None:
         self.held = held
         self.until = until
+
+
+def _reject_deliveries(retained: Iterable[Client | None]) -> None:
+    """Return the values that a lost node has not acknowledged to the channels that programs host.
+
+    Capabilities carry no type, so each one gets the call. Other objects respond with `unimplemented`.
+    """
+    for client in retained:
+        if client is not None and isinstance(end := final_target(client), ImportCap):
+            Delivery(end).reject()
 
 
 class Resumption:
@@ -110,6 +122,8 @@ class Resumption:
                 given, asyncio.get_running_loop().time() + RETENTION_SECONDS
             )
             self._sweep_later()
+            # Deferred until the connection's pending receives are cancelled, or they would take the values.
+            asyncio.get_running_loop().call_soon(_reject_deliveries, list(given.values()))
         held = {
             number: cast("weakref.ref[ImportCap]", entry.cap)
             for number, entry in tables.imports.entries.items()

@@ -293,6 +293,11 @@ class _ReceivingServer(Receiving_Server):
 
     __slots__ = ("_channel", "_items")
 
+    METHODS: ClassVar = {
+        **Receiving_Server.METHODS,
+        **{key: method for key, method in Delivery_Server.METHODS.items() if method[0].endswith("reject")},
+    }
+
     def __init__(self, channel: Channel[Any]) -> None:
         self._channel = channel
         self._items: dict[int, Item[Any]] = {}
@@ -318,6 +323,10 @@ class _ReceivingServer(Receiving_Server):
         for number in _checked_ids(rejected):
             if (item := self._items.pop(number, None)) is not None:
                 resolve_outcomes(self._channel.requeue(item))
+
+    async def reject(self, *, context: Any) -> Any:
+        """Put back all unacknowledged values. Our node calls this when it loses the receiver's node."""
+        self.released()
 
     def _accept(self, numbers: Sequence[int]) -> None:
         for number in _checked_ids(numbers):
