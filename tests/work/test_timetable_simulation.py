@@ -111,6 +111,7 @@ def test_clock_jump_of_a_year_pauses_schedules(monkeypatch, caplog):
         service = StoreService(lambda: store)
         service.home = "ada/1"
         await Jobs(NodeAccess(service, None), "q").schedule("beat", every=20)
+        caplog.clear()  # the warning that the queue has no program
         node = asyncio.create_task(Worker(InternalRecords(service), "node", [ScheduleRunner]).run())
         for wrong[0] in (0.0, 365 * 86400.0, 0.0):
             await asyncio.sleep(45)

@@ -48,7 +48,7 @@ func (c Store) List(ctx context.Context, params func(Store_list_Params) error) (
 		},
 	}
 	if params != nil {
-		s.ArgsSize = capnp.ObjectSize{DataSize: 8, PointerCount: 2}
+		s.ArgsSize = capnp.ObjectSize{DataSize: 16, PointerCount: 2}
 		s.PlaceArgs = func(s capnp.Struct) error { return params(Store_list_Params(s)) }
 	}
 
@@ -770,12 +770,12 @@ type Store_list_Params capnp.Struct
 const Store_list_Params_TypeID = 0xdb6287fd48392d83
 
 func NewStore_list_Params(s *capnp.Segment) (Store_list_Params, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 2})
 	return Store_list_Params(st), err
 }
 
 func NewRootStore_list_Params(s *capnp.Segment) (Store_list_Params, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 2})
 	return Store_list_Params(st), err
 }
 
@@ -855,12 +855,20 @@ func (s Store_list_Params) SetLimit(v uint32) {
 	capnp.Struct(s).SetUint32(0, v)
 }
 
+func (s Store_list_Params) Since() uint64 {
+	return capnp.Struct(s).Uint64(8)
+}
+
+func (s Store_list_Params) SetSince(v uint64) {
+	capnp.Struct(s).SetUint64(8, v)
+}
+
 // Store_list_Params_List is a list of Store_list_Params.
 type Store_list_Params_List = capnp.StructList[Store_list_Params]
 
 // NewStore_list_Params creates a new list of Store_list_Params.
 func NewStore_list_Params_List(s *capnp.Segment, sz int32) (Store_list_Params_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 2}, sz)
 	return capnp.StructList[Store_list_Params](l), err
 }
 
