@@ -127,3 +127,10 @@ def test_rich_is_not_imported_for_a_pipe(python):
         "print('rich' in sys.modules)\n"
     )
     assert printed.splitlines()[-1] == "False"
+
+
+@pytest.mark.parametrize("name", ["J2jS5m (vm):", "Jabcde (vm):", "JaX4cd", "Anna:", "Main.py"])
+def test_error_lowercases_a_first_word_but_not_a_name(capsys, name):
+    render.error("No such option.")
+    render.error(f"{name} not found")
+    assert capsys.readouterr().err == f"ww: error: no such option\nww: error: {name} not found\n"

@@ -192,6 +192,14 @@ def test_exited_processes_of_a_client_are_shown_through_another_node(fleet, wat_
     fleet.ww("wait", *through, crashed.address, code=134)
 
 
+def test_logs_show_the_exit_reason_on_a_line_of_its_own(fleet, tmp_path):
+    fleet.start_many(1)
+    program = tmp_path / "unfinished.py"
+    program.write_text("import sys; sys.stderr.write('hi'); sys.exit(3)")
+    name = fleet.ww("cluster", "run", "-d", str(program), code=0).stdout.decode().strip()
+    assert fleet.ww("logs", "--follow", name, code=0).stderr.startswith(b"hi\nww: process")
+
+
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
 def test_interrupt_kills_the_remote_process(fleet, number, code):
     _, other = fleet.start_many(2)

@@ -89,29 +89,34 @@ async def _print_logs(process: ReconnectingProcess, *, follow: bool, raw: bool) 
     if refusal is not None and lengths:
         note(str(refusal))
     async with asyncio.TaskGroup() as tasks:
-        for stderr, length in lengths.items():
+        printing = [
             tasks.create_task(
                 _print_stream(process, stderr=stderr, until=None if follow else length, raw=raw)
             )
+            for stderr, length in lengths.items()
+        ]
     reason = await process.monitor() if follow and lengths else info.reason
     if is_crash(reason):
+        if any(task.result() for task in printing):
+            sys.stderr.write("\n")
         note(f"process {info.pid} has ended: {reason}")
     if refusal is not None and not lengths:
         raise refusal
 
 
-async def _print_stream(process: ReconnectingProcess, *, stderr: bool, until: int | None, raw: bool) -> None:
-    """Print a stream up to the offset `until`, or with None until it ends."""
+async def _print_stream(process: ReconnectingProcess, *, stderr: bool, until: int | None, raw: bool) -> bool:
+    """Print a stream up to the offset `until`, or else to its end. Return whether a line is unfinished."""
     stream = (sys.stderr if stderr else sys.stdout).buffer
     clean = None if raw else escape_filter_for(stream)
-    at = 0
+    at, last_byte = 0, b"\n"
     while True:
         start, content, ended = await process.log(stderr=stderr, offset=at, wait=until is None)
         if start > at:
             sys.stderr.write(f"ww: {start - at} bytes of older output were discarded\n")
-        at = start + len(content)
+        at, last_byte = start + len(content), content[-1:] or last_byte
         write_and_flush(stream, content if clean is None else clean.feed(content))
         if ended or (until is not None and (at >= until or not content)):
             break
     if clean is not None:
         write_and_flush(stream, clean.close())
+    return last_byte != b"\n"

@@ -36,6 +36,8 @@ __all__ = [
 # Control characters, bidirectional marks that reorder text, and surrogates from undecodable paths. The
 # pattern is compiled on first use, because most runs print nothing.
 _CONTROL_CHARACTERS = "[\x00-\x09\x0b-\x1f\x7f-\x9f\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]"
+# An ordinary first word. A name is followed by a colon or, like a node's id, by a remark in parentheses.
+_CAPITALIZED_WORD = r"[A-Z][a-z']*(?:,? (?!\()|[.!]?$)"
 
 
 def escape_controls(text: str) -> str:
@@ -88,7 +90,7 @@ def _print_result(result: Result, *, as_json: bool) -> None:
 
 def error(message: str, *, hint: str = "") -> None:
     """Print an error, and its remedy, on stderr."""
-    start = message[:1].lower() + message[1:] if message[:2].istitle() else message
+    start = message[:1].lower() + message[1:] if re.match(_CAPITALIZED_WORD, message) else message
     _print_stderr_line("error: ", "bold red", start.rstrip("."))
     if hint:
         _print_stderr_line("hint: ", "bold", hint)
