@@ -99,7 +99,8 @@ async def test_function_gets_its_answers_and_skips_its_timers(ww_run_function):
     ("answers", "message"),
     [
         ([False], "no answer is left for .*bob"),
-        ([False, 1, 2], "without using 1"),
+        (["yes"], "not an answer to the approval"),
+        ([{"approved": False, "reason": "late"}, 1, 2], "without using 1"),
         ([False, NO_ANSWER], "forever"),
     ],
 )

@@ -25,7 +25,13 @@ if TYPE_CHECKING:
 
 __all__ = ["NO_ANSWER", "FunctionRun", "run_function"]
 
-NO_ANSWER: Final = object()
+
+class _NoAnswer:
+    def __repr__(self) -> str:
+        return "NO_ANSWER"
+
+
+NO_ANSWER: Final = _NoAnswer()
 """As one of the `answers`, leaves its question open, so that its timeout expires."""
 _SKIP_SNIPPET: Final = "__import__('wetware.guest.functions').guest.functions.set_clock_ahead(__seconds)\n"
 
@@ -66,7 +72,8 @@ async def run_function(
         **spec: as for `Node.interpreter`. So `capabilities` takes objects, such as a `Fake`, and not names.
 
     Raises:
-        LocalError: there are too few or too many answers, or the function does not end.
+        LocalError: there are too few or too many answers, an approval's answer is not a decision, or the
+            function does not end.
     """
     variables = [*(spec.get("capabilities") or ()), *(spec.get("values") or ())]
     if isinstance(function, str):
@@ -90,6 +97,19 @@ async def run_function(
                 f"{name} has not ended within {timeout:g} s: {driver.describe_wait()}; "
                 "raise `timeout` if it needs longer"
             ) from None
+
+
+def _check_decision(question: tuple[str, str], answer: object) -> None:
+    """Reject an answer such as "yes", which `approve` would count as a refusal."""
+    match answer:
+        case bool():
+            return
+        case {"approved": bool(), "reason": _, **others} if not others:
+            return
+    raise LocalError(
+        f"{answer!r:.80} is not an answer to the approval {question}: "
+        'use True, False, or {"approved": False, "reason": "why"}'
+    )
 
 
 class _Driver:
@@ -140,6 +160,8 @@ class _Driver:
             if not self._answers:
                 raise LocalError(f"no answer is left for {question}: add one to `answers`, or `NO_ANSWER`")
             if (answer := self._answers.popleft()) is not NO_ANSWER:
+                if number in self._report.approvals:
+                    _check_decision(question, answer)
                 answers[number] = answer
         return answers
 
