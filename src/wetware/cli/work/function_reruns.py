@@ -24,7 +24,7 @@ class RerunFunctions:
     notes: Mapping[str, str]
     refused: Mapping[str, str]
     missing: Sequence[str]
-    output_stream: Literal["stdout", "stderr"] = "stderr"
+    output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
