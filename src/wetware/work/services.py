@@ -32,6 +32,7 @@ from wetware.serving.settings import Serve
 from wetware.spawn.host_objects import exported
 from wetware.work.access import list_queues_and_services
 from wetware.work.answers import delete_keys_with_prefix
+from wetware.work.core.health import HEALTH_OPTIONS, HealthCheck, drain_seconds
 from wetware.work.core.records import PROGRAM_KEY, QUEUE_CONFIG_KEY, needs_newer_node
 from wetware.work.core.replicas import (
     PLACEMENT_KEY,
@@ -63,7 +64,7 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
     from wetware.work.access import Access
 
-__all__ = ["CopyState", "Service", "ServiceSpec", "ServiceState", "services"]
+__all__ = ["CopyState", "Service", "ServiceOptions", "ServiceSpec", "ServiceState", "services"]
 
 T = TypeVar("T")
 _Change = tuple[DesiredState, dict[str, bytes], list[str]]
@@ -106,6 +107,26 @@ class ServiceSpec(CommonWorkSpec, total=False):
     isolation: Literal["shared", "process"]
 
 
+class ServiceOptions(ServiceSpec, total=False):
+    """A `ServiceSpec`, with the health check and the drain time. Durations are seconds, or text such as "5s".
+
+    Attributes:
+        health_path: a path that each replica must answer with a status from 200 to 399.
+        health_interval: the time between two checks; 5 seconds by default.
+        health_timeout: the time after which a check fails; 5 seconds by default.
+        healthy_after: the number of consecutive passes that make a new replica ready; 1 by default.
+        unhealthy_after: the number of consecutive failures that restart a replica; 3 by default.
+        drain: how long a replica keeps serving after it has stopped counting as ready; 0 by default.
+    """
+
+    health_path: str | None
+    health_interval: float | str | None
+    health_timeout: float | str | None
+    healthy_after: int | None
+    unhealthy_after: int | None
+    drain: float | str | None
+
+
 class Service:
     """A handle for a service, which need not exist yet. Get one from `client.service` or `node.service`.
 
@@ -138,7 +159,7 @@ class Service:
         where: Sequence[str] = (),
         max_surge: int | None = None,
         fetch_packages: bool = True,
-        **spec: Unpack[ServiceSpec],
+        **spec: Unpack[ServiceOptions],
     ) -> None:
         """Create the service, or update and scale it to match the arguments.
 
@@ -153,7 +174,7 @@ class Service:
             max_surge: 1 to make an update wait until each new replica is ready before it stops the old
                 replica; by default the current setting, or 0 for a new service.
             fetch_packages: whether to fetch and bundle the packages in a Python file's `# /// script` header.
-            **spec: what each replica is given: see `ServiceSpec`.
+            **spec: what each replica is given, and how it is checked: see `ServiceOptions`.
 
         Raises:
             LocalError: a queue has this name, an argument is invalid, or the program cannot be read.
@@ -188,7 +209,7 @@ class Service:
         where: Sequence[str] = (),
         max_surge: int | None = None,
         fetch_packages: bool = True,
-        **spec: Unpack[ServiceSpec],
+        **spec: Unpack[ServiceOptions],
     ) -> None:
         """Replace the replicas one at a time, even if nothing has changed. `ready` waits for the outcome.
 
@@ -355,7 +376,7 @@ class Service:
         program: str | Path | bytes,
         where: Sequence[str],
         max_surge: int | None,
-        spec: ServiceSpec,
+        spec: ServiceOptions,
         *,
         fetch: bool,
     ) -> tuple[Version, list[str]]:
@@ -374,7 +395,13 @@ class Service:
                 raise LocalError(f"`{label}` must be a list of strings, not {texts!r}")
         for each in where:
             Condition.parse(each)
-        stored = stored_spec(spec, ServiceSpec, "run")
+        check, drain = HealthCheck.parse(spec), drain_seconds(spec.get("drain"))
+        if (check or drain) and spec.get("serve") is None:
+            raise LocalError(
+                f"{'health_path' if check else 'drain'} needs a service that serves HTTP: set serve (--serve)"
+            )
+        for_spawn = {key: value for key, value in spec.items() if key not in (*HEALTH_OPTIONS, "drain")}
+        stored = stored_spec(for_spawn, ServiceOptions, "run")
         if (serve := stored.get("serve")) is not None:
             serve = serve if isinstance(serve, Serve) else Serve(str(serve))
             if serve.key:
@@ -389,6 +416,7 @@ class Service:
         name = "program" if isinstance(program, bytes) else Path(program).name
         version = Version(b"", "", name, list(where), stored, named=needs_newer_node(stored, "capabilities"))
         version = replace(version, max_surge=max_surge or 0, grants="grants" in stored)
+        version = replace(version, health=asdict(check) if check else {}, drain=drain)
         if len(source) <= MAX_INLINE_PROGRAM_BYTES:
             return replace(version, source=source), referenced_blobs(stored)
         cid = str(await self._access.blobs(lambda blobs: blobs.put(source, pin=False, name=name)))

@@ -16,6 +16,7 @@ from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.connection_options import client_options, cluster_connection, where_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.options import (
+    DURATION_TYPE,
     PROGRAM_TYPE,
     limit_arguments_from_options,
     limit_options,
@@ -25,6 +26,7 @@ from wetware.cli.results import AbbreviatedCell, Block, SilentResult, Table, Tex
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.serving import pop_serving_options, serving_options
 from wetware.cli.work.options import pop_resource_options, resource_options, secret_option
+from wetware.work.core.health import HEALTH_OPTIONS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping, Sequence
@@ -89,6 +91,16 @@ _PROGRAM_OPTIONS = (
         help="With 1, an update starts each new replica before it stops the old one.",
     ),
     serving_options,
+    click.option("--health-path", metavar="PATH", help="A replica must answer GET PATH with 2xx or 3xx."),
+    click.option("--health-interval", type=DURATION_TYPE, help="The time between checks; 5s by default."),
+    click.option("--health-timeout", type=DURATION_TYPE, help="The timeout of a check; 5s by default."),
+    click.option(
+        "--healthy-after", type=int, help="Passes in a row that make a replica ready; 1 by default."
+    ),
+    click.option("--unhealthy-after", type=int, help="Failures in a row that restart it; 3 by default."),
+    click.option(
+        "--drain", type=DURATION_TYPE, help="How long a replica keeps serving after it is taken out."
+    ),
     click.option("--isolated", is_flag=True, help="Run each replica in its own operating-system process."),
     click.option(
         "--grant",
@@ -197,6 +209,7 @@ async def _build_service_spec(client: ClusterClient, file: str, given: dict[str,
         "fetch_packages": False,  # done above, with progress messages
         "where": given.pop("where"),
         "max_surge": given.pop("max_surge"),
+        **{name: given.pop(name) for name in (*HEALTH_OPTIONS, "drain")},
         "args": list(given.pop("arguments")),
         **await pop_resource_options(client, given),
         "isolation": "process" if given.pop("isolated") else "shared",

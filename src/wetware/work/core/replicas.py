@@ -107,6 +107,9 @@ class Version(Record):
         max_surge: 1 if a new replica must be ready before the old replica is stopped, else 0.
         grants: True if `spec` has durable capabilities. Nodes of format 4 skip versions that set this field
             or `max_surge`.
+        health: the fields of its `HealthCheck`, if it has one.
+        drain: how long a replica keeps serving after it was taken out, in seconds. Nodes of format 5 skip
+            versions that set this field or `health`.
     """
 
     source: bytes = b""
@@ -117,6 +120,8 @@ class Version(Record):
     named: bool = False
     max_surge: int = 0
     grants: bool = False
+    health: Mapping[str, object] = field(default_factory=dict)
+    drain: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
