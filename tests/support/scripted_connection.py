@@ -85,6 +85,7 @@ class ScriptedConnection:
     draining = False
 
     def __init__(self, **settings):
+        self.errors = None
         self.responses = [0] * 6
         self.settings = Serve("127.0.0.1:0", **settings)
         self.now = 0.0

@@ -472,6 +472,12 @@ class HttpConnection:
         else:
             self._refusal = refusal
 
+    def count_response(self, status: int) -> None:
+        """Count a response for the node's metrics and the site's health."""
+        self.site.responses[status // 100] += 1
+        if (errors := self.site.errors) is not None and self._client != errors.ignored_client:
+            errors.add(status)
+
     def refuse(self, status: int, why: str) -> None:
         """Send an error response on the application's behalf, or abort if a response has already started."""
         active, self._active_request = self._active_request, None
@@ -485,7 +491,7 @@ class HttpConnection:
                 return
         if not self.transport.is_closing():
             is_head = active is not None and active.fields[0] == "HEAD"
-            self.site.responses[status // 100] += 1
+            self.count_response(status)
             self.write(error_response(status, why, self.site.date, head=is_head))
             self.close_when_done()
 

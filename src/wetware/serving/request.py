@@ -137,7 +137,7 @@ class HttpRequest:
                 whole = kind == RESPONSE
                 answer.keep = answer.keep and (self.complete or self._is_body_nearly_received)
                 head = answer.encode_head(status, lines, body, connection.site.date, whole=whole)
-                connection.site.responses[status // 100] += 1
+                connection.count_response(status)
                 connection.write(head)
                 if whole:
                     connection.on_response_done(self)

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.process.reasons import ExitReason
+    from wetware.serving.core.server_errors import ServerErrors
     from wetware.serving.request import PendingRequest
     from wetware.serving.settings import Serve
     from wetware.wasm.node_memory import NodeMemory
@@ -109,6 +110,7 @@ class Site:
         self.date = b""
         self.draining = False
         self.responses = [0] * 6  # by the first digit of the status
+        self.errors: ServerErrors | None = None  # set for the replicas of services
         self.finished: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._sockets = sockets
         self._tls = tls

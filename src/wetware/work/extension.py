@@ -176,7 +176,12 @@ class WorkExtension(Extension):
         admission = self._admission = AdmissionControl(self._accounts, self._open_session)
         try:
             await run_worker(
-                store.service, self._accounts, self._cluster.heartbeat, admission, self._sandbox.sessions
+                store.service,
+                self._accounts,
+                self._cluster.heartbeat,
+                admission,
+                self._sandbox.sessions,
+                self._guests.executor,
             )
         finally:
             self._admission = None

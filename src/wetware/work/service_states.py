@@ -8,8 +8,11 @@ from typing import TYPE_CHECKING, Literal
 
 from wetware.errors import LocalError
 from wetware.work.core.replicas import (
+    HEALTH_PREFIX,
     REPLICA_PREFIX,
     RUN_PREFIX,
+    VERSION_PREFIX,
+    Health,
     Replica,
     Run,
     has_predecessor,
@@ -22,7 +25,7 @@ if TYPE_CHECKING:
 
 
 __all__ = ["CopyState", "Records", "ServiceState"]
-__all__ += ["failing_replicas", "is_replica_blocked", "replica_states", "replicas_by_slot"]
+__all__ += ["failing_replicas", "is_replica_blocked", "replica_states", "replicas_by_slot", "version_numbers"]
 
 Records = dict[str, tuple[bytes, int]]
 """The records of a service by key, each with its version."""
@@ -44,7 +47,8 @@ class CopyState:
         ends: the number of consecutive exits.
         why: the reason for the last exit; empty if it has never exited.
         said: its last output before that exit.
-        detail: why it is stopping, or what its start is waiting for; otherwise empty.
+        detail: why it is stopping, what its start is waiting for, or else `health`.
+        health: its failed health check, or its many 5xx responses; empty if it has neither problem.
     """
 
     number: int
@@ -57,6 +61,7 @@ class CopyState:
     why: str
     said: str
     detail: str = ""
+    health: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +77,8 @@ class ServiceState:
         copies: the former name of `replicas`.
         waiting: the nodes that decline to start the service's replicas. Each entry gives the node's reason
             and the time at which the problem began.
+        previous: the version to which `rollback` returns; 0 if there is none.
+        health_path: the path of the health check; empty if there is none.
     """
 
     name: str
@@ -81,6 +88,8 @@ class ServiceState:
     where: tuple[str, ...]
     copies: tuple[CopyState, ...]
     waiting: tuple[str, ...] = ()
+    previous: int = 0
+    health_path: str = ""
 
     @property
     def replicas(self) -> tuple[CopyState, ...]:
@@ -107,6 +116,9 @@ class ServiceState:
             worst = max(failing, key=lambda copy: copy.ends)
             times = f"{worst.ends} times in a row" if worst.ends > 1 else "once"
             return f"replica {worst.number} has exited {times}: {worst.why}"
+        if sick := next((each for each in self.copies if each.health), None):
+            problem = f"replica {sick.number} is {'unhealthy' if sick.state == 'ready' else sick.state}"
+            return "; ".join(filter(None, [f"{problem}: {sick.health}", self.trouble]))
         if self.where and all(copy.state == "waiting" for copy in self.copies):
             return f"waiting for a node where {' and '.join(self.where)}"
         if any(copy.version != self.version for copy in self.copies):
@@ -128,6 +140,12 @@ def replicas_by_slot(found: Records) -> dict[int, tuple[bytes, int]]:
     return {int(slot): record for slot, record in slots.items() if slot.isdecimal()}
 
 
+def version_numbers(found: Records) -> list[int]:
+    """Return the numbers of the service's stored versions."""
+    numbers = (key.removeprefix(VERSION_PREFIX) for key in found if key.startswith(VERSION_PREFIX))
+    return [int(number) for number in numbers if number.isdecimal()]
+
+
 def replica_states(found: Records) -> Iterator[CopyState]:
     """Yield the state of each replica. Raises `LocalError` if the record of one is unreadable."""
     copies = {slot: (Replica.read(value), at) for slot, (value, at) in replicas_by_slot(found).items()}
@@ -145,6 +163,10 @@ def replica_states(found: Records) -> Iterator[CopyState]:
             state = "stopping" if detail else "ready" if copy.ready else "starting"
         if state == "starting" and has_predecessor(slot, runs, copies):
             detail = "waiting for its previous process to exit"
+        health = ""
+        if state in ("ready", "starting"):
+            with contextlib.suppress(KeyError, LocalError):
+                health = str(Health.read(found[f"{HEALTH_PREFIX}{slot}/{fence}"][0]))
         process, address = copy.process, copy.address if state == "ready" else ""
         yield CopyState(
             replica_of(slot),
@@ -156,7 +178,8 @@ def replica_states(found: Records) -> Iterator[CopyState]:
             copy.ends,
             copy.why,
             copy.said,
-            detail,
+            detail or health,
+            health,
         )
 
 

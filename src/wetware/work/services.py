@@ -41,7 +41,10 @@ from wetware.work.core.replicas import (
     VERSION_PREFIX,
     Replica,
     Version,
+    fallback_version,
+    previous_version,
     replica_of,
+    with_previous_version,
 )
 from wetware.work.core.replicas import Service as DesiredState
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
@@ -54,6 +57,7 @@ from wetware.work.service_states import (
     is_replica_blocked,
     replica_states,
     replicas_by_slot,
+    version_numbers,
 )
 from wetware.work.stored_spec import CommonWorkSpec, referenced_blobs, stored_spec
 
@@ -238,13 +242,43 @@ class Service:
             new = replace(version, max_surge=current.max_surge) if keep_surge and current else version
             if not restart and Version.read(new.content()) == current:
                 return None
-            number = self._updated_to = wished.latest + 1
-            then = replace(
-                wished, version=number, latest=number, before=wished.before or wished.version, trouble=""
-            )
-            return then, {f"{VERSION_PREFIX}{number}": new.content()}, []
+            return self._start_update(wished, found, new)
 
         self._updated_to = 0
+        await self._commit_change(change, blobs)
+
+    def _start_update(self, wished: DesiredState, found: Records, new: Version) -> _Change:
+        number = self._updated_to = wished.latest + 1
+        then = replace(wished, version=number, latest=number, before=_fallback(wished, found), trouble="")
+        return then, {f"{VERSION_PREFIX}{number}": new.content()}, []
+
+    async def rollback(self) -> None:
+        """Return to the previous version's program and settings. `ready` waits for the outcome.
+
+        This cancels an update in progress. Otherwise it is an update itself, with a new version number.
+
+        Raises:
+            LocalError: there is no such service, or it has no previous version.
+        """
+        blobs: list[str] = []
+        seen: set[int] = set()
+
+        def change(wished: DesiredState, found: Records) -> _Change | None:
+            seen.add(wished.version)
+            if len(seen) > 1:  # another attempt could undo a rollback whose response was lost
+                raise LocalError(f"the version of {self.name!r} has just changed: check `ww service ls`")
+            number = previous_version(wished, version_numbers(found))
+            if (record := found.get(f"{VERSION_PREFIX}{number}")) is None:
+                raise LocalError(
+                    f"the service {self.name!r} has no previous version: deploy one with `ww service update`"
+                )
+            if _fallback(wished, found) == number:
+                self._updated_to = 0
+                return with_previous_version(wished, "the update was cancelled"), {}, []
+            version = Version.read(record[0])
+            blobs[:] = filter(None, [version.blob, *referenced_blobs(version.spec)])
+            return self._start_update(wished, found, version)
+
         await self._commit_change(change, blobs)
 
     @renamed_keywords(copies="replicas")
@@ -286,7 +320,7 @@ class Service:
         wished = DesiredState.read(found[SERVICE_KEY][0])
         copies = sorted(replica_states(found), key=lambda copy: (copy.number, copy.version))
         version = found.get(f"{VERSION_PREFIX}{wished.version}")
-        where = () if version is None else tuple(Version.read(version[0]).where)
+        current = Version() if version is None else Version.read(version[0])
         waiting = []
         for key, (value, _) in found.items():
             with contextlib.suppress(LocalError):
@@ -296,7 +330,15 @@ class Service:
                     else []
                 )
         return ServiceState(
-            self.name, wished.copies, wished.version, wished.trouble, where, tuple(copies), tuple(waiting)
+            self.name,
+            wished.copies,
+            wished.version,
+            wished.trouble,
+            tuple(current.where),
+            tuple(copies),
+            tuple(waiting),
+            previous_version(wished, version_numbers(found)),
+            str(current.health.get("health_path", "")),
         )
 
     async def ready(self) -> ServiceState:
@@ -436,6 +478,13 @@ async def _bundle_script_packages(program: str | Path | bytes) -> str | Path | b
     from wetware.sandbox.packages import script_with_packages
 
     return await asyncio.to_thread(script_with_packages, source, _log.debug) or program
+
+
+def _fallback(wished: DesiredState, found: Records) -> int:
+    try:
+        return fallback_version(wished, [Replica.read(each) for each, _ in replicas_by_slot(found).values()])
+    except LocalError:  # a damaged replica must not prevent an update
+        return fallback_version(wished, [])
 
 
 def _check_replicas(replicas: int) -> None:

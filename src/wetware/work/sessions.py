@@ -56,6 +56,9 @@ class ReplicaProcess(ProcessHandle, Protocol):
     """The process of a replica, as in `RemoteProcess`."""
 
     @property
+    def pid(self) -> int: ...
+
+    @property
     def address(self) -> str: ...
 
     @property

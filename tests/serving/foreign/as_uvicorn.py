@@ -80,6 +80,7 @@ class Protocol(asyncio.Protocol):
         if not config.loaded:
             config.load()
         self.settings = Serve("127.0.0.1:0", idle=config.timeout_keep_alive)
+        self.errors = None
         self.responses = Counter()
         self.loop = self
         self._is_scripted = _loop is not None

@@ -19,7 +19,7 @@ __all__ = ["CLUSTER_CHECKS", "ClusterCheckRunner"]
 
 MAX_CLOCK_SKEW_SECONDS: Final = 2.0
 TIMEOUT_SECONDS: Final = 15.0
-_BLOCKING_PROBLEM_KINDS: Final = ("crash_loop", "unavailable", "blocked", "overdue_schedule")
+_BLOCKING_PROBLEM_KINDS: Final = ("crash_loop", "unavailable", "unhealthy", "blocked", "overdue_schedule")
 """The kinds of problems that fail the check. A healthy cluster also has failed jobs and open approvals."""
 
 

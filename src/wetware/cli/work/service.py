@@ -34,7 +34,19 @@ if TYPE_CHECKING:
     from wetware.cluster_client import ClusterClient
     from wetware.work.services import CopyState, Service, ServiceState
 
-__all__ = ["Output", "ServiceResult", "Services", "logs", "ls", "rm", "run", "scale", "service", "update"]
+__all__ = [
+    "Output",
+    "ServiceResult",
+    "Services",
+    "logs",
+    "ls",
+    "rm",
+    "rollback",
+    "run",
+    "scale",
+    "service",
+    "update",
+]
 
 MAX_REPLICAS = 100
 MAX_LOG_BYTES = 1 << 20
@@ -46,6 +58,7 @@ class _Commands(LazyGroup):
         "run": ("wetware.cli.work.service", "run", "Keep replicas of a program running."),
         "ls": ("wetware.cli.work.service", "ls", "List services, or the replicas of one."),
         "scale": ("wetware.cli.work.service", "scale", "Change the number of replicas."),
+        "rollback": ("wetware.cli.work.service", "rollback", "Return to the previous version."),
         "update": ("wetware.cli.work.service", "update", "Replace the program, one replica at a time."),
         "logs": ("wetware.cli.work.service", "logs", "Show the output of the replicas."),
         "rm": ("wetware.cli.work.service", "rm", "Stop and remove services."),
@@ -301,6 +314,19 @@ def update(**given: Any) -> ServiceResult:
         await handle.update(**await _build_service_spec(client, file, given))
 
     return _change_and_wait(name, change, given)
+
+
+@click.command(short_help="Return to the previous version.", epilog="Example: ww service rollback web")
+@name_argument
+@click.option("--detach", "-d", is_flag=True, help="Do not wait until the replicas are ready.")
+@client_options
+@json_option
+def rollback(*, name: str, **options: Any) -> ServiceResult:
+    """Return service NAME to its previous program and options, one replica at a time.
+
+    This also cancels an update in progress. After a complete rollback, a second one undoes the first.
+    """
+    return _change_and_wait(name, lambda _client, handle: handle.rollback(), options)
 
 
 @click.command(short_help="Change the number of replicas.", epilog="Example: ww service scale web 5")

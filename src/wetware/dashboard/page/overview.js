@@ -8,6 +8,7 @@ const KINDS = {
   store: ["bad", "store"],
   monitor: ["warn", "unknown"],
   crash_loop: ["bad", "crash loop"],
+  unhealthy: ["bad", "unhealthy"],
   unavailable: ["bad", "unavailable"],
   blocked: ["bad", "cannot start"],
   overdue_schedule: ["warn", "overdue"],

@@ -5,6 +5,7 @@
     work/ACCOUNT/NAME/copy/N        a replica, which one node at a time holds
     work/ACCOUNT/NAME/placement     the replica whose successor a node has accepted
     work/ACCOUNT/NAME/worker/N/F    the run of replica N with fencing token F, until its process has exited
+    work/ACCOUNT/NAME/worker_health/N/F    what is wrong with that run, if anything
 
 Replicas are tasks: any node claims one that has no holder. Updates have no controller either: the holder of
 each replica reads from the records when its turn has come. Stored keys and fields call a replica a "copy".
@@ -27,6 +28,7 @@ Tests: `tests/work/test_replicas.py`.
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Final
@@ -36,7 +38,7 @@ from wetware.errors import LocalError
 from wetware.work.core.records import Record, Task
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Collection, Iterable, Mapping
 
 __all__ = [
     "REPLICA_PREFIX",
@@ -59,6 +61,7 @@ __all__ += [
 ]
 __all__ += ["alternate_replica_slot", "find_leftover_replica_slot"]
 __all__ += ["RUN_PREFIX", "Run", "has_predecessor", "parse_run_key", "run_key"]
+__all__ += ["HEALTH_PREFIX", "Health", "fallback_version", "obsolete_versions", "previous_version"]
 
 SERVICE_KEY: Final = "service"
 VERSION_PREFIX: Final = "version/"
@@ -66,6 +69,10 @@ REPLICA_PREFIX: Final = "copy/"
 PLACEMENT_KEY: Final = "placement"
 RUN_PREFIX: Final = "worker/"
 """Sorts after all other records of a name, which `list_queues_and_services` relies on."""
+HEALTH_PREFIX: Final = "worker_health/"
+"""The exception: such a record exists only together with its `Run`, and sorts after it."""
+MAX_CAUSE_LENGTH: Final = 300
+_EXCEPTION_PATTERN: Final = re.compile(r'^  File ".*\n(?: .*\n)*(\S.*)', re.MULTILINE)
 SURGE_SLOT_OFFSET: Final = 1000
 """Replica N is stored in slot N or, after an update with `max_surge`, in slot N + `SURGE_SLOT_OFFSET`."""
 STABLE_AFTER_SECONDS: Final = 60.0
@@ -176,6 +183,21 @@ class Run(Record):
     stopping: str = ""
 
 
+@dataclass(frozen=True, slots=True)
+class Health(Record):
+    """The problem of a running replica. It is not part of `Run`, which nodes of format 5 have to read."""
+
+    problem: str = ""
+
+    def __str__(self) -> str:
+        """Return the problem as one short line, whatever the account has stored."""
+        return _printable(self.problem)
+
+
+def _printable(text: str) -> str:
+    return "".join(each if each.isprintable() else " " for each in text[:MAX_CAUSE_LENGTH]).strip()
+
+
 def run_key(slot: int, fence: int) -> str:
     """Return the key of a `Run`, relative to its service."""
     return f"{RUN_PREFIX}{slot}/{fence}"
@@ -211,7 +233,7 @@ class Step(Enum):
     REPLACE = auto()
     """Stop the replica, so that it restarts with the service's version."""
     FINISH_UPDATE = auto()
-    """Record that the update is complete, and delete the other versions."""
+    """Record that the update is complete, and delete the obsolete versions."""
 
 
 def replica_of(slot: int) -> int:
@@ -261,6 +283,25 @@ def next_to_replace(service: Service, copies: Mapping[int, Replica]) -> int | No
     return min(old)[1] if old and _are_started_replacements_done(service, copies) else None
 
 
+def fallback_version(service: Service, copies: Collection[Replica]) -> int:
+    """Return the last version that was rolled out completely, even if no node has recorded that yet."""
+    is_complete = copies and all(copy.ready and copy.version == service.version for copy in copies)
+    return service.version if is_complete else service.before or service.version
+
+
+def previous_version(service: Service, stored: Collection[int]) -> int:
+    """Return the stored version that ran before the desired one; 0 if there is none."""
+    if service.before in stored:
+        return service.before
+    return max((each for each in stored if each < service.version), default=0)
+
+
+def obsolete_versions(service: Service, stored: Collection[int]) -> list[int]:
+    """Return the versions to delete after an update: all but the desired and the previous one."""
+    kept = service.version, previous_version(service, stored)
+    return [each for each in stored if each not in kept]
+
+
 def with_previous_version(service: Service, why: str) -> Service:
     """Return the service record, rolled back to the previous version."""
     trouble = f"version {service.version} was rolled back: {why}"
@@ -273,7 +314,7 @@ def next_step(service: Service, copies: Mapping[int, Replica], versions: int, nu
     Args:
         service: the desired state.
         copies: the replicas, by slot.
-        versions: the number of stored versions.
+        versions: the number of stored versions, not counting the previous one.
         number: the slot of the replica that this node runs.
     """
     if not _are_started_replacements_done(service, copies):
@@ -284,7 +325,7 @@ def next_step(service: Service, copies: Mapping[int, Replica], versions: int, nu
 
 
 def records_after_exit(
-    service: Service, copy: Replica, why: str, said: str, now: float, lasted: float
+    service: Service, copy: Replica, why: str, said: str, now: float, lasted: float, *, surge: bool = False
 ) -> tuple[Replica, Service]:
     """Return the new records of a replica and its service after the replica exited or failed to start.
 
@@ -295,11 +336,13 @@ def records_after_exit(
         said: its last output.
         now: the time, in seconds since the epoch.
         lasted: how long it ran, in seconds.
+        surge: True if the replica runs beside its predecessor, so that a rollback deletes its output.
     """
     ends = 1 if lasted >= STABLE_AFTER_SECONDS else copy.ends + 1
     due = now + exponential_delay(ends - 1, FIRST_RESTART_DELAY_SECONDS, MAX_RESTART_DELAY_SECONDS)
     after = replace(copy.without_node(), ends=ends, why=why, said=said, due=due)
     if service.before and copy.version == service.version:
-        service = with_previous_version(service, why)
+        lines = _EXCEPTION_PATTERN.findall(said) or (said.strip().splitlines() if surge else [])
+        service = with_previous_version(service, f"{why} ({_printable(lines[-1])})" if lines else why)
         after = replace(after, version=service.version, due=0.0)
     return after, service

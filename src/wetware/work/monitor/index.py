@@ -39,11 +39,13 @@ from wetware.work.core.records import (
     RecordKey,
 )
 from wetware.work.core.replicas import (
+    HEALTH_PREFIX,
     REPLICA_PREFIX,
     RUN_PREFIX,
     SERVICE_KEY,
     SURGE_SLOT_OFFSET,
     VERSION_PREFIX,
+    Health,
     Replica,
     Run,
     Service,
@@ -171,6 +173,7 @@ class WorkGroup:
         self.placement: dict[int, list[str]] = {}  # the `where` of each version
         self.replicas: dict[int, Replica] = {}
         self.stopping: dict[tuple[int, int], str] = {}  # the reasons, by slot and fencing token
+        self.unhealthy: dict[tuple[int, int], str] = {}  # the problems, likewise
         self.exit_times: dict[int, float] = {}
 
     @property
@@ -278,6 +281,7 @@ class WorkIndex:
             VERSION_PREFIX,
             REPLICA_PREFIX,
             RUN_PREFIX,
+            HEALTH_PREFIX,
             SCHEDULE_PREFIX,
             WAITING_REASON_PREFIX,
         ):
@@ -353,6 +357,9 @@ class WorkIndex:
         elif place.kind == RUN_PREFIX:
             reason = None if value is None else Run.read(value).stopping or None
             _set_or_remove(group.stopping, parse_run_key(place.key), reason)
+        elif place.kind == HEALTH_PREFIX:
+            problem = None if value is None else str(Health.read(value))
+            _set_or_remove(group.unhealthy, parse_run_key(place.key), problem)
         elif place.kind == REPLICA_PREFIX:
             old, new = group.replicas.get(place.key_as_int), None if value is None else Replica.read(value)
             _set_or_remove(group.replicas, place.key_as_int, new)

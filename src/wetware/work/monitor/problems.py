@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.work.core.functions import FUNCTION_PREFIX
 from wetware.work.core.records import JOB_PREFIX, PAUSED_REASON
-from wetware.work.core.replicas import REPLICA_PREFIX
+from wetware.work.core.replicas import REPLICA_PREFIX, replica_of
 from wetware.work.core.stalls import DEADLOCKS
 from wetware.work.core.timetable import SCHEDULE_PREFIX
 from wetware.work.monitor.index import last_line
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 __all__ = ["PROBLEM_KINDS", "Problem", "find_problems", "waiting_reason"]
 
 PROBLEM_KINDS: Final = (
-    *("crash_loop", "unavailable", "blocked", "overdue_schedule"),
+    *("crash_loop", "unavailable", "unhealthy", "blocked", "overdue_schedule"),
     *("failed_jobs", "failed_functions", "rollback", "approval"),
 )
 """The kinds of problems, most urgent first."""
@@ -114,6 +114,11 @@ def _service_problems(index: WorkIndex, group: WorkGroup, now: float) -> Iterato
         if cause or now > group.service_changed + SERVICE_STARTUP_GRACE_SECONDS:
             title = f"Service {group.name} has {ready} of {_plural(service.copies, 'replica')} ready"
             yield Problem("unavailable", title, cause or "the others are starting or wait for a node", target)
+    for slot, replica in group.replicas.items():
+        if replica.ready and (problem := group.unhealthy.get((slot, replica.fence))):
+            detail = f"replica {replica_of(slot)}: {problem}"
+            yield Problem("unhealthy", f"Service {group.name} is unhealthy", detail, target)
+            break
     if service.trouble:
         yield Problem("rollback", f"An update of service {group.name} failed", service.trouble, target)
 

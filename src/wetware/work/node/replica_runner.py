@@ -27,8 +27,10 @@ from wetware.pool.core.placement import Condition
 from wetware.process.reasons import NodeLost, Shutdown
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.program_source import ProgramSource
-from wetware.serving.settings import DRAIN_GRACE_SECONDS, Serve
+from wetware.serving.settings import Serve
+from wetware.work.core.health import HealthCheck, drain_seconds
 from wetware.work.core.replicas import (
+    HEALTH_PREFIX,
     PLACEMENT_KEY,
     REPLICA_PREFIX,
     RUN_PREFIX,
@@ -42,6 +44,7 @@ from wetware.work.core.replicas import (
     alternate_replica_slot,
     has_predecessor,
     next_step,
+    obsolete_versions,
     parse_run_key,
     records_after_exit,
     replica_of,
@@ -50,8 +53,10 @@ from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.waiting import RefusedError, StartError, classify_start_error
 from wetware.work.node.last_output import last_output
 from wetware.work.node.names import probe_capacity, read_single_file_blob, resolve_spec
+from wetware.work.node.replica_health import ReplicaHealth
 from wetware.work.node.rollout import KnownService, Rollout
 from wetware.work.node.run_record import RunRecord
+from wetware.work.node.running_replica import RunningReplica
 from wetware.work.node.task_runner import TaskRunner
 from wetware.work.services import ServiceSpec
 
@@ -59,6 +64,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.pool.core.placement import Candidate
+    from wetware.serving.site import Site
     from wetware.work.core.records import RecordKey
     from wetware.work.core.schedule import ClaimCandidate
     from wetware.work.node.names import AccountSession
@@ -88,6 +94,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         worker: see `TaskRunner`.
         session: returns the session of an account on this node.
         me: returns this node's attributes for placement conditions.
+        site_of: returns the site of a live process on this node, if it has one.
     """
 
     kind: ClassVar[str] = REPLICA_PREFIX
@@ -98,11 +105,17 @@ class ReplicaRunner(TaskRunner[Replica]):
     )  # replicas leave no results, so those of jobs must not stop them
 
     def __init__(
-        self, worker: Worker, session: Callable[[str], AccountSession], me: Callable[[], Candidate]
+        self,
+        worker: Worker,
+        session: Callable[[str], AccountSession],
+        me: Callable[[], Candidate],
+        site_of: Callable[[ReplicaProcess], Site | None] = lambda _process: None,
     ) -> None:
         super().__init__(worker, MAX_REPLICAS_PER_NODE)
         self._session = session
         self._me = me
+        self._site_of = site_of
+        self._replicas = set[RunningReplica]()
         self._services: defaultdict[str, KnownService] = defaultdict(KnownService)
         self._rollouts: dict[str, asyncio.Task[None]] = {}
         self._synced = False
@@ -142,6 +155,15 @@ class ReplicaRunner(TaskRunner[Replica]):
         for rollout in rollouts:
             rollout.cancel()
         await asyncio.gather(super().stop(), *rollouts, return_exceptions=True)
+
+    def on_node_draining(self) -> None:
+        for replica in self._replicas:
+            if replica.drain_time:
+                replica.take_out("its node is shutting down")
+
+    @property
+    def tasks_to_finish(self) -> list[asyncio.Task[None]]:
+        return [each.taken_out for each in self._replicas if each.taken_out and not each.taken_out.done()]
 
     def on_node_stopping(self) -> None:
         self._node_is_stopping = True
@@ -254,6 +276,8 @@ class ReplicaRunner(TaskRunner[Replica]):
     async def _run_replica(self, place: RecordKey, task: Replica, version: int) -> None:
         started_at = asyncio.get_running_loop().time()
         try:
+            settings = self._services[place.queue].versions.get(task.version, Version())
+            check, drain_time = HealthCheck.parse(settings.health), drain_seconds(settings.drain)
             process = await self._start(place, task, version)
         except NodeLostError:  # this node is stopping, and another one takes over the replica
             return
@@ -271,21 +295,29 @@ class ReplicaRunner(TaskRunner[Replica]):
             await self._record_exit(place, version, f"{type(error).__name__}: {error}", "", 0.0)
             return
         self.on_task_started(place)
-        end = asyncio.ensure_future(process.monitor())
-        ready = asyncio.ensure_future(self._wait_until_ready(process))
-        cut_off = asyncio.ensure_future(self.worker.cut_off.wait())
-        try:
-            why = await self._supervise(place, version, process, end, ready, cut_off)
-        finally:
-            for watch in (end, ready, cut_off):
-                watch.cancel()
-            with contextlib.suppress(WetwareError):  # the node is stopping, which also ends the process
-                await process.kill()
+        key, site = f"{place.sibling(HEALTH_PREFIX)}/{version}", self._site_of(process)
+        health = ReplicaHealth(self.worker, key, site, check, lambda: len(self._services[place.queue].copies))
+        replica = RunningReplica(
+            process,
+            self._run_records[place, version],
+            drain_time,
+            end=asyncio.ensure_future(process.monitor()),
+            ready=asyncio.ensure_future(health.wait_until_ready(partial(self._wait_until_ready, process))),
+            cut_off=asyncio.ensure_future(self.worker.cut_off.wait()),
+            unhealthy=health.failed,
+        )
+        self._replicas.add(replica)
+        async with health.watching():
+            try:
+                why = await self._supervise(place, version, replica)
+            finally:
+                self._replicas.discard(replica)
+                await replica.close()
         # Not in the `finally` block: a process that is stuck in a host call must not delay a shutdown.
         with contextlib.suppress(WetwareError):
             await process.monitor()  # or the next run could overlap with this one
         if why:
-            lasted = asyncio.get_running_loop().time() - started_at
+            lasted = asyncio.get_running_loop().time() - started_at if replica.was_ready else 0.0
             await self._record_exit(
                 place, version, why, await last_output(process, MAX_OUTPUT_BYTES // 2), lasted
             )
@@ -341,63 +373,54 @@ class ReplicaRunner(TaskRunner[Replica]):
             await process.site.ready()
         return await process.site.address()
 
-    async def _supervise(
-        self,
-        place: RecordKey,
-        run: int,
-        process: ReplicaProcess,
-        end: asyncio.Future[Any],
-        ready: asyncio.Future[str],
-        cut_off: asyncio.Future[Any],
-    ) -> str:
+    async def _supervise(self, place: RecordKey, run: int, replica: RunningReplica) -> str:
         """Supervise a replica until it stops on this node.
 
         Return the failure reason, or "" if it did not fail.
         """
+        end, ready = replica.end, replica.ready
         while True:
             changed = self._changed
             if end.done():
                 return "" if isinstance(end.result(), Shutdown | NodeLost) else str(end.result())
-            if cut_off.done():
-                await _kill_and_wait(process)
+            if replica.cut_off.done():
+                await replica.kill_and_wait()
                 await self._update_record(place, run, Replica.without_node)
                 return ""
             if ready.done() and isinstance(ready.exception(), TimeoutError):
                 return f"it was not ready after {READY_TIMEOUT_SECONDS:g} s"
-            if self._synced and await self._reconcile(place, run, process, ready):
+            if replica.unhealthy.done():
+                replica.record.report_stopping(replica.unhealthy.result())
+                return replica.unhealthy.result()
+            was_starting = not ready.done()
+            if self._synced and await self._reconcile(place, run, replica):
                 return ""
-            waiting = asyncio.ensure_future(changed.wait())
-            pending = [each for each in (end, ready, cut_off) if not each.done()]
-            try:
-                await asyncio.wait([waiting, *pending], return_when=asyncio.FIRST_COMPLETED)
-            finally:
-                waiting.cancel()
+            if not (was_starting and ready.done()):
+                await replica.wait_for_event(changed)
 
-    async def _reconcile(
-        self, place: RecordKey, run: int, process: ReplicaProcess, ready: asyncio.Future[str]
-    ) -> bool:
+    async def _reconcile(self, place: RecordKey, run: int, replica: RunningReplica) -> bool:
         """Compare a running replica with the service's desired state.
 
         Return True if the replica must stop.
         """
-        known = self._services[place.queue]
+        known, process, ready = self._services[place.queue], replica.process, replica.ready
         copy, version = known.copies.get(place.key_as_int, (None, 0))
         if copy is None or known.service is None:
-            await _drain(process)
+            await replica.drain("it is no longer needed")
             return True
         if (copy.fence or version) != run:
             return True
-        if not copy.ready and ready.done() and ready.exception() is None:
+        if not copy.ready and replica.was_ready:
             is_ready = replace(copy, ready=True, fence=run, process=process.address, address=ready.result())
             await self.worker.write_records({str(place): version}, {str(place): is_ready.content()})
             return False
-        step = next_step(known.service, known.replicas, len(known.versions), place.key_as_int)
+        obsolete = obsolete_versions(known.service, known.versions)
+        step = next_step(known.service, known.replicas, 1 + len(obsolete), place.key_as_int)
         wanted = known.service.version
         if step is Step.REPLACE and known.placement == Placement(wanted, place.key_as_int):
             if wanted not in known.versions or not known.versions[wanted].max_surge:
-                self._run_records[place, run].report_stopping("it is being replaced")
-                await _drain(process)
-                await _kill_and_wait(process)
+                await replica.drain("it is being replaced")
+                await replica.kill_and_wait()
                 await self._release_for_replacement(place, run, wanted)
                 return True
             twin = str(place._replace(key=str(alternate_replica_slot(place.key_as_int))))
@@ -427,11 +450,8 @@ class ReplicaRunner(TaskRunner[Replica]):
         """Record that an update is complete."""
         found = await self.worker.read_record(f"{queue}{SERVICE_KEY}")
         if found is not None and (service := Service.read(found.value)) == self._services[queue].service:
-            old = [
-                f"{queue}{VERSION_PREFIX}{each}"
-                for each in self._services[queue].versions
-                if each != service.version
-            ]
+            obsolete = obsolete_versions(service, self._services[queue].versions)
+            old = [f"{queue}{VERSION_PREFIX}{each}" for each in obsolete]
             old.append(f"{queue}{PLACEMENT_KEY}")
             settled = replace(service, before=0).content()
             await self.worker.write_records({found.key: found.version}, {found.key: settled}, old)
@@ -457,29 +477,10 @@ class ReplicaRunner(TaskRunner[Replica]):
             copy, service = Replica.read(found.value), Service.read(of_service.value)
             if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
                 return
-            after, updated = records_after_exit(service, copy, why, said, time.time(), lasted)
+            surge = alternate_replica_slot(place.key_as_int) in self._services[place.queue].copies
+            after, updated = records_after_exit(service, copy, why, said, time.time(), lasted, surge=surge)
             expect, put = {found.key: found.version}, {found.key: after.content()}
             if updated != service:
-                if (
-                    said.strip()
-                    and alternate_replica_slot(place.key_as_int) in self._services[place.queue].copies
-                ):
-                    # This record is about to be deleted as surplus, and its output with it.
-                    updated = replace(updated, trouble=f"{updated.trouble} ({said.strip().splitlines()[-1]})")
                 expect[at], put[at] = of_service.version, updated.content()
             if await self.worker.write_when_possible(expect, put):
                 return
-
-
-async def _drain(process: ReplicaProcess) -> None:
-    """Let a replica finish its requests in progress. The caller then kills it."""
-    if process.site is not None:
-        with contextlib.suppress(WetwareError, TimeoutError):
-            async with asyncio.timeout(DRAIN_GRACE_SECONDS + 1):
-                await process.site.drain()
-
-
-async def _kill_and_wait(process: ReplicaProcess) -> None:
-    """Kill a replica and wait for its exit. Otherwise a singleton could overlap with its successor."""
-    await process.kill()
-    await process.monitor()

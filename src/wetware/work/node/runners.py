@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from wetware.kv.internal_records import InternalRecords
 from wetware.pool.core.placement import Candidate
@@ -18,10 +18,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.cluster.core.heartbeat import Heartbeat
+    from wetware.host.executor import Executor
     from wetware.kv.server import StoreService
     from wetware.sandbox.snapshots.session_store import SessionStore
+    from wetware.serving.site import Site
     from wetware.work.node.names import Accounts
     from wetware.work.node.task_runner import TaskRunner
+    from wetware.work.sessions import ReplicaProcess
 
 __all__ = ["run_worker"]
 
@@ -32,6 +35,7 @@ async def run_worker(
     me: Callable[[], Heartbeat],
     admission: AdmissionControl,
     sessions: SessionStore,
+    executor: Executor,
 ) -> None:
     """Run the cluster's work on this node until cancelled.
 
@@ -41,6 +45,7 @@ async def run_worker(
         me: returns the node's latest heartbeat.
         admission: decides which accounts' work may start on the node.
         sessions: the node's saved sessions.
+        executor: runs the node's processes.
     """
     session_of = admission.create_session
 
@@ -48,9 +53,13 @@ async def run_worker(
         beat = me()
         return Candidate(str(beat.peer), beat.host, beat.server, tuple(beat.meta))
 
+    def site_of(replica: ReplicaProcess) -> Site | None:
+        process = executor.find(replica.pid)
+        return None if process is None else cast("Site | None", process.site)
+
     kinds: list[Callable[[Worker], TaskRunner[Any]]] = [
         partial(JobRunner, session=admission.recent_session),
-        partial(ReplicaRunner, session=session_of, me=candidate),
+        partial(ReplicaRunner, session=session_of, me=candidate, site_of=site_of),
         ScheduleRunner,
         ExpiryRunner,
         partial(FunctionRunner, session=session_of, sessions=sessions),

@@ -143,6 +143,9 @@ class TaskRunner(ABC, Generic[T]):
         """The running tasks that must finish before a graceful shutdown completes."""
         return []
 
+    def on_node_draining(self) -> None:
+        """Called when a graceful shutdown starts, before it waits for `tasks_to_finish`."""
+
     def on_node_stopping(self) -> None:
         """Called when a graceful shutdown has stopped waiting for tasks, and is about to end processes.
 

@@ -163,6 +163,8 @@ class Worker:
     async def drain(self, seconds: float) -> None:
         """Stop claiming tasks, and wait up to `seconds` for the running jobs to finish and store results."""
         self._draining = True
+        for runner in self._runners:
+            runner.on_node_draining()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while True:
