@@ -16,6 +16,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A service has too few ready replicas. The cause is in `ww ui` and `ww service ls`.
+      - alert: WetwareServiceUnhealthy
+        expr: max by (job, cluster) (wetware_cluster_problems{kind="unhealthy"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A service sends many 5xx responses or fails its health check. See `ww ui` and `ww service ls`.
       - alert: WetwareUpdateRolledBack
         expr: max by (job, cluster) (wetware_cluster_problems{kind="rollback"}) > 0
         labels: {severity: warning}

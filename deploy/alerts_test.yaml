@@ -17,6 +17,13 @@ tests:
     promql_expr_test:
       - *quiet
       - {expr: *firing, eval_time: 40m, exp_samples: [{labels: '{alertname="WetwareReplicasUnavailable"}', value: 1}]}
+  - name: WetwareServiceUnhealthy
+    interval: 1m
+    input_series:
+      - {series: 'wetware_cluster_problems{kind="unhealthy"}', values: 0x16 1x3 0 1x40}
+    promql_expr_test:
+      - *quiet
+      - {expr: *firing, eval_time: 40m, exp_samples: [{labels: '{alertname="WetwareServiceUnhealthy"}', value: 1}]}
   - name: WetwareUpdateRolledBack
     interval: 1m
     input_series:
