@@ -5,10 +5,11 @@ import json
 
 import pytest
 from cluster_of_nodes import until
-from tenant_cluster import TENANT, TenantCluster
+from tenant_cluster import SLEEPER, TENANT, TenantCluster
 
 from wetware import Cluster, Node
 from wetware.cli.app import run_command_line
+from wetware.cli.start import node_key
 from wetware.cluster.keys.key_paths import account_key, cluster_key_path, load_ring
 
 
@@ -68,3 +69,60 @@ async def test_old_cluster_key_cannot_be_dropped_while_a_secret_still_needs_it(t
         cluster.use_ring(load_ring(cluster_key_path()))
         await until(lambda: old not in store.cids())
         assert (await ww("cluster", "key", "rotate", "--drop"))[0] == 0
+
+
+async def test_operator_lists_the_work_and_processes_of_other_accounts(tmp_path, ww):
+    cluster = TenantCluster(tmp_path, 2, {"root": 'grant = "all"', "ada": TENANT, "bob": TENANT})
+    cluster.keys["root"] = account_key()
+
+    async def rows(*words):
+        code, text = await ww(*words)
+        assert code == 0, text
+        return [line.split() for line in text.splitlines()]
+
+    async with cluster.stack:
+        await cluster.start()
+        ada, bob = await cluster.login("ada"), await cluster.login("bob", 1)
+        for user in (ada, bob):
+            await (await user.client.jobs("q")).add([f"for-{user.name}"])
+            await user.node.spawn(SLEEPER, args=[user.name], detached=True)
+        await (await ada.client.service("web")).run(SLEEPER, replicas=0)
+
+        assert json.loads((await ww("job", "ls", "--json"))[1])["queues"] == {}
+        assert [row[:2] for row in await rows("job", "ls", "q", "--all-accounts")] == [
+            ["ada", "for-ada"],
+            ["bob", "for-bob"],
+        ]
+        assert [row[0] for row in await rows("job", "ls", "q", "--account", bob.id)] == ["for-bob"]
+        assert [row[0] for row in await rows("service", "ls", "--account", "ada")] == ["web"]
+        [entry] = json.loads((await ww("service", "ls", "web", "--all-accounts", "--json"))[1])["accounts"]
+        assert (entry["account"], entry["services"][0]["name"]) == (ada.id, "web")
+        assert sorted((row[0], row[-1]) for row in await rows("ps", "--all-accounts")) == [
+            ("ada", "[ada]"),
+            ("bob", "[bob]"),
+        ]
+        assert [row[-1] for row in await rows("ps", "--account", "bob")] == ["[bob]"]
+        assert (await ww("function", "ls", "--account", "nobody"))[0] == 127
+        assert "not both" in (await ww("ps", "--account", "ada", "--all-accounts"))[1]
+
+        await bob.node.work.put("web/service", b"damaged")
+        code, text = await ww("service", "ls", "web", "--all-accounts")
+        assert (code, "cannot list the work of the account bob" in text) == (1, True)
+
+
+async def test_nodes_refuse_the_account_options_to_a_tenant(tmp_path, ww):
+    cluster = TenantCluster(tmp_path, 1, {"ada": TENANT, "bob": TENANT})
+    cluster.keys["ada"] = account_key()
+    async with cluster.stack:
+        await cluster.start()
+        for command in ("job ls", "service ls", "function ls", "ps"):
+            for option in ("--all-accounts", "--account=bob"):
+                code, text = await ww(*command.split(), option)
+                assert code != 0
+                assert "needs the grant 'all'" in text
+
+
+async def test_id_of_a_node_is_known_before_its_first_start(tmp_path, ww):
+    printed = await ww("whoami", "--data", str(tmp_path / "new"))
+    with node_key(tmp_path / "new") as key:
+        assert printed == (0, f"{key.peer}\n") == await ww("whoami", "--data", str(tmp_path / "new"))

@@ -43,3 +43,17 @@ async def test_account_cannot_use_the_monitoring_api_if_a_leash_restricts_its_ac
     async with tenant_cluster(tmp_path, ada='grant = "all"\nleash.jobs.only = ["commit"]') as cluster:
         with pytest.raises(RemoteError, match="with no leash"):
             await (await cluster.login("ada")).accounts.monitor().monitor.overview()
+
+
+async def test_only_operators_get_reports_on_all_accounts(tmp_path):
+    entries = {"root": 'grant = "all"', "ada": TENANT, "clerk": 'grant = ["jobs", "accounts"]'}
+    entries["leashed"] = 'grant = "all"\nleash.blobs.only = ["list"]'
+    async with tenant_cluster(tmp_path, **entries) as cluster:
+        root, ada, *others = [await cluster.login(name) for name in entries]
+        await ada.blobs.put(b"private", name="notes")
+        report = json.loads((await root.accounts.monitor().monitor.list(kind="blobs")).json)
+        assert report["rows"] == [{"account": ada.id, "owner": "ada", "count": 1, "size": 7}]
+        for user in (ada, *others):
+            for kind in ("named accounts", "accounts with work", "processes", "blobs", "account"):
+                with pytest.raises(RemoteError, match="needs the grant 'all'"):
+                    await user.accounts.monitor().monitor.list(kind=kind, account=root.id)

@@ -184,7 +184,7 @@ async def walk_through_the_other_views(page):
         (["Processes"], ["on 2 nodes"]),
         (["Blobs"], ["CID", "prices.csv"]),
         (["Approvals"], ["refund-1042"]),
-        (["Functions"], ["Waits for", "suspended 1"]),
+        (["Functions"], ["Waits for", "waiting 1"]),
         (["refund-1042"], ["Waits at", "await approve(", "Source"]),
     ):
         await page.click("a", *steps)

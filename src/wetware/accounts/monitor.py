@@ -7,9 +7,11 @@ policy is checked at each call. Tests: `tests/accounts/test_monitor.py`.
 
 from __future__ import annotations
 
+import asyncio
 import json
 import time
-from typing import TYPE_CHECKING, Any
+from collections import Counter, defaultdict
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import RemoteError
 from wetware.schema.accounts_capnp import Monitor_Server
@@ -17,17 +19,25 @@ from wetware.work.core.records import JOBS_GRANT
 from wetware.work.monitor.reports import Query, list_page, overview
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from wetware.cluster.core.policy import Policy
     from wetware.cluster.keys.identity import PeerId
+    from wetware.host.guest_sessions import Guests
+    from wetware.services.blobs.store import BlobStore
     from wetware.work.extension import WorkExtension
 
 __all__ = ["MonitorServer"]
+
+_OPERATOR_REPORTS: Final = ("named accounts", "accounts with work", "processes", "blobs")
+"""The kinds of `Monitor.list` that have one row per account, and no pages. The last two cover one node."""
 
 
 class MonitorServer(Monitor_Server):
     """Serves the monitoring reports that one account is allowed to see.
 
     Args:
+        guests: the node's processes and blobs.
         work: the node's durable work extension.
         policy: the login policy.
         account: the account that has logged in.
@@ -35,9 +45,12 @@ class MonitorServer(Monitor_Server):
             a program may have requested it. Such a session never has operator rights.
     """
 
-    __slots__ = ("_account", "_introduced", "_policy", "_work")
+    __slots__ = ("_account", "_guests", "_introduced", "_policy", "_work")
 
-    def __init__(self, work: WorkExtension, policy: Policy, account: PeerId, *, introduced: bool) -> None:
+    def __init__(
+        self, guests: Guests, work: WorkExtension, policy: Policy, account: PeerId, *, introduced: bool
+    ) -> None:
+        self._guests = guests
         self._work = work
         self._policy = policy
         self._account = account
@@ -52,13 +65,36 @@ class MonitorServer(Monitor_Server):
                 f"the account {self._account} needs the grant {JOBS_GRANT!r}, "
                 "with no leash (usage rules) attached"
             )
-        if grant.everything and not grant.leashes and not self._introduced:
-            return wanted or None
         if wanted not in ("", str(self._account)):
-            raise RemoteError(
-                f"the account {self._account} needs the grant 'all' to see other accounts' work"
-            )
+            self._require_operator()
+        if self._is_operator():
+            return wanted or None
         return str(self._account)
+
+    def _require_operator(self) -> None:
+        if not self._is_operator():
+            direct = ", and a direct connection to this node," if self._introduced else ""
+            raise RemoteError(
+                f"the account {self._account} needs the grant 'all'{direct} to see other accounts' work"
+            )
+
+    def _is_operator(self) -> bool:
+        grant = self._policy.decide(self._account)
+        return grant.everything and not grant.leashes and not self._introduced
+
+    async def _operator_report(self, kind: str) -> Sequence[dict[str, object]]:
+        self._require_operator()
+        if kind == "named accounts":
+            return [{"account": str(account)} for account in self._policy.names.values()]
+        if kind == "accounts with work":
+            groups = (await self._work.index_follower.index()).groups(None)
+            return [{"account": account} for account in {group.account for group in groups}]
+        if kind == "blobs":
+            return await asyncio.to_thread(_count_blobs, (await self._guests.blobs.ensure_open()).store)
+        pids = defaultdict(list)
+        for pid, account in self._guests.process_owners().items():
+            pids[account].append(pid)
+        return [{"account": account, "pids": each} for account, each in pids.items()]
 
     def _reply(self, report: dict[str, Any]) -> Any:
         names = {str(account): name for name, account in self._policy.names.items()}
@@ -73,6 +109,12 @@ class MonitorServer(Monitor_Server):
     async def list(
         self, *, kind: str, account: str, name: str, state: str, search: str, offset: int, context: Any
     ) -> Any:
+        if kind in _OPERATOR_REPORTS:
+            return self._reply({"rows": await self._operator_report(kind)})
+        if kind == "account":  # only its name
+            return self._reply(
+                {"rows": [{"account": self._account_to_report(account or str(self._account))}]}
+            )
         query = Query(kind, self._account_to_report(account), name, state, search, offset)
         return self._reply(list_page(await self._work.index_follower.index(), query, time.time()))
 
@@ -84,3 +126,14 @@ class MonitorServer(Monitor_Server):
 
     async def clock(self, *, context: Any) -> Any:
         return {"time": time.time()}
+
+
+def _count_blobs(store: BlobStore) -> list[dict[str, object]]:
+    """Return the number and size of each account's blobs, but not their names or CIDs, which are private."""
+    counts, sizes = Counter[str](), Counter[str]()
+    for cid, holds in store.all_holds():
+        if (blob := store.blob_info(cid)) is not None:
+            for owner in {hold.owner for hold in holds}:
+                counts[owner] += 1
+                sizes[owner] += blob.size
+    return [{"account": owner, "count": count, "size": sizes[owner]} for owner, count in counts.items()]

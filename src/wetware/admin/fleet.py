@@ -24,6 +24,7 @@ from wetware.admin.nodes import (
     NoNodeError,
     Target,
     find_node,
+    given_names,
     matches_conditions,
     parse_condition,
     short_names,
@@ -71,6 +72,7 @@ class Fleet:
     Attributes:
         rows: all nodes.
         short: the nodes' short names, by peer id.
+        names: what tables call the nodes: the `name` metadata, or else the short name.
         here: the entry node.
         timeout: the time that each node has to respond, in seconds.
     """
@@ -92,6 +94,7 @@ class Fleet:
         if self.here not in self.rows:
             self.rows.append(self.here)
         self.short = short_names(self.rows)
+        self.names = self.short | given_names(self.rows)
 
     async def refresh_nodes(self) -> None:
         """Refresh the list of nodes. Raises the same errors as `ClusterClient.nodes`."""

@@ -11,16 +11,17 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from wetware.admin.kv_status import read_status
-from wetware.admin.nodes import PEER_ID_PREFIX
+from wetware.admin.nodes import PEER_ID_PREFIX, replace_peer_ids
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.schema.accounts_capnp import Accounts
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Iterable
 
-    from wetware.admin.fleet import Fleet
+    from wetware.admin.fleet import Fleet, UnreachableNode
     from wetware.admin.kv_status import Status
+    from wetware.admin.nodes import NodeRow
     from wetware.client.remote import RemoteNode
     from wetware.schema.accounts_capnp import Monitor
 
@@ -30,8 +31,7 @@ T = TypeVar("T")
 
 MAX_REMEMBERED_NODE_NAMES: Final = 10_000
 _NO_LEADER_MESSAGE: Final = "the store has no leader"
-# A quoted peer id is text to paste into a policy, and must not be replaced with a name.
-_PEER_ID_PATTERN: Final = re.compile(rf'(?<!"){PEER_ID_PREFIX}\w{{44}}')
+_PEER_ID_PATTERN: Final = re.compile(rf"{PEER_ID_PREFIX}\w{{44}}")
 
 
 def problem_report(kind: str, title: str, detail: str, *target: str) -> dict[str, Any]:
@@ -43,6 +43,15 @@ async def _call_monitor(call: Callable[[Monitor], Awaitable[T]], node: RemoteNod
     if not node.session.accounts:
         raise UnimplementedError("the node does not support account administration")
     return await call((await node.session.accounts._as(Accounts).monitor()).monitor)  # noqa: SLF001 - a cast
+
+
+async def _read_account_report(kind: str, account: str, monitor: Monitor) -> list[dict[str, Any]]:
+    try:
+        return list(json.loads((await monitor.list(kind=kind, account=account)).json)["rows"])
+    except WetwareError as error:
+        if "unknown kind of record" in str(error):
+            raise UnimplementedError("the node is too old to report on accounts: upgrade it") from None
+        raise
 
 
 class ClusterHealth:
@@ -69,12 +78,7 @@ class ClusterHealth:
         # Names of nodes that have left are retained, because attempts and errors still refer to them.
         if len(self._names) > MAX_REMEMBERED_NODE_NAMES:
             self._names.clear()
-        claimed = {
-            row.peer: next(iter(row.placement_candidate.values("name")), "") for row in self.fleet.rows
-        }
-        count = Counter(claimed.values())
-        for peer, name in claimed.items():
-            self._names[peer] = name if name and count[name] == 1 else self.fleet.short[peer]
+        self._names |= self.fleet.names
 
     def node_name(self, peer: str) -> str:
         """Return a node's `node_name` metadata if it is unique, or else a prefix of its peer id."""
@@ -82,7 +86,7 @@ class ClusterHealth:
 
     def replace_ids_with_names(self, text: str) -> str:
         """Replace the peer ids of known nodes in a message with their names."""
-        return _PEER_ID_PATTERN.sub(lambda match: self._names.get(match[0], match[0]), text)
+        return replace_peer_ids(text, self._names)
 
     # --- work
     async def call_monitor(self, call: Callable[[Monitor], Awaitable[T]]) -> T:
@@ -131,6 +135,25 @@ class ClusterHealth:
             row["detail"] = self.replace_ids_with_names(row.get("detail", ""))
             row["node"] = self.node_name(row.get("node", ""))
         return report
+
+    async def account_report(self, kind: str, account: str = "") -> list[dict[str, Any]]:
+        """Return a report with one row per account. `accounts/monitor.py` defines the kinds."""
+        return await self.call_monitor(partial(_read_account_report, kind, account))
+
+    async def account_reports_by_node(
+        self, kind: str, nodes: Iterable[NodeRow]
+    ) -> tuple[dict[str, list[dict[str, Any]]], list[UnreachableNode]]:
+        """Return each node's `account_report` by peer id, and the nodes that gave none."""
+
+        async def ask(node: RemoteNode) -> list[dict[str, Any]]:
+            direct = await self.fleet.client.at(node.peer)  # only a direct login has an operator's rights
+            return await _call_monitor(partial(_read_account_report, kind, ""), direct)
+
+        return await self.fleet.query_nodes_concurrently(nodes, ask)
+
+    async def check_work_is_readable(self) -> None:
+        """Read from the records of work, which needs a quorum. This creates a store if there is none."""
+        await self._within_timeout(self.fleet.client.repeat(lambda node: node.work.revision()))
 
     async def tenants_without_package_list(self) -> list[str]:
         """Return the tenants for which a node would fetch any package. Needs the grant `accounts`."""

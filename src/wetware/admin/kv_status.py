@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypedDict
+from typing import TYPE_CHECKING, NotRequired, TypedDict
+
+from wetware.kv.core.status_notes import REFUSED_PREFIX, TOO_OLD
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -14,7 +16,10 @@ __all__ = ["MemberStatus", "Status", "read_status"]
 
 
 class MemberStatus(TypedDict):
-    """A node or a missing member of the store. `member` is its Raft id in hexadecimal, or empty."""
+    """A node or a missing member of the store. `member` is its Raft id in hexadecimal, or empty.
+
+    `refused` is set if the node rejects the one that asked, and `too_old` if it cannot report its size.
+    """
 
     peer: str
     name: str
@@ -25,6 +30,8 @@ class MemberStatus(TypedDict):
     keys: int
     bytes: int
     member: str
+    refused: NotRequired[bool]
+    too_old: NotRequired[bool]
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,6 +41,13 @@ class Status:
     store: str
     nodes: Sequence[MemberStatus]
     problems: Sequence[str]
+
+    @property
+    def lacks_quorum(self) -> bool:
+        """Whether the voters are known, and at most half of them respond. A refusal is a response."""
+        voters = [row for row in self.nodes if row["role"] in ("leader", "voter")]
+        responding = sum(row["reachable"] or "refused" in row for row in voters)
+        return bool(voters) and responding <= len(voters) // 2
 
 
 async def read_status(store: Store) -> Status:
@@ -53,5 +67,17 @@ async def read_status(store: Store) -> Status:
         )
         for node in answer.nodes
     ]
-    local = [f"{node.name or node.peer}: {problem}" for node in answer.nodes for problem in node.problems]
+    knows_roles = any(row["role"] in ("leader", "voter") for row in nodes)
+    local = []
+    for row, node in zip(nodes, answer.nodes, strict=True):
+        for problem in node.problems:
+            if problem == TOO_OLD:  # normal during an upgrade
+                row["too_old"] = True
+                continue
+            if problem.startswith(REFUSED_PREFIX):
+                row["refused"] = True
+            local.append(f"{node.name or node.peer}: {problem}")
+        # Nodes report "spare" for every role that they could not learn.
+        if row["role"] == "spare" and not knows_roles and (row["member"] or "refused" in row):
+            row["role"] = "unknown"
     return Status(answer.store, nodes, [*answer.problems, *local])

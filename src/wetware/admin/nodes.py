@@ -11,6 +11,8 @@ Tested in `tests/cli/test_cli_nodes.py`.
 
 from __future__ import annotations
 
+import re
+from collections import Counter
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -22,7 +24,7 @@ from wetware.errors import LocalError
 from wetware.pool.core.placement import Candidate, Condition
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
 
     from wetware.schema.cluster_capnp import View_Record
 
@@ -31,9 +33,11 @@ __all__ = [
     "NodeRow",
     "Target",
     "find_node",
+    "given_names",
     "matches_conditions",
     "parse_condition",
     "parse_target",
+    "replace_peer_ids",
     "short_names",
 ]
 
@@ -215,6 +219,18 @@ def find_node(name: str, rows: Iterable[NodeRow], *, min_prefix: int = 1) -> Nod
         hint="`ww ls` lists the nodes; identify one by its host, its meta name, or a prefix of its id"
         + (f" of at least {min_prefix} characters" if min_prefix > 1 else ""),
     )
+
+
+def given_names(rows: Sequence[NodeRow]) -> dict[str, str]:
+    """Return the `name` metadata by peer id, for the nodes whose name is unique."""
+    claimed = {row.peer: next(iter(row.placement_candidate.values("name")), "") for row in rows}
+    count = Counter(claimed.values())
+    return {peer: name for peer, name in claimed.items() if name and count[name] == 1}
+
+
+def replace_peer_ids(text: str, names: Mapping[str, str]) -> str:
+    """Replace the peer ids in a message with names. A quoted id is text to paste into a policy, and stays."""
+    return re.sub(rf'(?<!"){PEER_ID_PREFIX}\w{{44}}', lambda match: names.get(match[0], match[0]), text)
 
 
 def short_names(rows: Sequence[NodeRow]) -> dict[str, str]:

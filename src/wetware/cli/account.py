@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from dataclasses import dataclass
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 import click
@@ -85,17 +86,25 @@ class Report:
 
 @click.command(short_help="Show your account, its grants and its usage.", epilog="Example: ww whoami --id")
 @click.option("--id", "id_only", is_flag=True, help="Print only the account id, without asking a node.")
+@click.option(
+    "--data",
+    type=click.Path(path_type=Path),
+    allow_from_autoenv=False,
+    help="Print the id of the node with this data directory instead. Creates its key if there is none.",
+)
 @client_options
 @json_option
-def whoami(*, id_only: bool, **options: Any) -> Report:
+def whoami(*, id_only: bool, data: Path | None, **options: Any) -> Report:
     """Show your account, what a node grants to it, and its usage against its limits.
 
-    An operator needs the output of `ww whoami --id` to add your account to a policy.
+    An operator needs the output of `ww whoami --id` to add your account to a policy. To add a node before
+    its first start, run `ww whoami --data DIR` on its machine, as the user that will run it.
     """
+    from wetware.cluster.keys.key_file import load_or_create_key
     from wetware.cluster.keys.key_paths import account_key
 
-    if id_only:
-        me = str(account_key().peer)
+    if id_only or data is not None:
+        me = str((account_key() if data is None else load_or_create_key(data / "node.key")).peer)
         return Report([Text(me)], {"id": me})
 
     async def query() -> Report:

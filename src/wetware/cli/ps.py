@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import datetime as dt
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
 from wetware.admin.processes import in_tree_order, supervision_json
+from wetware.cli.account_options import account_options, selects_accounts
 from wetware.cli.app import json_option
 from wetware.cli.completing import complete_node
 from wetware.cli.connection_options import client_options, where_option
@@ -22,7 +23,8 @@ from wetware.process.states import EXITED
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-    from wetware.admin.fleet import UnreachableNode
+    from wetware.admin.accounts import Account
+    from wetware.admin.fleet import Fleet, UnreachableNode
     from wetware.admin.nodes import NodeRow
     from wetware.cluster_client import ClusterClient
     from wetware.spawn.process_info import ProcessInfo
@@ -46,6 +48,8 @@ class ProcessListing:
         failing: the services whose replicas keep exiting, and so may be missing from the list.
         tree: whether the table shows the processes as a tree.
         line: formats each process as a line, instead of the table.
+        names: the names that the table shows instead of `short`.
+        owners: the accounts by peer id and pid, if they are to be shown.
     """
 
     rows: Sequence[NodeRow]
@@ -55,6 +59,8 @@ class ProcessListing:
     failing: Sequence[ServiceState] = ()
     tree: bool = False
     line: Callable[[NodeRow, ProcessInfo], str] | None = None
+    names: Mapping[str, str] = field(default_factory=dict)
+    owners: Mapping[tuple[str, int], Account] | None = None
     output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -72,7 +78,8 @@ class ProcessListing:
         supervised = self.tree and any(info.lineage and info.lineage.child for _, _, info in listed)
         rows = [
             (
-                self.short[peer],
+                *(() if self.owners is None else (str(self.owners.get((peer, info.pid), "-")),)),
+                self._node_name(peer),
                 f"{lead}{info.pid}",
                 self._parent(info),
                 *(
@@ -88,19 +95,29 @@ class ProcessListing:
             for lead, peer, info in (in_tree_order(found) if self.tree else listed)
         ]
         extra = ("Child", "Restarts") if supervised else ()
-        return [
-            Table("processes", ("Executor", "PID", "PPID", *extra, "State", "Creation", "CID", "Args"), rows)
-        ]
+        columns = ("Executor", "PID", "PPID", *extra, "State", "Creation", "CID", "Args")
+        return [Table("processes", columns if self.owners is None else ("Account", *columns), rows)]
+
+    def _node_name(self, peer: str) -> str:
+        return self.names.get(peer, self.short[peer])
+
+    def _owner_json(self, peer: str, pid: int) -> dict[str, object]:
+        if self.owners is None:
+            return {}
+        owner = self.owners.get((peer, pid))
+        return {"account": None, "account_name": None} if owner is None else owner.to_json()
 
     def _parent(self, info: ProcessInfo) -> str:
         pid, _, peer = (info.lineage.parent if info.lineage else "").partition("@")
-        return f"{pid}@{self.short[peer]}" if peer in self.short else str(info.ppid)
+        return f"{pid}@{self._node_name(peer)}" if peer in self.short else str(info.ppid)
 
     def to_json(self) -> dict[str, object]:
         """Return all processes, and the nodes that did not respond."""
         return {
             "processes": [
-                process_json(row, info) for row in self.rows for info in self.found.get(row.peer, ())
+                process_json(row, info) | self._owner_json(row.peer, info.pid)
+                for row in self.rows
+                for info in self.found.get(row.peer, ())
             ],
             "unreachable": [{"peer": item.row.peer, "why": item.why} for item in self.silent],
         }
@@ -171,6 +188,7 @@ def process_json(row: NodeRow, info: ProcessInfo) -> dict[str, object]:
     help="Only processes on this node: a host or a node id prefix. Repeatable.",
 )
 @where_option
+@account_options
 @client_options
 @json_option
 def ps(
@@ -220,13 +238,37 @@ async def _list_processes(
 ) -> ProcessListing:
     from wetware.cli.fleet_connection import fleet
 
+    who = options.pop("account")
+    as_operator = selects_accounts(who, options.pop("all_accounts"))
     async with fleet(**options) as cluster:
         rows = cluster.select_nodes(on, where)
+        if as_operator:
+            return await _list_by_account(cluster, rows, who, ended=ended)
         client = cluster.client if any(row.has_store for row in cluster.rows) else None
         (found, silent), failing = await asyncio.gather(
             cluster.processes(rows, ended=ended), _failing_services(client)
         )
-        return ProcessListing(rows, cluster.short, found, silent, failing)
+        return ProcessListing(rows, cluster.short, found, silent, failing, names=cluster.names)
+
+
+async def _list_by_account(
+    cluster: Fleet, rows: Sequence[NodeRow], who: str | None, *, ended: bool
+) -> ProcessListing:
+    """List the processes of the account `who`, or else all processes with their accounts."""
+    from wetware.admin.accounts import find_account, process_owners
+    from wetware.admin.health import ClusterHealth
+
+    health = ClusterHealth(cluster)
+    account = await find_account(health, health.account if who is None else who)  # refused for non-operators
+    found, silent = await cluster.processes(rows, ended=ended)
+    owners, untold = await process_owners(health, [row for row in rows if row.peer in found])
+    listing = ProcessListing(rows, cluster.short, found, [*silent, *untold], names=cluster.names)
+    if who is None:
+        return replace(listing, owners=owners)
+    owned = {process for process, owner in owners.items() if owner.id == account.id}
+    return replace(
+        listing, found={peer: [info for info in found[peer] if (peer, info.pid) in owned] for peer in found}
+    )
 
 
 async def _failing_services(client: ClusterClient | None) -> Sequence[ServiceState]:

@@ -168,4 +168,4 @@ def _sample(
 ) -> CpuSample:
     if target is not None:
         after = {peer: process_subtree(infos, target.pid) for peer, infos in after.items()}
-    return CpuSample(compute_cpu_usage(rows, before, after, passed), cluster.short, len(rows), silent)
+    return CpuSample(compute_cpu_usage(rows, before, after, passed), cluster.names, len(rows), silent)

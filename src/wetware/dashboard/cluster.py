@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Final, TypedDict
 
+from wetware.admin.accounts import Account, named_account, process_owners
 from wetware.admin.nodes import parse_target
 from wetware.admin.plurals import pluralize
 from wetware.admin.processes import compute_cpu_usage, in_tree_order, supervision_json
@@ -120,7 +121,7 @@ class ClusterViews:
         }
 
     async def blobs(self) -> dict[str, object]:
-        """Return the blobs of all nodes, named ones first."""
+        """Return the blobs of all nodes, named ones first, and for an operator each account's totals."""
 
         async def list_blobs(node: RemoteNode) -> list[Blob]:
             return await blobs_of(node.session).list()
@@ -133,7 +134,24 @@ class ClusterViews:
                 row = blobs.setdefault(cid, {"key": cid, "name": "", "size": blob.size, "on": []})
                 row["name"] = row["name"] or _shorten(blob.name)
                 row["on"].append(self._health.node_name(peer))
-        return {"blobs": sorted(blobs.values(), key=lambda row: (not row["name"], row["name"], row["key"]))}
+        totals, silent = await self._health.account_reports_by_node("blobs", self._fleet.rows)
+        name = self._health.node_name
+        accounts = [{**each, "node": name(peer)} for peer in totals for each in totals[peer]]
+        return {
+            "blobs": sorted(blobs.values(), key=lambda row: (not row["name"], row["name"], row["key"])),
+            "accounts": sorted(accounts, key=lambda each: (each["owner"], each["account"], each["node"])),
+            "uncounted": [f"{name(each.row.peer)}: {each.why}" for each in silent],
+        }
+
+    async def account(self, fields: Mapping[str, str]) -> dict[str, object]:
+        """Return the id and name of `account`, or of the owner of `process` if its node tells."""
+        if "process" not in fields:
+            return (
+                await named_account(self._health, fields.get("account") or self._health.account)
+            ).to_json()
+        target = parse_target(fields["process"])
+        owners, _ = await process_owners(self._health, [r for r in self._fleet.rows if r.peer == target.node])
+        return owners.get((target.node, target.pid), Account("")).to_json()
 
     async def output(self, target: str) -> dict[str, object]:
         """Return the most recent output that a node has captured for the process `PID@NODE`."""

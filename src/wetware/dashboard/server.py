@@ -175,6 +175,8 @@ class WebUi:
                 return await self._require_cluster_views.health.list_work_page(**query, offset=int(offset))
             case "GET", "/detail":
                 return await self._require_cluster_views.work.describe(WorkItemRef.parse(fields))
+            case "GET", "/account":
+                return await self._require_cluster_views.cluster.account(fields)
             case "GET", "/work":
                 return await self._require_cluster_views.work.summary()
             case "GET", "/store":

@@ -7,14 +7,13 @@ import json
 import pprint
 import time
 from collections import Counter
-from dataclasses import asdict
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.admin.accounts import AccountWork
+from wetware.dashboard.service import describe_service
 from wetware.errors import LocalError
-from wetware.kv.client import Store
 from wetware.process.reasons import Killed
-from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.access import ClientAccess
 from wetware.work.core.functions import (
@@ -29,14 +28,13 @@ from wetware.work.core.functions import (
 from wetware.work.core.records import DONE_PREFIX, JOB_PREFIX, Job, RecordKey
 from wetware.work.functions import Functions
 from wetware.work.jobs import Jobs
-from wetware.work.services import Service
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
 
     from wetware.admin.health import ClusterHealth
+    from wetware.kv.client import Store
     from wetware.kv.core.transaction import Item
-    from wetware.schema.accounts_capnp import Monitor
     from wetware.work.access import Access
     from wetware.work.core.timetable import Timetable
     from wetware.work.core.waiting import WaitingReason
@@ -44,8 +42,6 @@ if TYPE_CHECKING:
     from wetware.work.jobs import JobResult
 
 __all__ = ["WORK_ACTIONS", "NotFoundError", "WorkItemRef", "WorkViews"]
-
-T = TypeVar("T")
 
 WORK_ACTIONS: Final = (
     "retry",
@@ -98,29 +94,6 @@ class WorkItemRef(NamedTuple):
         return cls(*(str(fields.get(name, "")) for name in cls._fields))
 
 
-class _OperatorAccess:
-    """Gives an operator access to another account's work. Nodes allow this only with the grant "all"."""
-
-    def __init__(self, health: ClusterHealth, account: str) -> None:
-        self._health = health
-        self._account = account
-
-    async def call_with_record_store(self, call: Callable[[Store], Awaitable[T]], /) -> T:
-        async def via_monitor(monitor: Monitor) -> T:
-            return await call(Store((await monitor.work(account=self._account)).records))
-
-        return await self._health.call_monitor(via_monitor)
-
-    async def blobs(self, call: Callable[[Blobs], Awaitable[T]], /) -> T:
-        async def via_monitor(monitor: Monitor) -> T:
-            return await call(Blobs((await monitor.work(account=self._account)).blobs))
-
-        return await self._health.call_monitor(via_monitor)
-
-    async def refusal_reason(self, _spec: object, /) -> str:
-        return ""  # the page declares no work
-
-
 class WorkViews:
     """Builds the JSON for the web UI's pages about jobs, services, functions and schedules.
 
@@ -137,7 +110,7 @@ class WorkViews:
     def _account_access_for(self, subject: WorkItemRef) -> Access:
         if subject.account in ("", self._health.account):
             return ClientAccess(self._health.fleet.client)
-        return _OperatorAccess(self._health, subject.account)
+        return AccountWork(self._health, subject.account)
 
     def _queue(self, subject: WorkItemRef) -> Jobs:
         return Jobs(
@@ -342,19 +315,7 @@ class WorkViews:
         }
 
     async def _service(self, subject: WorkItemRef) -> dict[str, object]:
-        state, health = await Service(self._account_access_for(subject), subject.name).state(), self._health
-        replicas = [
-            asdict(each) | {"node": health.node_name(each.process.partition("@")[2])} for each in state.copies
-        ]
-        return {
-            "ready": state.ready,
-            "desired": state.wished,
-            "version": state.version,
-            "where": state.where,
-            "trouble": health.replace_ids_with_names(state.trouble),
-            "reasons": [{"text": health.replace_ids_with_names(text), "since": 0} for text in state.waiting],
-            "replicas": replicas,
-        }
+        return await describe_service(self._health, self._account_access_for(subject), subject.name)
 
     async def _read_timetable(self, subject: WorkItemRef) -> Timetable:
         if (schedule := (await self._queue(subject).schedules()).get(subject.name)) is None:

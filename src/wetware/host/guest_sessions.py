@@ -27,7 +27,6 @@ from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
 from wetware.host.extension import log_extension_errors, shut_down_extensions
 from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS, GuestConnection
 from wetware.host.inherited_executor import Inheritances, InheritedExecutor
-from wetware.host.process import Process
 from wetware.host.remote_nodes import RemoteNodes
 from wetware.host.spawn_limits import max_limits_for
 from wetware.process.owner import Owner
@@ -49,6 +48,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import AccountLimits, Isolation
     from wetware.host.executor import Executor
     from wetware.host.extension import Extension
+    from wetware.host.process import Process
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.process.entry import Entry
     from wetware.schema.core_capnp import MonitorHandler
@@ -183,6 +183,13 @@ class Guests:
     def process_counts(self) -> dict[PeerId, int]:
         """Return the number of processes of each account."""
         return {account: len(owner.entries) for account, owner in list(self._owners.items())}
+
+    def process_owners(self) -> dict[int, str]:
+        """Return the account of each live or recently exited process that has one, by pid."""
+        owners = {record.info.pid: record.owner for record in self.executor.exit_records}
+        owners |= {pid: owner for pid, (_, owner) in self._detached.items()}
+        owners |= {entry.pid: owner for owner in list(self._owners.values()) for entry in owner.entries}
+        return {pid: str(owner.name) for pid, owner in owners.items() if owner is not None}
 
     def end_processes(self, account: PeerId, why: str) -> None:
         """Kill all processes of an account, and forget their output and exit reasons."""

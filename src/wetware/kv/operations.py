@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.core.group import (
     ETCD_STORE_ID,
@@ -15,6 +16,7 @@ from wetware.kv.core.group import (
     next_change,
 )
 from wetware.kv.core.reserve import eligible_replicas, space_problems
+from wetware.kv.core.status_notes import REFUSED_PREFIX, TOO_OLD
 from wetware.kv.etcd import EtcdEngine
 
 if TYPE_CHECKING:
@@ -62,7 +64,7 @@ class Operations:
                 except RemoteError as error:
                     me = self._neighbours.me
                     problem = (
-                        f"it rejects node {me} ({error}), so requests through that node fail: set "
+                        f"{REFUSED_PREFIX} {me} ({error}), so requests through that node fail: set "
                         f'grant = "all" under [accounts."{me}"] in the policy of every node'
                     )
                     row["problems"] = [problem]
@@ -70,7 +72,10 @@ class Operations:
                 row["reachable"] = True
                 if copy is not None and copy.store:
                     raft = (await (await self._neighbours.replica_connector(peer).raft()).status()).status
-                report = await member.report()  # last: earlier versions do not have it
+                try:
+                    report = await member.report()
+                except UnimplementedError:
+                    row["problems"] = [] if raft is None else [TOO_OLD]
         if report is not None:
             row |= {"revision": report.revision, "keys": report.keys, "bytes": report.bytes}
             row["problems"] = list(report.problems)

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections import defaultdict
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.errors import LocalError, WetwareError
+from wetware.errors import BrokenError, LocalError, WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -66,8 +67,19 @@ async def _check_versions(health: ClusterHealth) -> Outcome:
 
 
 async def _check_for_stuck_work(health: ClusterHealth) -> Outcome:
+    # Without a quorum, the overview still shows the last known state, in which all replicas are ready.
+    stopped = "services have stopped, and no job or function can start"
+    with contextlib.suppress(WetwareError):  # the account may not see the status
+        if (await health.kv_store_status()).lacks_quorum:
+            return "wrong", f"the store has no quorum, so {stopped}", "ww kv status"
+    overview = await health.work_overview()
+    if overview["totals"]["services"] or overview["totals"]["queues"]:
+        try:
+            await health.check_work_is_readable()
+        except BrokenError as error:
+            return "wrong", f"the store is unavailable ({error}); without a quorum, {stopped}", "ww kv status"
     stuck, others = [], []
-    for each in (await health.work_overview())["rows"]:
+    for each in overview["rows"]:
         title = f"{each['title']}, account {each['owner']}" if each["owner"] else each["title"]
         if each["kind"] in _BLOCKING_PROBLEM_KINDS:
             stuck.append(f"{title} ({each['detail']})")

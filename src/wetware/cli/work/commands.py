@@ -14,16 +14,18 @@ import click
 from wetware.admin.command_error import CommandError
 from wetware.admin.plurals import pluralize
 from wetware.base.units import format_duration
+from wetware.cli.account_options import account_options
 from wetware.cli.app import JSON_FLAG_KEY, LazyGroup, json_option
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
-from wetware.cli.results import Block, SilentResult, Table, Text
+from wetware.cli.results import Block, Result, SilentResult, Table, Text
 from wetware.cli.work.function_reruns import RerunFunctions, retry_functions
 from wetware.cli.work.function_table import FunctionTable, PartialOutput
 from wetware.cli.work.job_logs import AttemptLog, existing_state, follow_output
+from wetware.cli.work.listing import list_work
 from wetware.work.core.functions import FUNCTIONS_QUEUE
 from wetware.work.core.job_logs import JobOutput
 from wetware.work.core.records import PAUSED_REASON
@@ -36,6 +38,7 @@ if TYPE_CHECKING:
     from wetware.work.core.timetable import Timetable
     from wetware.work.core.waiting import WaitingReason
     from wetware.work.jobs import JobResult, Jobs, JobState
+    from wetware.work_methods import WorkMethods
 
 __all__ = [
     "JobList",
@@ -84,7 +87,7 @@ async def _open_job_queue(queue: str, options: dict[str, Any]) -> AsyncIterator[
         yield await client.jobs(queue)
 
 
-async def _warn_if_queue_is_missing(client: ClusterClient, queue: str) -> None:
+async def _warn_if_queue_is_missing(client: WorkMethods, queue: str) -> None:
     if queue not in await client.queues():
         note(f"there is no queue {queue!r}; `ww job ls` lists the queues")
 
@@ -211,36 +214,36 @@ class JobList:
     epilog="Example: ww work ls summaries",
 )
 @click.argument("queue", required=False)
+@account_options
 @client_options
 @json_option
-def ls(*, queue: str | None, **options: Any) -> QueueList | JobList | FunctionTable:
+def ls(*, queue: str | None, **options: Any) -> Result:
     """List the queues of this account, or the jobs of QUEUE.
 
     The queue `functions` lists durable functions.
     """
 
-    async def fetch() -> QueueList | JobList | FunctionTable:
-        async with cluster_connection(reconnect=True, **options) as client:
-            if queue == FUNCTIONS_QUEUE and (functions := [each async for each in client.functions.states()]):
-                return FunctionTable(functions)
-            if queue is not None:
-                jobs = await client.jobs(queue)
-                await _warn_if_queue_is_missing(client, queue)
-                return JobList(
-                    [state async for state in jobs.states()],
-                    await jobs.schedules(),
-                    await jobs.waiting(),
-                    await jobs.is_paused(),
-                )
-            found = {}
-            for name in await client.queues():
-                states = [state.state async for state in (await client.jobs(name)).states()]
-                if name == FUNCTIONS_QUEUE:
-                    states += [each.state async for each in client.functions.states()]
-                found[name] = Counter[str](states)
-            return QueueList(found, [name for name in found if await (await client.jobs(name)).is_paused()])
+    async def fetch(client: WorkMethods) -> Result:
+        if queue == FUNCTIONS_QUEUE and (functions := [each async for each in client.functions.states()]):
+            return FunctionTable(functions)
+        if queue is not None:
+            jobs = await client.jobs(queue)
+            await _warn_if_queue_is_missing(client, queue)
+            return JobList(
+                [state async for state in jobs.states()],
+                await jobs.schedules(),
+                await jobs.waiting(),
+                await jobs.is_paused(),
+            )
+        found = {}
+        for name in await client.queues():
+            states = [state.state async for state in (await client.jobs(name)).states()]
+            if name == FUNCTIONS_QUEUE:
+                states += [each.state async for each in client.functions.states()]
+            found[name] = Counter[str](states)
+        return QueueList(found, [name for name in found if await (await client.jobs(name)).is_paused()])
 
-    return asyncio.run(fetch())
+    return list_work(fetch, options, queue=queue)
 
 
 @dataclass(frozen=True, slots=True)

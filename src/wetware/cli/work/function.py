@@ -12,22 +12,25 @@ import click
 
 from wetware.admin.command_error import CommandError
 from wetware.base.text import decode_text
+from wetware.cli.account_options import account_options
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.options import DURATION_TYPE
 from wetware.cli.removal import Removal
-from wetware.cli.results import Block, Text
+from wetware.cli.results import Block, Result, Text
 from wetware.cli.work.function_details import details_blocks, details_json
 from wetware.cli.work.function_reruns import RerunFunctions, rerun_functions, retry_functions
 from wetware.cli.work.function_table import FunctionTable
 from wetware.cli.work.job import attempt_tables
+from wetware.cli.work.listing import list_work, with_node_names
 from wetware.cli.work.options import read_input, source_options, source_spec
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from wetware.cluster_client import ClusterClient
+    from wetware.work_methods import WorkMethods
 
 __all__ = [
     "answer",
@@ -202,18 +205,19 @@ def register(*, file: str, name: str, remove: bool, execution_timeout: float | N
 @click.option(
     "--old-code", is_flag=True, help="Only unfinished or retriable functions whose code was replaced."
 )
+@account_options
 @client_options
 @json_option
-def ls(*, old_code: bool, **options: Any) -> FunctionTable:
+def ls(*, old_code: bool, **options: Any) -> Result:
     """List the functions of this account."""
 
-    async def call(client: ClusterClient) -> FunctionTable:
+    async def call(client: WorkMethods) -> FunctionTable:
         old = set(await client.functions.with_old_code()) if old_code else None
         return FunctionTable(
             [each async for each in client.functions.states() if old is None or each.name in old]
         )
 
-    return _call_with_client(call, options)
+    return list_work(call, options)
 
 
 @click.command(
@@ -223,10 +227,10 @@ def ls(*, old_code: bool, **options: Any) -> FunctionTable:
 @click.option("--wait", is_flag=True, help="Wait until the function has ended.")
 @client_options
 @json_option
-def show(*, name: str, wait: bool, **options: Any) -> Outcome:
+def show(*, name: str, wait: bool, **options: Any) -> Result:
     """Show the state, arguments, code version, history, output and return value of function NAME."""
 
-    async def call(client: ClusterClient) -> Outcome:
+    async def call(client: ClusterClient) -> Result:
         functions = client.functions
         if wait:
             await functions.wait(name)
@@ -254,10 +258,11 @@ def show(*, name: str, wait: bool, **options: Any) -> Outcome:
         ]
         attempts = () if result is None else result.attempts
         fields["attempts"] = [each._asdict() for each in attempts]
-        return Outcome(
+        outcome = Outcome(
             [*table.output_blocks(), *details_blocks(details), *attempt_tables(attempts), *texts],
             {**fields, **details_json(details), "stdout": stdout, "stderr": stderr},
         )
+        return await with_node_names(client, outcome)
 
     return _call_with_client(call, options)
 

@@ -23,9 +23,10 @@ from wetware.cli.options import DURATION_TYPE
 from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
-from wetware.cli.results import Block, Fields, SilentResult, Table, Text
+from wetware.cli.results import Block, Fields, Result, SilentResult, Table, Text
 from wetware.cli.work.commands import describe_why_waiting, queue_argument
 from wetware.cli.work.job_items import FORMATS, read_items
+from wetware.cli.work.listing import with_node_names
 from wetware.cli.work.options import (
     file_option,
     read_file_options,
@@ -288,7 +289,7 @@ class JobDetails(SilentResult):
 @click.option("--save", type=click.Path(path_type=Path), help="Write the result's files to this directory.")
 @client_options
 @json_option
-def show(*, queue: str, key: str, save: Path | None, **options: Any) -> JobDetails:
+def show(*, queue: str, key: str, save: Path | None, **options: Any) -> Result:
     """Show the state, attempts, value and files of job KEY. For a waiting job, also show the reason."""
 
     async def read(jobs: Jobs) -> JobDetails:
@@ -299,12 +300,17 @@ def show(*, queue: str, key: str, save: Path | None, **options: Any) -> JobDetai
             raise CommandError(f"{queue} has no job {key!r}", exit_code=ExitCode.NOT_FOUND, hint=hint)
         return JobDetails(state, await jobs.result(key))
 
-    shown = call_with_queue(queue, options, read)
+    async def fetch() -> tuple[JobDetails, Result]:
+        async with cluster_connection(reconnect=True, **options) as client:
+            details = await read(await client.jobs(queue))
+            return details, await with_node_names(client, details)
+
+    shown, named = asyncio.run(fetch())
     if save is not None:
         if shown.result is None:
             raise CommandError(f"the job {key!r} is {shown.state.state}, and has no files yet")
         _save_files(shown.result.files, save)
-    return shown
+    return named
 
 
 def _save_files(files: Mapping[str, bytes], directory: Path) -> None:

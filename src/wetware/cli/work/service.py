@@ -12,6 +12,7 @@ import click
 
 from wetware.admin.command_error import CommandError
 from wetware.admin.nodes import MIN_SHORT_NAME_LENGTH, PEER_ID_PREFIX
+from wetware.cli.account_options import account_options
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.connection_options import client_options, cluster_connection, where_option
 from wetware.cli.exit_codes import ExitCode
@@ -22,9 +23,10 @@ from wetware.cli.options import (
     limit_options,
 )
 from wetware.cli.removal import Removal
-from wetware.cli.results import AbbreviatedCell, Block, SilentResult, Table, Text
+from wetware.cli.results import AbbreviatedCell, Block, Result, SilentResult, Table, Text
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.serving import pop_serving_options, serving_options
+from wetware.cli.work.listing import list_work
 from wetware.cli.work.options import pop_resource_options, resource_options, secret_option
 from wetware.work.core.health import HEALTH_OPTIONS
 
@@ -33,6 +35,7 @@ if TYPE_CHECKING:
 
     from wetware.cluster_client import ClusterClient
     from wetware.work.services import CopyState, Service, ServiceState
+    from wetware.work_methods import WorkMethods
 
 __all__ = [
     "Output",
@@ -341,18 +344,18 @@ def scale(*, name: str, copies: int, **options: Any) -> ServiceResult:
 
 @click.command(short_help="List services, or the replicas of one.", epilog="Example: ww service ls web")
 @click.argument("name", required=False)
+@account_options
 @client_options
 @json_option
-def ls(*, name: str | None, **options: Any) -> Services:
+def ls(*, name: str | None, **options: Any) -> Result:
     """List the services of this account, or the replicas of service NAME."""
 
-    async def fetch() -> Services:
-        async with cluster_connection(reconnect=True, **options) as client:
-            if name is None:
-                return Services(await client.services())
-            return Services([await (await client.service(name)).state()], copies=True)
+    async def fetch(client: WorkMethods) -> Result:
+        if name is None:
+            return Services(await client.services())
+        return Services([await (await client.service(name)).state()], copies=True)
 
-    return asyncio.run(fetch())
+    return list_work(fetch, options, service=name)
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,7 +3,7 @@
 import { act, confirmed, request } from "./api.js";
 import { h } from "./dom.js";
 import { problemList } from "./overview.js";
-import { badge, button, code, facts, heading, link, muted, number, paged, percent, section, size, table } from "./widgets.js";
+import { accountName, badge, button, code, facts, heading, link, muted, number, paged, percent, section, size, table } from "./widgets.js";
 
 const storeRole = (node) => (node.votes ? "voter" : node.store ? "replica" : "");
 const stateBadge = ({ state }) => badge(state === "waiting" ? "" : state, state); // unlike for a job, waiting is normal
@@ -42,7 +42,7 @@ export async function process({ path: [, key] }) {
   const found = state.processes.find((row) => row.key === key);
   return [
     heading([link("Processes", ["processes"])], key.split("@")[0], stateBadge(found ?? { state: "not running" }), found && processButtons(found)),
-    found && facts({ Node: nodeLink(found), Program: found.command, CPU: percent(found.share), Memory: size(found.memory) }),
+    found && facts({ Account: await accountName({ process: key }), Node: nodeLink(found), Program: found.command, CPU: percent(found.share), Memory: size(found.memory) }),
     section("Output", output.text ? h("div.log", null, h("pre", { tabindex: 0 }, output.text)) : muted(output.error?.message ?? "No output yet.")),
   ];
 }
@@ -86,25 +86,32 @@ export async function store() {
   return [
     heading([], "Key-value store"),
     problemList(problems),
-    members.some((row) => row.member && !row.reachable) && muted("Restart an unreachable node with its data directory. If the data is lost, start a new node with ", code("--data"), ", or use ", code("ww kv remove"), "."),
+    members.some((row) => row.member && !row.reachable && !row.refused) && muted("Restart an unreachable node with its data directory. If the data is lost, start a new node with ", code("--data"), ", or use ", code("ww kv remove"), "."),
     table(members, (row) => row.peer + row.member + row.name, {
       Node: (row) => (row.reachable && row.peer ? link(row.name, ["node", row.peer]) : row.name),
       Role: (row) => row.role,
-      State: (row) => (row.reachable ? badge("ready", "reachable") : badge("unreachable")),
+      State: (row) => (row.reachable ? badge("ready", "reachable") : badge("unreachable", row.refused ? "refused" : "unreachable")),
       "#Lag": ifReachable((row) => number(row.lag)),
-      "#Version": ifReachable((row) => number(row.revision)),
-      "#Keys": ifReachable((row) => number(row.keys)),
-      "#Size": ifReachable((row) => size(row.bytes)),
+      "#Version": ifReachable((row) => !row.too_old && number(row.revision)),
+      "#Keys": ifReachable((row) => !row.too_old && number(row.keys)),
+      "#Size": ifReachable((row) => (row.too_old ? "too old to report" : size(row.bytes))),
     }, store === "etcd" ? ["The store is in etcd: see ", code("etcdctl endpoint status"), "."] : ["No node has a replica. Start nodes with ", code("--data"), "."]),
   ];
 }
 
 export async function blobs(route) {
-  const { blobs } = await request("/blobs");
+  const { blobs, accounts, uncounted } = await request("/blobs");
+  const totals = accounts.length > 0 && section("All accounts", table(accounts, (row) => `${row.account} ${row.node}`, {
+    Account: (row) => row.owner || (row.account ? h("code.cid", null, row.account) : "(the node)"),
+    Node: (row) => row.node,
+    "#Blobs": (row) => number(row.count),
+    "#Size": (row) => size(row.size),
+  }));
   return [heading([], "Blobs"), paged(route, blobs, (rows) => table(rows, (row) => row.key, {
     Name: (row) => row.name,
     CID: (row) => h("code.cid", null, row.key),
     "#Size": (row) => size(row.size),
     Nodes: (row) => row.on.join(" "),
-  }, "No node has a blob."))];
+  }, totals || uncounted.length ? "Your account has no blobs, and none are shared with it." : "No node has a blob.")),
+  totals, uncounted.map((text) => muted(`Other accounts' blobs are not counted on ${text}`))];
 }

@@ -81,7 +81,7 @@ function tiles({ totals, nodes }) {
     totals && [
       tile("queues", number(jobs.waiting), "Jobs waiting", `${number(jobs.running)} running, ${number(jobs.done)} done in ${plural(totals.queues, "queue")}`),
       tile("services", `${totals.ready} of ${totals.desired}`, "Replicas ready", plural(totals.services, "service")),
-      tile("functions", number(functions.suspended), "Functions suspended", `${number(functions.running)} running, ${number(functions.done)} done`),
+      tile("functions", number(functions.waiting + functions.suspended), "Functions waiting", `${number(functions.running)} running, ${number(functions.done)} done`),
       tile("schedules", number(totals.schedules), "Schedules"),
     ],
     tile("nodes", number(nodes), "Nodes", "reachable"));

@@ -1,6 +1,6 @@
 // Formatting, and the elements that several views share.
 
-import { address } from "./api.js";
+import { address, get } from "./api.js";
 import { h } from "./dom.js";
 
 export const PAGE_SIZE = 25; // as in work/monitor/reports.py
@@ -41,7 +41,17 @@ export const code = (text) => h("code", null, text);
 export const withCode = (text) => text.split(/`(ww [^`]+)`/).map((part, at) => (at % 2 ? code(part) : part));
 export const owner = (row) => row.owner && h("span.owner", { title: `Account ${row.account}` }, row.owner);
 
-export function badge(state, text = state) {
+/** Fetch and show the name of an `account`, or of the account of a `process`. */
+export async function accountName(query) {
+  const { account, account_name: name } = await get("/account", query);
+  return account && h("span", { title: account }, name ?? account);
+}
+
+// The API tells more states apart than the command line, whose words the page uses.
+const LABELS = new Map([["suspended", "waiting"], ["cancelled", "failed (cancelled)"]]);
+const stateLabel = (state) => LABELS.get(state) ?? state;
+
+export function badge(state, text = stateLabel(state)) {
   const tone = Object.keys(TONES).find((tone) => TONES[tone].includes(state)) ?? "neutral";
   return h(`span.badge.${tone}`, null, text);
 }
@@ -108,7 +118,7 @@ export function filters(route, counts) {
     location.hash = address(route.path, { state, search: event.target.elements.search.value });
   };
   return h("div.filters", { "data-key": "filters" },
-    all.map(([name, count]) => h("a.chip", { href: address(route.path, { state: name, search }), "aria-current": name === state && "true" }, `${name || "all"} ${number(count)}`)),
+    all.map(([name, count]) => h("a.chip", { href: address(route.path, { state: name, search }), "aria-current": name === state && "true" }, `${stateLabel(name) || "all"} ${number(count)}`)),
     h("form", { onsubmit, role: "search", "data-key": address(route.path, { search }) },
       h("input", { type: "search", name: "search", value: search, placeholder: "Search by name (Enter)", "aria-label": "Search by name" })));
 }

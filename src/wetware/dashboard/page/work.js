@@ -4,7 +4,7 @@ import { act, address, confirmed, get, request } from "./api.js";
 import { h } from "./dom.js";
 import { requestCard } from "./overview.js";
 import {
-  badge, button, code, duration, facts, filters, heading, link, muted, number, offsetOf, owner, pager, plural, section, size, table, textSection, time, withCode,
+  PAGE_SIZE, accountName, badge, button, code, duration, facts, filters, heading, link, muted, number, offsetOf, owner, pager, plural, section, size, table, textSection, time, withCode,
 } from "./widgets.js";
 
 const MAX_REPLICA_LOGS = 5;
@@ -14,9 +14,9 @@ const timesOf = (schedule) => (schedule.every ? `every ${duration(schedule.every
 const clamped = (text) => text && h("span.detail", null, text);
 
 /** Fetch the page of a list that the address selects, and show it with its filters. */
-async function list(route, query, columns, empty) {
+async function list(route, query, columns, empty, fetchPage = (query) => get("/list", query)) {
   const { state, search } = route.query;
-  const { rows, total, counts, paused } = await get("/list", { state, search, ...query, offset: offsetOf(route) });
+  const { rows, total, counts, paused } = await fetchPage({ state, search, ...query, offset: offsetOf(route) });
   const content = [filters(route, counts), table(rows, rowKey, columns, state || search || total ? "Nothing matches." : empty), pager(route, total)];
   return { content, counts, paused };
 }
@@ -105,7 +105,8 @@ export async function queue(route) {
   const count = plural(counts.failed + counts.cancelled, "job");
   const retry = () => act({ what: "retry all", kind: "job", account, queue: name }, "The jobs were added again.");
   const ask = () => confirmed("Retry", `Retry ${count} in ${name}?`, "All failed and cancelled jobs of the queue run again.", retry);
-  return [heading([link("Queues", ["queues"])], name, pausedBadge(paused), typeof paused === "boolean" && pauseOrResume("queue", { account, name }, paused), counts.failed > 0 && button("Retry all failed", ask)), content];
+  return [heading([link("Queues", ["queues"])], name, pausedBadge(paused), typeof paused === "boolean" && pauseOrResume("queue", { account, name }, paused), counts.failed > 0 && button("Retry all failed", ask)),
+    facts({ Account: await accountName({ account }) }), content];
 }
 
 export async function job({ path: [kind, account, queue, name] }) {
@@ -114,7 +115,7 @@ export async function job({ path: [kind, account, queue, name] }) {
   const retry = ["failed", "cancelled"].includes(view.state) && button("Retry", () => act({ what: "retry", ...subject }, `Added ${name} again.`));
   return [
     heading([link("Queues", ["queues"]), link(queue, ["queue", account, queue])], name, badge(view.state), retry, cancelOrRemove(subject, view, address(["queue", account, queue]))),
-    facts({ ...usage(view), Group: view.group, Due: view.due > Date.now() / 1000 && time(view.due) }),
+    facts({ Account: await accountName({ account }), ...usage(view), Group: view.group, Due: view.due > Date.now() / 1000 && time(view.due) }),
     reasonSection(view.reasons),
     errorSection(view),
     attemptSection(view),
@@ -143,7 +144,7 @@ export async function service({ path: [kind, account, name] }) {
   const logs = await Promise.all(running.map((row) => request(`/output?${encodeURIComponent(row.process)}`).catch((error) => ({ text: error.message }))));
   return [
     heading([link("Services", ["services"])], name, readiness(view)),
-    facts({ Version: String(view.version), "Needs a node where": view.where.join(" and "), "Last update": view.trouble }),
+    facts({ Account: await accountName({ account }), Health: view.health, Version: String(view.version), "Needs a node where": view.where.join(" and "), "Last update": view.trouble }),
     reasonSection(view.reasons),
     worst && section("Last exit", h("p", null, `Replica ${worst.number}: ${worst.why}`), worst.said && h("pre.bad", { tabindex: 0 }, worst.said)),
     section("Replicas", table(view.replicas, (row) => `${row.number}/${row.version}`, {
@@ -152,21 +153,42 @@ export async function service({ path: [kind, account, name] }) {
       "#Version": (row) => String(row.version),
       Process: (row) => row.process && link(`${parseInt(row.process)} on ${row.node}`, ["process", row.process]),
       Address: (row) => row.address,
+      ...(view.replicas.some((row) => row.health || row.detail) && { Details: (row) => clamped(row.health || row.detail) }),
       "#Exits in a row": (row) => number(row.ends),
       "Last exit": (row) => clamped(row.why),
     }, "The service is scaled to zero.")),
+    section("Versions", table(view.versions, (row) => `version ${row.number}`, {
+      Version: (row) => String(row.number),
+      Status: (row) => badge(row.role),
+      Program: (row) => row.program,
+      "Health check": (row) => row.check,
+      Replicas: (row) => row.replicas > 0 && `${row.ready} of ${row.replicas} ready`,
+    })),
     running.map((row, at) => section(`Log of replica ${row.number}, version ${row.version}`, logs[at].text ? h("div.log", null, h("pre", { tabindex: 0 }, logs[at].text)) : muted("No output yet."))),
   ];
 }
 
 // --- durable functions
+/** Fetch a page of functions, in which "waiting" includes the suspended ones. */
+async function functionPage(query) {
+  const page = await get("/list", query);
+  if (query.state === "waiting") {
+    const more = await get("/list", { ...query, state: "suspended", offset: Math.max(query.offset - page.total, 0) });
+    const listed = new Set(page.rows.map(rowKey));
+    page.rows = [...page.rows, ...more.rows.filter((row) => !listed.has(rowKey(row)))].slice(0, PAGE_SIZE);
+    page.total += more.total;
+  }
+  const { suspended, ...counts } = page.counts;
+  return { ...page, counts: { ...counts, waiting: counts.waiting + suspended } };
+}
+
 export async function functions(route) {
   const { content } = await list(route, { kind: "functions" }, {
     Function: (row) => [link(row.name, ["function", row.account, row.name]), owner(row)],
     State: (row) => badge(row.state),
     "Waits for, or error": (row) => clamped(row.detail),
     "Wakes or ended": (row) => row.state !== "waiting" && time(row.time),
-  }, ["There are no durable functions. Start one with ", code("ww function start"), "."]);
+  }, ["There are no durable functions. Start one with ", code("ww function start"), "."], functionPage);
   return [heading([], "Functions"), content];
 }
 
@@ -215,7 +237,7 @@ export async function durableFunction({ path: [kind, account, name] }, { questio
   };
   return [
     heading([link("Functions", ["functions"])], name, badge(view.state), ...retryAndRestart(subject, view), cancelOrRemove(subject, view, address(["functions"]))),
-    facts({ ...usage(view), Started: time(view.started), "Next timer": time(view.due), "Times out": time(view.expires), "Not suspended because of": view.stays?.join(", "), Code: view.code, File: view.file }),
+    facts({ Account: await accountName({ account }), ...usage(view), Started: time(view.started), "Next timer": time(view.due), "Times out": time(view.expires), "Not suspended because of": view.stays?.join(", "), Code: view.code, File: view.file }),
     view.missing && muted(`Missing: ${view.missing}.`),
     reasonSection(view.reasons),
     view.waits?.length > 0 && section("Waits for", view.warnings.map((text) => h("p.banner.error", null, `It may wait forever: ${text}`)), h("ul.cards", null, view.waits.map(waitCard))),
@@ -254,7 +276,7 @@ export async function schedule(route) {
   ]);
   return [
     heading([link("Schedules", ["schedules"])], name, pausedBadge(view.paused), runNow({ account, queue, name }), pauseOrResume("schedule", { account, queue, name }, view.paused)),
-    facts({ Queue: link(queue, ["queue", account, queue]), Runs: timesOf(view), "Next run": !view.paused && time(view.next) }),
+    facts({ Account: await accountName({ account }), Queue: link(queue, ["queue", account, queue]), Runs: timesOf(view), "Next run": !view.paused && time(view.next) }),
     section("Last runs", table(runs.rows, rowKey, jobColumns(queue), "No run is stored."), pager(route, runs.total)),
     textSection("Item", view.item),
   ];

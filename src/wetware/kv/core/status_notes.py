@@ -1,0 +1,8 @@
+"""The texts in a member's `problems` that clients recognize in `Store.status`. They must not be reworded."""
+
+from typing import Final
+
+__all__ = ["REFUSED_PREFIX", "TOO_OLD"]
+
+REFUSED_PREFIX: Final = "it rejects node"
+TOO_OLD: Final = "too old to report its size"
