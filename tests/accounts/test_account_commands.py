@@ -78,7 +78,7 @@ async def test_operator_lists_the_work_and_processes_of_other_accounts(tmp_path,
     async def rows(*words):
         code, text = await ww(*words)
         assert code == 0, text
-        return [line.split() for line in text.splitlines()]
+        return [line.split() for line in text.splitlines()[2:]]
 
     async with cluster.stack:
         await cluster.start()

@@ -80,7 +80,7 @@ async def test_page_can_show_pause_resume_and_kill_a_process(page, node):
         assert await act(page, what, shown["key"]) == (200, {})
         assert (process.info().state == "paused") == (after == "paused")
     status, content = await ask(page, f"/output?{shown['key']}")
-    assert (status, "detached" in content["error"]) == (502, True)
+    assert (status, "not retained" in content["error"]) == (502, True)
     assert await act(page, "kill", shown["key"]) == (200, {})
     assert str(await process.monitor()) == "killed"
     assert (await ask(page, "/state"))[1]["processes"] == []
@@ -355,3 +355,26 @@ async def test_browser_shows_the_address_of_a_gateway_as_plain_text(page, node, 
         await browser.shows("Nothing needs attention")
         await browser.run("location.hash = '/nodes'")
         await browser.shows("Gateways", SCRIPT, "731")
+
+
+@pytest.mark.slow
+@NEEDS_BROWSER
+async def test_browser_shows_accounts_versions_and_the_states_of_the_command_line(page, client, tmp_path):
+    remote, account = await client.reached(), str(KEY.peer)
+    await (await client.service("web")).run(SPIN, replicas=0)
+    await client.blobs.put(b"x" * 731)
+    process = await remote.spawn(SPIN)
+    await process.pause()
+    for name, turn in (("unstarted", 0), ("asleep", 1)):
+        await remote.work.put(f"functions/function/{name}", Function(due=math.inf, turn=turn).content())
+    async with opened(f"{page}/#{TOKEN}", tmp_path / "browser") as browser:
+        await browser.shows("Functions waiting")
+        for address, *texts in (
+            (f"/service/{account}/web", account, "Health check", "current"),
+            ("/functions?state=waiting", "waiting 2", "unstarted", "asleep"),
+            (f"/function/{account}/asleep", account, "waiting"),
+            ("/blobs", "All accounts", account, "731 B"),
+            (f"/process/{process.address}", account, "paused"),
+        ):
+            await browser.run(f"location.hash = {address!r}")
+            await browser.shows(*texts)

@@ -47,7 +47,9 @@ class AccountsExtension(Extension):
         def monitor() -> Server:
             from wetware.accounts.monitor import MonitorServer
 
-            return MonitorServer(self._guests, self._work, self._policy, account, introduced=introduced)
+            return MonitorServer(
+                self._guests, self._kv.store, self._work, self._policy, account, introduced=introduced
+            )
 
         # Every account gets it for `whoami`. The other methods check the grant at each call.
         store, secrets = self._kv.store, self._work.secrets

@@ -14,8 +14,9 @@ from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import RemoteError
+from wetware.kv.client import Store
 from wetware.schema.accounts_capnp import Monitor_Server
-from wetware.work.core.records import JOBS_GRANT
+from wetware.work.core.records import JOBS_GRANT, WORK_PREFIX
 from wetware.work.monitor.reports import Query, list_page, overview
 
 if TYPE_CHECKING:
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import Policy
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.guest_sessions import Guests
+    from wetware.kv.cluster_store import ClusterStore
     from wetware.services.blobs.store import BlobStore
     from wetware.work.extension import WorkExtension
 
@@ -38,6 +40,7 @@ class MonitorServer(Monitor_Server):
 
     Args:
         guests: the node's processes and blobs.
+        store: the key-value store.
         work: the node's durable work extension.
         policy: the login policy.
         account: the account that has logged in.
@@ -45,12 +48,20 @@ class MonitorServer(Monitor_Server):
             a program may have requested it. Such a session never has operator rights.
     """
 
-    __slots__ = ("_account", "_guests", "_introduced", "_policy", "_work")
+    __slots__ = ("_account", "_guests", "_introduced", "_policy", "_store", "_work")
 
     def __init__(
-        self, guests: Guests, work: WorkExtension, policy: Policy, account: PeerId, *, introduced: bool
+        self,
+        guests: Guests,
+        store: ClusterStore,
+        work: WorkExtension,
+        policy: Policy,
+        account: PeerId,
+        *,
+        introduced: bool,
     ) -> None:
         self._guests = guests
+        self._store = store
         self._work = work
         self._policy = policy
         self._account = account
@@ -87,8 +98,7 @@ class MonitorServer(Monitor_Server):
         if kind == "named accounts":
             return [{"account": str(account)} for account in self._policy.names.values()]
         if kind == "accounts with work":
-            groups = (await self._work.index_follower.index()).groups(None)
-            return [{"account": account} for account in {group.account for group in groups}]
+            return await _accounts_with_work(Store(self._store.service.internal_handle(WORK_PREFIX)))
         if kind == "blobs":
             return await asyncio.to_thread(_count_blobs, (await self._guests.blobs.ensure_open()).store)
         pids = defaultdict(list)
@@ -126,6 +136,17 @@ class MonitorServer(Monitor_Server):
 
     async def clock(self, *, context: Any) -> Any:
         return {"time": time.time()}
+
+
+async def _accounts_with_work(records: Store) -> list[dict[str, object]]:
+    """Read one record of each account. The index of work could still lack a new account."""
+    rows: list[dict[str, object]] = []
+    after = ""
+    while page := (await records.capability.list(prefix="", after=after, limit=1)).items:
+        account = page[0].key.partition("/")[0]
+        rows.append({"account": account})
+        after = f"{account}0"  # "0" follows "/", so this skips the account's other records
+    return rows
 
 
 def _count_blobs(store: BlobStore) -> list[dict[str, object]]:
