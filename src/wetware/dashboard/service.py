@@ -56,11 +56,7 @@ def _describe_version(state: ServiceState, number: int, record: bytes) -> dict[s
     replicas = [each.state for each in state.copies if each.version == number]
     return {
         "number": number,
-        "role": "current"
-        if number == state.version
-        else "earlier"
-        if number < state.version
-        else "rolled back",
+        "role": {state.previous: "previous", state.version: "current"}.get(number, "replaced"),
         "program": program[:MAX_TEXT_LENGTH],
         "check": check[:MAX_TEXT_LENGTH],
         "replicas": len(replicas),

@@ -143,7 +143,7 @@ export async function service({ path: [kind, account, name] }) {
   const running = view.replicas.filter((row) => row.process).slice(0, MAX_REPLICA_LOGS);
   const logs = await Promise.all(running.map((row) => request(`/output?${encodeURIComponent(row.process)}`).catch((error) => ({ text: error.message }))));
   return [
-    heading([link("Services", ["services"])], name, readiness(view)),
+    heading([link("Services", ["services"])], name, [readiness(view), view.replicas.some((row) => row.health) && badge("failing", "unhealthy")]),
     facts({ Account: await accountName({ account }), Health: view.health, Version: String(view.version), "Needs a node where": view.where.join(" and "), "Last update": view.trouble }),
     reasonSection(view.reasons),
     worst && section("Last exit", h("p", null, `Replica ${worst.number}: ${worst.why}`), worst.said && h("pre.bad", { tabindex: 0 }, worst.said)),
