@@ -13,6 +13,7 @@ from wetware import Cluster, Node
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError, RemoteError
 from wetware.serving.core.server_errors import ServerErrors
+from wetware.serving.probe import probe
 from wetware.work.core.health import CheckHistory, HealthCheck
 from wetware.work.core.replicas import Health, Replica, Service, obsolete_versions, records_after_exit
 from wetware.work.monitor.index import WorkIndex
@@ -198,9 +199,13 @@ async def test_failing_check_rolls_an_update_back_and_restarts_a_replica(web, ap
 
 @pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
-async def test_server_errors_are_reported_until_the_service_recovers(web, app):
+async def test_server_errors_are_reported_until_the_service_recovers(cluster, web, app):
     await web.run(app, args=["good"], **SERVED)
-    address = (await web.ready()).replicas[0].address
+    (replica,) = (await web.ready()).replicas
+    address, site = replica.address, cluster.node.find(int(replica.process.partition("@")[0])).site
+    for _ in range(20):
+        assert await probe(site, "/error", 60) == "GET /error returned 500"
+    assert not site.errors.problem, "health checks must not be counted"
     for path, expected in (("/error", "5xx"), ("/", "ready")):
         for _ in range(20):
             await get(address + path)

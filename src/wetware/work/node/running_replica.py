@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from wetware.work.node.run_record import RunRecord
     from wetware.work.sessions import ReplicaProcess
 
+    _Event = asyncio.Future[ExitReason] | asyncio.Future[str] | asyncio.Future[object]
+
 __all__ = ["RunningReplica"]
 
 
@@ -49,13 +51,11 @@ class RunningReplica:
 
     async def wait_for_event(self, changed: asyncio.Event) -> None:
         """Wait until `changed` is set, or the replica becomes ready or has to stop."""
-        waiting = asyncio.ensure_future(changed.wait())
+        waiting: asyncio.Future[object] = asyncio.ensure_future(changed.wait())
         starting = [] if self.ready.done() else [self.ready]
+        events: list[_Event] = [waiting, self.end, self.cut_off, self.unhealthy, *starting]
         try:
-            await asyncio.wait(
-                [waiting, self.end, self.cut_off, self.unhealthy, *starting],
-                return_when=asyncio.FIRST_COMPLETED,
-            )
+            await asyncio.wait(events, return_when=asyncio.FIRST_COMPLETED)
         finally:
             waiting.cancel()
 
@@ -67,9 +67,8 @@ class RunningReplica:
 
     async def _keep_serving(self) -> None:
         if self.drain_time and self.was_ready:
-            await asyncio.wait(
-                [self.end, self.cut_off], timeout=self.drain_time, return_when=asyncio.FIRST_COMPLETED
-            )
+            events: list[_Event] = [self.end, self.cut_off]
+            await asyncio.wait(events, timeout=self.drain_time, return_when=asyncio.FIRST_COMPLETED)
 
     async def drain(self, reason: str) -> None:
         """Serve for the drain time, and finish the requests in progress. The caller then kills it."""
