@@ -14,12 +14,13 @@ import asyncio
 import contextlib
 import logging
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final, Self
 from urllib.parse import unquote
 
 import h11
 
+from wetware.cluster.net.addresses import is_loopback
 from wetware.pool.relay import start_server
 
 if TYPE_CHECKING:
@@ -50,6 +51,7 @@ class Request:
         query: the query string, not decoded.
         headers: the headers by lower-case name.
         body: the body.
+        from_loopback: whether the client has a loopback address.
     """
 
     method: str
@@ -57,6 +59,7 @@ class Request:
     query: str
     headers: Mapping[str, str]
     body: bytes
+    from_loopback: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,6 +158,7 @@ class HttpServer:
             if request is None:
                 return
             self._clients[writer] = self._clients.pop(writer)
+            request = replace(request, from_loopback=is_loopback(self._clients[writer][0]))
             self._answering.add(writer)
             try:
                 response = await self.answer(request)

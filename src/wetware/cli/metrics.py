@@ -1,8 +1,8 @@
-"""Serves a node's metrics and health checks over HTTP, for `ww start --metrics`.
+"""Serves a node's metrics, health checks and routes for Traefik over HTTP, for `ww start --metrics`.
 
 Invariants:
 
-1. No label value comes from a user or a program. Their number would be unbounded, and the endpoint has no
+1. No label value comes from a user or a program. Their number would be unbounded, and `/metrics` has no
    authentication.
 2. A feature whose metrics are unavailable, for example without a quorum, does not fail the scrape.
 """
@@ -26,6 +26,7 @@ from prometheus_client.registry import Collector
 
 from wetware import __version__
 from wetware.admin.http_server import HttpServer, Request, Response
+from wetware.admin.traefik import TraefikProvider, TraefikSettings
 from wetware.base.metrics import Histogram, Metric
 from wetware.errors import WetwareError
 
@@ -78,12 +79,18 @@ class _Scrape(Collector):
 
 class _MetricsServer(HttpServer):
     def __init__(
-        self, address: Address, node: Node, cluster: Cluster, is_draining: Callable[[], bool]
+        self,
+        address: Address,
+        node: Node,
+        cluster: Cluster,
+        is_draining: Callable[[], bool],
+        traefik: TraefikSettings | None,
     ) -> None:
         super().__init__(address, self._respond)
         self._node = node
         self._cluster = cluster
         self._is_draining = is_draining
+        self._traefik = TraefikProvider(traefik, node.features.kv.store, cluster.policy) if traefik else None
         self._lag = Histogram()
         self._runtime = CollectorRegistry()
         ProcessCollector(registry=self._runtime)
@@ -152,6 +159,12 @@ class _MetricsServer(HttpServer):
             case "/metrics":
                 body = generate_latest(_Scrape(await self._gather_metrics())) + generate_latest(self._runtime)
                 return Response(body=body, content_type=_CONTENT_TYPE)
+            case "/traefik" if self._traefik is not None:
+                return await self._traefik.respond(request)
+            case "/traefik":
+                return Response(
+                    HTTPStatus.NOT_FOUND, b"no routes: start the node with --traefik-token-file\n"
+                )
             case "/healthz":
                 return Response(body=b"ok\n")
             case "/readyz" if self._is_draining():
@@ -178,10 +191,14 @@ def plain_metrics_server(address: Address, gather: Callable[[], Sequence[Metric]
 
 
 def metrics_server(
-    address: Address, node: Node, cluster: Cluster, is_draining: Callable[[], bool]
+    address: Address,
+    node: Node,
+    cluster: Cluster,
+    is_draining: Callable[[], bool],
+    traefik: TraefikSettings | None = None,
 ) -> HttpServer:
     """Return an HTTP server for a node's `/metrics`, `/healthz` and `/readyz` endpoints.
 
-    The node must have joined its cluster.
+    With `traefik`, it also serves `/traefik`. The node must have joined its cluster.
     """
-    return _MetricsServer(address, node, cluster, is_draining)
+    return _MetricsServer(address, node, cluster, is_draining, traefik)

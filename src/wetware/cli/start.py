@@ -42,6 +42,7 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
+    from wetware.admin.traefik import TraefikSettings
     from wetware.cli.background import BackgroundNode, DetachedNode
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import NodeKey
@@ -202,6 +203,16 @@ class _MetaParamType(TextParamType):
     help="Serve /metrics (for Prometheus), /healthz and /readyz at this address.",
 )
 @click.option(
+    "--traefik-token-file",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="Serve the routes of services at /traefik of --metrics, to clients with the token in this file.",
+)
+@click.option(
+    "--traefik-domain",
+    metavar="DOMAIN",
+    help="The routes are SERVICE.ACCOUNT.DOMAIN; by default, DOMAIN is localhost.",
+)
+@click.option(
     "--log-format",
     type=click.Choice(["text", "json"]),
     default="text",
@@ -265,6 +276,8 @@ async def _serve(
     tcp: Tcp | None,
     serve: tuple[str, ...],
     metrics: str | None,
+    traefik_token_file: Path | None,
+    traefik_domain: str | None,
     store: str,
     compile_time: float | None,
     compile_memory: int | None,
@@ -292,11 +305,11 @@ async def _serve(
     policy_file = None if policy is None else PolicyFile(policy)
     rules = None if policy_file is None else policy_file.load()
     directories = _parse_volumes(volumes)
-    with keep_private(
-        {"data directory": data, "cluster key": key_path, "policy file": policy, "blobs": blobs}
-    ):
+    traefik = _traefik_settings(metrics, traefik_token_file, traefik_domain)
+    private_files = {"cluster key": key_path, "policy file": policy, "token for Traefik": traefik_token_file}
+    with keep_private({"data directory": data, **private_files, "blobs": blobs}):
         check_grantable(directories.values())  # before the node creates any file
-    with keep_private({"cluster key": key_path, "policy file": policy}), node_key(data) as key:
+    with keep_private(private_files), node_key(data) as key:
         stop: asyncio.Future[signal.Signals] = asyncio.get_running_loop().create_future()
         with handle_signals(stop, grace):
             async with (
@@ -332,7 +345,10 @@ async def _serve(
                 guard_imports()
                 _log_started(log, cluster, ring)
                 notify_service_manager("READY=1", f"STATUS={cluster.me} listens on {cluster.address}")
-                async with _serve_metrics(log, metrics, node, cluster, stop), asyncio.TaskGroup() as tasks:
+                async with (
+                    _serve_metrics(log, metrics, traefik, node, cluster, stop),
+                    asyncio.TaskGroup() as tasks,
+                ):
                     watching = [tasks.create_task(log_membership_events(log.emit, cluster))]
                     if key_path is not None:
                         watching.append(
@@ -455,9 +471,26 @@ def _parse_volumes(pairs: Sequence[str]) -> dict[str, Path]:
     return volumes
 
 
+def _traefik_settings(
+    metrics: str | None, token_file: Path | None, domain: str | None
+) -> TraefikSettings | None:
+    if token_file is None and domain is None:
+        return None
+    if token_file is None or metrics is None:
+        raise click.UsageError("routes for Traefik need both --metrics and --traefik-token-file")
+    from wetware.admin.traefik import TraefikSettings
+
+    return TraefikSettings.load(token_file, domain or "localhost")
+
+
 @contextlib.asynccontextmanager
 async def _serve_metrics(
-    log: Log, address: str | None, node: Node, cluster: Cluster, stop: asyncio.Future[signal.Signals]
+    log: Log,
+    address: str | None,
+    traefik: TraefikSettings | None,
+    node: Node,
+    cluster: Cluster,
+    stop: asyncio.Future[signal.Signals],
 ) -> AsyncIterator[None]:
     """Serve metrics and health checks at `address`, if it is given."""
     if address is None:
@@ -467,7 +500,7 @@ async def _serve_metrics(
     from wetware.cluster.net.addresses import Address, parse_address
 
     wanted = parse_address(address, default_port=0)
-    async with metrics_server(wanted, node, cluster, stop.done) as server:
+    async with metrics_server(wanted, node, cluster, stop.done, traefik) as server:
         bound = Address(wanted.host, server.port)
         log.emit("metrics", f"serving metrics at http://{bound}/metrics", address=str(bound))
         yield

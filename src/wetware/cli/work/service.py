@@ -38,10 +38,8 @@ if TYPE_CHECKING:
     from wetware.work_methods import WorkMethods
 
 __all__ = [
-    "Output",
     "ServiceResult",
     "Services",
-    "logs",
     "ls",
     "rm",
     "rollback",
@@ -52,8 +50,6 @@ __all__ = [
 ]
 
 MAX_REPLICAS = 100
-MAX_LOG_BYTES = 1 << 20
-"""The maximum size of each output stream that `logs` shows. Nodes retain no more than this."""
 
 
 class _Commands(LazyGroup):
@@ -63,7 +59,7 @@ class _Commands(LazyGroup):
         "scale": ("wetware.cli.work.service", "scale", "Change the number of replicas."),
         "rollback": ("wetware.cli.work.service", "rollback", "Return to the previous version."),
         "update": ("wetware.cli.work.service", "update", "Replace the program, one replica at a time."),
-        "logs": ("wetware.cli.work.service", "logs", "Show the output of the replicas."),
+        "logs": ("wetware.cli.work.service_logs", "logs", "Show the output of the replicas."),
         "rm": ("wetware.cli.work.service", "rm", "Stop and remove services."),
     }
 
@@ -356,64 +352,6 @@ def ls(*, name: str | None, **options: Any) -> Result:
         return Services([await (await client.service(name)).state()], copies=True)
 
     return list_work(fetch, options, service=name)
-
-
-@dataclass(frozen=True, slots=True)
-class Output:
-    """The captured output of a service's replicas, keyed by replica number."""
-
-    texts: Mapping[int, str]
-    output_stream: Literal["stdout", "stderr"] = "stdout"
-
-    @property
-    def exit_code(self) -> int:
-        """Always 0, even if there is no output."""
-        return ExitCode.OK
-
-    def output_blocks(self) -> Sequence[Block]:
-        """Return the lines, prefixed with the replica's number if there are several."""
-        several = len(self.texts) > 1
-        lines = [
-            f"{number}: {line}" if several else line
-            for number, text in self.texts.items()
-            for line in text.splitlines()
-        ]
-        return [Text("\n".join(lines))] if lines else []
-
-    def to_json(self) -> dict[str, object]:
-        """Return the output of each replica."""
-        return {"copies": {str(number): text for number, text in self.texts.items()}}
-
-
-@click.command(short_help="Show the output of the replicas.", epilog="Example: ww service logs web")
-@name_argument
-@click.option(
-    "--replica", "--copy", "copy", type=click.IntRange(0, MAX_REPLICAS), help="Show only this replica."
-)
-@client_options
-@json_option
-def logs(*, name: str, copy: int | None, **options: Any) -> Output:
-    """Show the output of the replicas of service NAME. For a replica that has exited, show its last output.
-
-    To follow one replica, find its process with `ww service ls NAME`, and run `ww logs --follow PID@NODE`.
-    """
-
-    async def fetch() -> Output:
-        async with _service(name, options) as (client, handle):
-            copies = [each for each in (await handle.state()).copies if copy in (None, each.number)]
-            return Output({each.number: await _last_replica_output(client, each) for each in copies})
-
-    return asyncio.run(fetch())
-
-
-async def _last_replica_output(client: ClusterClient, copy: CopyState) -> str:
-    from wetware.errors import WetwareError
-    from wetware.work.node.last_output import last_output
-
-    if copy.process:
-        with contextlib.suppress(WetwareError):  # it has exited meanwhile
-            return await last_output(await client.process(copy.process), MAX_LOG_BYTES)
-    return copy.said
 
 
 class RemovedServices(Removal):

@@ -16,6 +16,7 @@ import contextlib
 import os
 import stat
 import threading
+import time
 from collections.abc import AsyncIterator
 from functools import partial
 from pathlib import Path
@@ -26,6 +27,7 @@ from wetware.base.lines import lines
 from wetware.errors import LocalError
 from wetware.wasm.buffers import copy_range
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES, LINE_BUFFER_BYTES
+from wetware.wasm.streams.write_times import WRITE_TIMES_OFFSET, WriteTimes
 from wetware.wasm.wasi.abi import FILETYPE_REGULAR, FILETYPE_UNKNOWN
 
 if TYPE_CHECKING:
@@ -101,7 +103,17 @@ class Capture:
     """
 
     filetype = FILETYPE_UNKNOWN
-    __slots__ = ("_buffer", "_capacity", "_ended", "_lock", "_loop", "_readers", "_start", "dropped")
+    __slots__ = (
+        "_buffer",
+        "_capacity",
+        "_ended",
+        "_lock",
+        "_loop",
+        "_readers",
+        "_start",
+        "_times",
+        "dropped",
+    )
 
     def __init__(self, capacity: int = CAPTURE_BUFFER_BYTES) -> None:
         self._lock = threading.Lock()
@@ -111,6 +123,7 @@ class Capture:
         self._ended = False
         self._readers: list[asyncio.Future[None]] = []
         self._start = 0  # the buffer's offset in the whole stream
+        self._times: WriteTimes | None = None  # silent processes allocate none
         self.dropped = 0
 
     def write(self, _waker: Waker, content: bytes) -> int | None:
@@ -120,6 +133,9 @@ class Capture:
     def write_all(self, content: bytes) -> None:
         """Accept all bytes without waiting."""
         with self._lock:
+            if not self._buffer or self._buffer.endswith(b"\n") or content.find(b"\n", 0, -1) >= 0:
+                self._times = self._times or WriteTimes(min(self._capacity, CAPTURE_BUFFER_BYTES))
+                self._times.add(self._start + len(self._buffer), time.time_ns())  # a line starts here
             self._buffer += content
             self._drop_oldest()
             self._release_readers()
@@ -187,7 +203,7 @@ class Capture:
         """Return the retained bytes starting at an offset, without consuming them.
 
         Args:
-            since: An offset in the whole stream.
+            since: An offset in the whole stream, or in its times (see `write_times.py`).
             limit: The maximum number of bytes.
             wait: Whether to wait if there are no bytes at or after `since`.
 
@@ -195,6 +211,9 @@ class Capture:
             The offset of the first byte (later than `since` if that byte was dropped), the bytes, and whether
                 they are the end of the stream.
         """
+        if self._times is not None and WRITE_TIMES_OFFSET <= since < 2 * WRITE_TIMES_OFFSET:
+            with self._lock:
+                return since, self._times.encode(since - WRITE_TIMES_OFFSET, limit), False
         while True:
             with self._lock:
                 end = self._start + len(self._buffer)

@@ -21,6 +21,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+from wetware.cluster.net.addresses import advertised_addresses
 from wetware.errors import LocalError, NodeLostError, WetwareError
 from wetware.kv.core.transaction import Space
 from wetware.pool.core.placement import Condition
@@ -51,6 +52,7 @@ from wetware.work.core.replicas import (
 )
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.waiting import RefusedError, StartError, classify_start_error
+from wetware.work.endpoints import endpoint_of
 from wetware.work.node.last_output import last_output
 from wetware.work.node.names import probe_capacity, read_single_file_blob, resolve_spec
 from wetware.work.node.replica_health import ReplicaHealth
@@ -311,6 +313,7 @@ class ReplicaRunner(TaskRunner[Replica]):
             try:
                 why = await self._supervise(place, version, replica)
             finally:
+                replica.record.withdraw()
                 self._replicas.discard(replica)
                 await replica.close()
         # Not in the `finally` block: a process that is stuck in a host call must not delay a shutdown.
@@ -411,6 +414,9 @@ class ReplicaRunner(TaskRunner[Replica]):
         if (copy.fence or version) != run:
             return True
         if not copy.ready and replica.was_ready:
+            if url := ready.result():  # first: an update takes out the next replica once this one is ready
+                endpoint = endpoint_of(place, url, advertised_addresses(self._me().meta))
+                await self._run_records[place, run].publish(endpoint)
             is_ready = replace(copy, ready=True, fence=run, process=process.address, address=ready.result())
             await self.worker.write_records({str(place): version}, {str(place): is_ready.content()})
             return False

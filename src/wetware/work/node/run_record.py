@@ -1,4 +1,7 @@
-"""Keeps the `Run` record of a replica in the store for as long as its process may exist."""
+"""Keeps the `Run` record of a replica in the store for as long as its process may exist.
+
+It also keeps the replica's `Endpoint`, from when the replica is ready until it starts to stop.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from wetware.errors import WetwareError
 from wetware.work.core.replicas import Run, run_key
+from wetware.work.endpoints import Endpoint, endpoint_key
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -31,6 +35,10 @@ class RunRecord:
         self._worker = worker
         self._claim = {str(place): fence}
         self._key = f"{place.queue}{run_key(place.key_as_int, fence)}"
+        self._endpoint_key = endpoint_key(place, fence)
+        self._is_published = False
+        self._publishing = asyncio.Lock()
+        self._withdrawn = asyncio.Event()
         self._stop_reason: asyncio.Future[str] = asyncio.get_running_loop().create_future()
 
     async def hold_during(self, run: Callable[[], Awaitable[None]]) -> None:
@@ -43,17 +51,38 @@ class RunRecord:
             self._claim, {self._key: Run().content()}, leased=True
         )
         reporting = asyncio.create_task(self._write_stop_reason(written.revision), name=self._key)
+        withdrawing = asyncio.create_task(self._delete_endpoint(), name=self._endpoint_key)
         try:
             if written:
                 await run()
         finally:
             reporting.cancel()
+            withdrawing.cancel()
             if (task := asyncio.current_task()) is not None and not task.cancelling():
                 # Also after a failed write: an earlier attempt may have succeeded, and lost its response.
-                await self._worker.write_records({}, {}, [self._key])
+                await self._worker.write_records({}, {}, [self._key, self._endpoint_key])
+
+    async def publish(self, endpoint: Endpoint) -> None:
+        """Publish the replica's address to load balancers, unless it was withdrawn."""
+        async with self._publishing:
+            if not self._is_published and not self._withdrawn.is_set():
+                self._is_published = True
+                await self._worker.write_records({}, {self._endpoint_key: endpoint.content()}, leased=True)
+
+    def withdraw(self) -> None:
+        """Delete the published address in the background. No record of the account can prevent that."""
+        self._withdrawn.set()
+
+    async def _delete_endpoint(self) -> None:
+        await self._withdrawn.wait()
+        async with self._publishing:
+            if self._is_published:
+                with contextlib.suppress(WetwareError):  # `hold_during` deletes it again
+                    await self._worker.write_records({}, {}, [self._endpoint_key])
 
     def report_stopping(self, reason: str) -> None:
         """Record in the background why the replica is stopping. An unreachable store must not delay it."""
+        self.withdraw()
         if not self._stop_reason.done():
             self._stop_reason.set_result(reason)
 
