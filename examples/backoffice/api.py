@@ -1,4 +1,4 @@
-"""The HTTP service of the back office: a plain ASGI application. `deploy.py` grants its capabilities."""
+"""The HTTP service of the back office: a plain ASGI application. `app.toml` grants its capabilities."""
 
 import json
 from typing import Any
@@ -35,6 +35,8 @@ async def route(method: str, path: str, body: bytes) -> tuple[int, str | bytes]:
         case "GET", ["refunds", order]:
             result = await functions.result(f"refund-{order}")
             return (404, "not decided yet") if result is None else (200, result["value"] or result["reason"])
+        case "GET", ["health"]:
+            return 200, "ok"
         case "GET", ["report"]:
             report = await state.get("report")
             return (404, "no report yet") if report is None else (200, report["value"])

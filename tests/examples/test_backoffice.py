@@ -78,9 +78,11 @@ def test_application_survives_the_loss_of_a_node(cluster):
     def ask(*words):
         return json.loads(cluster.ww(*words, "--json", code=0).stdout)
 
-    deploy = EXAMPLES / "backoffice" / "deploy.py"
-    addresses = python(cluster, deploy)
-    assert python(cluster, deploy) == addresses  # no replica was restarted
+    def deploy():
+        return ask("apply", EXAMPLES / "backoffice" / "app.toml")["parts"][-1]["addresses"]
+
+    addresses = deploy()
+    assert deploy() == addresses  # no replica was restarted
     python(cluster, "-c", HAS_THREE_VOTERS)
     for order, amount in (("small", 20), ("large", 300), ("fraud", 900)):
         assert request(f"{addresses[0]}/refunds/{order}", {"amount": amount}) == "started"
@@ -98,7 +100,7 @@ def test_application_survives_the_loss_of_a_node(cluster):
     victim.kill()
     api = second["address"]
     if second["process"].endswith(victim.peer):
-        [api, _] = until(lambda: (now := python(cluster, deploy)) and not set(now) & set(addresses) and now)
+        [api, _] = until(lambda: (now := deploy()) and not set(now) & set(addresses) and now)
 
     until(lambda: request(f"{api}/uploads/a", {"csv": "tea,2\n", "script": SCRIPT}))
     assert until(lambda: request(f"{api}/uploads/a")) == "TEA,2\n"

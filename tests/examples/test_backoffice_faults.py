@@ -8,7 +8,6 @@ import contextlib
 import json
 import os
 import re
-import runpy
 import subprocess
 import sys
 from pathlib import Path
@@ -60,8 +59,8 @@ def cluster(tmp_path, monkeypatch):
             node = fleet.start("--data", str(tmp_path / name), *options)
             node.metrics = f"http://{node.ever('metrics')['address']}"
         fleet.meet(fleet.nodes)
-        command = [sys.executable, APPLICATION / "deploy.py"]
-        fleet.api = subprocess.check_output(command, env=fleet.env, text=True, timeout=400).split()[0]
+        command = [sys.executable, "-m", "wetware", "apply", APPLICATION / "app.toml"]
+        fleet.api = subprocess.check_output(command, env=fleet.env, text=True, timeout=400).split()[-1]
         yield fleet
     finally:
         fleet.close()
@@ -79,7 +78,7 @@ async def break_the_application(cluster, client):
     for path, content in (("/uploads/april.csv", upload), ("/refunds/1042", {"amount": 300})):
         assert (await get(cluster.api, path, method="PUT", body=json.dumps(content).encode())).status == 202
     reports = await client.jobs("reports")
-    await reports.use(runpy.run_path(APPLICATION / "deploy.py")["report"], limits={"memory": "512MiB"})
+    await reports.use((APPLICATION / "report.py").read_text(), limits={"memory": "512MiB"})
     await reports.add(["quarterly"])
     broken = cluster.folder / "api.py"
     broken.write_text("import os\nos.environ['DATABASE_URL']\n")

@@ -25,10 +25,12 @@ if TYPE_CHECKING:
 
     _Check = Callable[[str, Mapping[str, Any]], Awaitable[str]]
 
-__all__ = ["Access", "ClientAccess", "NodeAccess", "list_queues_and_services"]
+__all__ = ["OWNER_PREFIX", "Access", "ClientAccess", "NodeAccess", "list_queues_and_services"]
 
 T = TypeVar("T")
 
+OWNER_PREFIX: Final = "~owner/"
+"""The records of `ownership.py`. They sort after those of a queue with the same name, and are not a queue."""
 _POLICY_CHECKED_ARGUMENTS: Final = (
     "limits",
     "network",
@@ -118,7 +120,8 @@ async def list_queues_and_services(work: Store) -> tuple[list[str], list[str]]:
     after = ""
     while page := (await work.capability.list(prefix="", after=after, limit=1)).items:
         name, _, first_key = page[0].key.partition("/")
-        if not first_key.startswith(RUN_PREFIX):  # all that is left of a removed service until it has stopped
+        # Runs are all that is left of a removed service until it has stopped.
+        if not first_key.startswith((RUN_PREFIX, OWNER_PREFIX)):
             found.append(name)
         after = f"{name}/\U0010ffff"  # skips the remaining records of this name
     services = set[str]()

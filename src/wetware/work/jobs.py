@@ -107,7 +107,7 @@ _CONCURRENT_DELETIONS: Final = 8
 
 _DUE_TIME_STEP_SECONDS: Final = 1e-6
 """The offset between the due times of jobs that are added together. It preserves their order."""
-_NO_PROGRAM: Final = "the queue has no program: set one with `use`"
+NO_PROGRAM: Final = "the queue has no program: set one with `use`"
 _TIMESTAMP_LENGTH: Final = len(" 2026-12-23T03:00:00Z")
 _JOB_RECORD_KINDS: Final = (
     JOB_PREFIX,
@@ -394,7 +394,7 @@ class Jobs(PausableQueue, JobOutputs):
         """Return the reasons why jobs wait, and a description of the limits of each group."""
         if found := await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY):
             return await self.waiting(), read_group_limits(found.get(QUEUE_CONFIG_KEY) or found[PROGRAM_KEY])
-        return [WaitingReason(JOB_PREFIX, "", _NO_PROGRAM)], ""
+        return [WaitingReason(JOB_PREFIX, "", NO_PROGRAM)], ""
 
     async def retry(self, *keys: str) -> int:
         """Requeue failed jobs with their priority, files and group, and return how many were requeued.
@@ -514,7 +514,7 @@ class Jobs(PausableQueue, JobOutputs):
         times = start_timetable(replace(wanted, skip_if_running=bool(skip_if_running)), time.time())
         check_size(f"the item of {key!r}", times.content(), MAX_INLINE_ITEM_BYTES)
         if not await self.has_program():
-            self.warn(_NO_PROGRAM)
+            self.warn(NO_PROGRAM)
         at = f"{SCHEDULE_PREFIX}{key}"
         while True:
             found = (await self._get(at)).get(at)

@@ -1,0 +1,1 @@
+"""`ww apply`: reads an application file, compares it with the cluster, and deploys it."""

@@ -1,0 +1,98 @@
+"""Translates a declaration into the API call that its command would make."""
+
+from __future__ import annotations
+
+import contextlib
+import inspect
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from wetware.base.text import decode_text
+from wetware.cli.work.options import read_input, source_spec
+from wetware.cli.work.service import _build_service_spec
+from wetware.errors import LocalError
+from wetware.services.blobs.client import Blobs
+from wetware.work.functions import Functions
+from wetware.work.jobs import Jobs
+from wetware.work.services import Service
+
+if TYPE_CHECKING:
+    from wetware.cli.apply.application_file import Declaration
+    from wetware.cluster_client import ClusterClient
+    from wetware.work.access import Access
+    from wetware.work.ownership import Part
+
+__all__ = ["Call", "prepare_call"]
+
+
+@dataclass(frozen=True, slots=True)
+class Call:
+    """The idempotent call that creates or updates a part.
+
+    Attributes:
+        part: the part.
+        arguments: the call's keyword arguments.
+        uploads: the local directories to upload first, by their paths in the guest.
+    """
+
+    part: Part
+    arguments: dict[str, Any]
+    uploads: dict[str, Path]
+
+    def secrets(self) -> list[tuple[str, str]]:
+        """Return the file's key and the secret's name for each secret that the part uses."""
+        hosts = self.arguments.get("secret_headers", {}).values()
+        return [
+            *(("secret", name) for name in self.arguments.get("secrets", {}).values()),
+            *(("http_secret", name) for headers in hosts for name in headers.values()),
+        ]
+
+    async def send(self, access: Access) -> Service | None:
+        """Make the call. For a service, return the handle whose `ready` reports the outcome."""
+        (kind, name, queue), arguments = self.part, dict(self.arguments)
+        for guest, host in self.uploads.items():
+            cid = await access.blobs(partial(Blobs.put, content=host, pin=False))
+            arguments["dirs"] = {**arguments.get("dirs", {}), guest: cid}
+        if kind == "service":
+            service = Service(access, name)
+            await service.run(**arguments)
+            return service
+        if kind == "queue":
+            await Jobs(access, name).use(**arguments)
+        elif kind == "schedule":
+            await Jobs(access, queue).schedule(name, **arguments)
+        else:
+            await Functions(access).register(name=name, **arguments)
+        return None
+
+
+async def prepare_call(client: ClusterClient, declared: Declaration, folder: Path) -> Call:
+    """Build the call for a declaration whose paths are relative to `folder`. This changes nothing."""
+    kind, given = declared.part.kind, dict(declared.options)
+    if kind == "schedule":
+        return Call(declared.part, {**given, "item": declared.item}, {})
+    directories, given["directories"] = given["directories"], ()
+    if any(each.writable for each in directories):
+        raise LocalError("an uploaded dir is read-only: remove :rw")
+    path = folder / declared.program
+    with contextlib.chdir(folder):
+        if kind == "service":
+            given["arguments"] = declared.words.get("args", [])
+            given["max_surge"] = given["max_surge"] or 0  # None would keep the cluster's setting
+            arguments = {"replicas": given.pop("replicas")}
+            arguments |= await _build_service_spec(client, str(path), given)
+        else:
+            named = inspect.signature(Jobs.use if kind == "queue" else Functions.register).parameters
+            arguments = {name: given.pop(name) for name in named if name in given}
+            arguments |= await source_spec(client, given)
+    if kind == "function":
+        arguments |= {"function": _read_source(path), "filename": declared.program}
+    elif kind == "queue":
+        arguments["program"] = _read_source(path) if path.suffix == ".py" else path
+    return Call(declared.part, arguments, {each.guest: folder / each.host for each in directories})
+
+
+def _read_source(path: Path) -> str:
+    return decode_text(read_input(str(path)), path.name, python=True)

@@ -1,0 +1,136 @@
+"""`ww apply`: make the cluster match an application file."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Literal
+
+import click
+
+from wetware.cli.app import json_option
+from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.exit_codes import ExitCode
+from wetware.cli.render import note
+from wetware.cli.results import Block, Table, Text
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from wetware.cli.apply.deployment import Change
+
+__all__ = ["ApplyResult", "apply"]
+
+
+@dataclass(frozen=True, slots=True)
+class ApplyResult:
+    """The changes that were made, or that a dry run found."""
+
+    application: str
+    changes: Sequence[Change]
+    dry_run: bool
+    output_stream: Literal["stdout", "stderr"] = "stdout"
+
+    @property
+    def exit_code(self) -> int:
+        """1 if a service did not become ready."""
+        return ExitCode.FAILED if any(each.error for each in self.changes) else ExitCode.OK
+
+    def output_blocks(self) -> Sequence[Block]:
+        """Return a table of the parts, and the addresses of the services."""
+        rows = [
+            (
+                each.part.kind,
+                each.part.full_name,
+                "failed" if each.error else each.action,
+                "; ".join(each.details),
+            )
+            for each in self.changes
+        ]
+        addresses = [Text(f"{each.part.name}: {url}") for each in self.changes for url in each.addresses]
+        return [Table("parts", ("kind", "name", "action", "details"), rows), *addresses]
+
+    def to_json(self) -> dict[str, object]:
+        """Return each part with its change."""
+        parts = [
+            {
+                "kind": each.part.kind,
+                "name": each.part.full_name,
+                "action": each.action,
+                "details": each.details,
+                "addresses": each.addresses,
+                "error": each.error or None,
+            }
+            for each in self.changes
+        ]
+        return {"application": self.application, "dry_run": self.dry_run, "parts": parts}
+
+
+@contextlib.contextmanager
+def _each_warning_once() -> Iterator[None]:
+    """Drop the warnings that come from making each call as a dry run first."""
+    from wetware.work.jobs import NO_PROGRAM
+
+    seen = set[str]()
+
+    def is_new(record: logging.LogRecord) -> bool:
+        text = record.getMessage()
+        is_repeated = text in seen
+        seen.add(text)
+        return not is_repeated and NO_PROGRAM not in text  # a schedule's queue is created before it
+
+    log = logging.getLogger("wetware.jobs")
+    log.addFilter(is_new)
+    try:
+        yield
+    finally:
+        log.removeFilter(is_new)
+
+
+@click.command(short_help="Deploy an application from a file.", epilog="Example: ww apply --dry-run app.toml")
+@click.argument("file", type=click.Path())
+@click.option("--dry-run", is_flag=True, help="Check the file and show the difference, but change nothing.")
+@click.option("--prune", is_flag=True, help="Remove what this application created and no longer declares.")
+@click.option("--delete-jobs", is_flag=True, help="With --prune: also remove queues with jobs or results.")
+@click.option("--detach", "-d", is_flag=True, help="Do not wait until the services are ready.")
+@client_options
+@json_option
+def apply(
+    *, file: str, dry_run: bool, prune: bool, delete_jobs: bool, detach: bool, **options: Any
+) -> ApplyResult:
+    """Create or update the services, queues, schedules and functions in FILE (docs/deploying.md).
+
+    FILE is TOML, and its keys are the options of `ww service run`, `ww job use`, `ww job schedule` and
+    `ww function register`. It is checked completely before anything changes. Repeating the command is safe.
+    """
+    from wetware.cli.apply.application_file import ApplicationFile
+    from wetware.cli.apply.deployment import Deployment
+    from wetware.cli.waiting import WaitIndicator
+
+    if delete_jobs and not prune:
+        raise click.UsageError("--delete-jobs requires --prune")
+    application = ApplicationFile(file)
+
+    async def deploy() -> list[Change]:
+        async with cluster_connection(reconnect=True, **options) as client:
+            deployment = Deployment(client, application)
+            await deployment.plan()
+            if not dry_run:
+                await deployment.write()
+            if not (dry_run or detach):
+                with WaitIndicator() as waiting:
+                    waiting.begin("waiting for the services; they start even if you stop waiting", after=1.0)
+                    await deployment.wait_for_services()
+            await deployment.handle_leftovers(prune=prune, delete_jobs=delete_jobs, dry_run=dry_run)
+            return list(deployment.changes.values())
+
+    with _each_warning_once():
+        changes = asyncio.run(deploy())
+    for each in changes:
+        for line in each.error.splitlines():
+            note(line)
+    if dry_run:
+        note("this was a dry run: nothing was changed")
+    return ApplyResult(application.name, changes, dry_run)

@@ -1,0 +1,199 @@
+"""Plans and makes the changes that bring the cluster in line with an application file.
+
+Invariants:
+
+1. Nothing is written until every call has passed a dry run.
+2. The plan comes from the cluster's records, so a repetition finishes an interrupted deployment.
+3. Only `delete_jobs` leads to a call that can delete jobs or results. No call ends a durable function.
+
+Tests: `tests/cli/test_cli_apply.py`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections import Counter
+from dataclasses import dataclass, field
+from functools import partial
+from typing import TYPE_CHECKING, Literal
+
+import click
+
+from wetware.admin.command_error import CommandError
+from wetware.cli.apply.calls import Call, prepare_call
+from wetware.cli.apply.differences import differences
+from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
+from wetware.work.access import ClientAccess
+from wetware.work.answers import delete_keys_with_prefix
+from wetware.work.core.records import PROGRAM_KEY, QUEUE_CLAIM_KEY, QUEUE_CONFIG_KEY
+from wetware.work.core.replicas import PLACEMENT_KEY, REPLICA_PREFIX, VERSION_PREFIX
+from wetware.work.dry_run import DryRunAccess
+from wetware.work.jobs import Jobs
+from wetware.work.ownership import KINDS, Owner, Owners, Part
+from wetware.work.services import Service
+
+if TYPE_CHECKING:
+    from wetware.cli.apply.application_file import ApplicationFile
+    from wetware.cluster_client import ClusterClient
+    from wetware.kv.client import Store
+
+__all__ = ["Change", "Deployment"]
+
+
+@dataclass(slots=True)
+class Change:
+    """What happens to one part. A service also gets its addresses, or the reason why it is not ready."""
+
+    part: Part
+    action: Literal["create", "update", "unchanged", "remove", "keep"]
+    details: list[str] = field(default_factory=list)
+    addresses: list[str] = field(default_factory=list)
+    error: str = ""
+
+
+class Deployment:
+    """One run of `ww apply`.
+
+    Attributes:
+        changes: the outcome so far, by part.
+    """
+
+    def __init__(self, client: ClusterClient, application: ApplicationFile) -> None:
+        self._client = client
+        self._application = application
+        self._access = ClientAccess(client)
+        self._owners = Owners(self._access)
+        self._calls: list[tuple[Call, Owner]] = []
+        self._services: dict[Part, Service] = {}
+        self.changes: dict[Part, Change] = {}
+
+    async def plan(self) -> None:
+        """Check all declarations, and compare them with the cluster. Raises `CommandError`."""
+        application = self._application
+        await self._owners.load()
+        secrets: list[tuple[tuple[str, ...], str]] = [(("secrets",), name) for name in application.secrets]
+        for declared in application.declarations:
+            try:
+                call = await prepare_call(self._client, declared, application.folder)
+                await self._plan_call(call)
+                secrets += [((*declared.path, key), name) for key, name in call.secrets()]
+            except (BrokenError, RemoteError):  # not a fault of the file
+                raise
+            except (WetwareError, click.ClickException) as error:
+                application.report(declared.path_of_cause(str(error)), str(error))
+        existing = await self._client.secrets.names() if secrets else []
+        for path, name in secrets:
+            if name not in existing:
+                application.report(path, f"there is no secret {name!r}: store it with `ww secret set`")
+        application.raise_problems()
+
+    async def _plan_call(self, call: Call) -> None:
+        part, dry_run = call.part, DryRunAccess(self._access)
+        await call.send(dry_run)
+        if part.kind == "queue" and await Part("service", part.name).read(self._access):
+            raise LocalError("a service has this name: remove it first, or choose another name")
+        current, owner = await part.read(self._access), await self._owners.owner_of(part)
+        if owner and owner.application != self._application.name:
+            raise LocalError(
+                f"it belongs to the application {owner.application!r}: remove it, or choose another name"
+            )
+        change = Change(part, "create")
+        if current:
+            details = await differences(self._access, part, current.value, dry_run.writes)
+            change = Change(part, "update" if details else "unchanged", details)
+            if owner is None:
+                details.append("existed before, so --prune will not remove it")
+        self.changes[part] = change
+        self._calls.append((call, owner or Owner(self._application.name, adopted=current is not None)))
+
+    async def write(self) -> None:
+        """Create and update the planned parts."""
+        for call, owner in self._calls:
+            part, service = call.part, None
+            if self.changes[part].action != "unchanged":
+                try:
+                    await self._owners.begin_change(part, owner)
+                    service = await call.send(self._access)
+                except WetwareError as error:
+                    with contextlib.suppress(WetwareError):
+                        await self._owners.end_change(part, owner)
+                    raise CommandError(
+                        f"{part.kind} {part.full_name}: {error}",
+                        hint="the application may be partly deployed: fix the cause, and repeat `ww apply`",
+                    ) from None
+            await self._owners.end_change(part, owner)
+            if part.kind == "service":
+                self._services[part] = service or Service(self._access, part.name)
+
+    async def wait_for_services(self) -> None:
+        """Wait until each service is ready or has failed."""
+        for part, service in self._services.items():
+            try:
+                state = await service.ready()
+            except RemoteError as error:
+                self.changes[part].error = str(error)
+            else:
+                self.changes[part].addresses = [each.address for each in state.copies if each.address]
+
+    async def handle_leftovers(self, *, prune: bool, delete_jobs: bool, dry_run: bool) -> None:
+        """Report the parts that the file no longer declares, and remove them if `prune` is set."""
+        has_failed = any(each.error for each in self.changes.values())
+        leftovers = [
+            part for part in self._owners.parts_of(self._application.name) if part not in self.changes
+        ]
+        for part in sorted(leftovers, key=lambda part: -KINDS.index(part.kind)):
+            owner = await self._owners.owner_of(part)
+            if owner is None or owner.adopted:
+                if await part.read(self._access):
+                    self.changes[part] = Change(part, "keep", ["not created by this application"])
+                if not dry_run:
+                    await self._owners.forget(part)
+                continue
+            if not prune:
+                change = Change(part, "keep", ["not in the file; --prune removes it"])
+            elif has_failed:  # the previous version of the service may need it
+                change = Change(part, "keep", ["not pruned, because a service failed"])
+            else:
+                change = await self._plan_removal(part, delete_jobs=delete_jobs)
+            self.changes[part] = change
+            if change.action == "remove" and not dry_run:
+                await self._owners.begin_change(part, owner)
+                await self._remove(part, delete_jobs=delete_jobs)
+                await self._owners.forget(part)
+
+    async def _plan_removal(self, part: Part, *, delete_jobs: bool) -> Change:
+        if part.kind != "queue":
+            return Change(part, "remove")
+        jobs = Jobs(self._access, part.name)
+        for key in await jobs.schedules():
+            planned = self.changes.get(Part("schedule", key, part.name))
+            if planned is None or planned.action != "remove":
+                return Change(part, "keep", [f"its schedule {key!r} was not created by this application"])
+        states = Counter([each.state async for each in jobs.states()])
+        counts = ", ".join(f"{count} {state}" for state, count in states.items())
+        if counts and not delete_jobs:
+            return Change(part, "keep", [f"has jobs ({counts}); --delete-jobs removes it with them"])
+        return Change(part, "remove", [f"with its jobs ({counts})"] if counts else [])
+
+    async def _remove(self, part: Part, *, delete_jobs: bool) -> None:
+        async def delete_queue_settings(work: Store) -> None:
+            # Unlike `clear`, this spares a job that was added after the queue was found to be empty.
+            store = work.narrowed(f"{part.name}/")
+            await store.delete(QUEUE_CONFIG_KEY, PROGRAM_KEY)
+            await delete_keys_with_prefix(store, QUEUE_CLAIM_KEY)
+
+        if part.kind == "service":
+            if await part.read(self._access):
+                await Service(self._access, part.name).remove()
+            else:  # an interrupted removal may have left these behind
+                for prefix in (REPLICA_PREFIX, VERSION_PREFIX, PLACEMENT_KEY):
+                    delete = partial(delete_keys_with_prefix, prefix=f"{part.name}/{prefix}")
+                    await self._access.call_with_record_store(delete)
+        elif part.kind == "schedule":
+            await Jobs(self._access, part.queue).unschedule(part.name)
+        elif part.kind == "function":
+            await self._client.functions.unregister(part.name)
+        elif delete_jobs:
+            await Jobs(self._access, part.name).clear()
+        else:
+            await self._access.call_with_record_store(delete_queue_settings)

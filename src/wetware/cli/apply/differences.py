@@ -1,0 +1,117 @@
+"""Describes how the writes of a dry run differ from a part's records, in the words of the file."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import asdict
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from wetware.base.units import format_duration, format_size
+from wetware.kv.client import Store
+from wetware.work.core.functions import REGISTERED_FUNCTION_PREFIX, FunctionDefinition
+from wetware.work.core.records import PROGRAM_KEY, QUEUE_CONFIG_KEY, QueueConfig, Record
+from wetware.work.core.replicas import SERVICE_KEY, VERSION_PREFIX, Service, Version
+from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from wetware.work.access import Access
+    from wetware.work.ownership import Part
+
+__all__ = ["differences"]
+
+_RECORD_TYPES: Final[dict[str, type[Record]]] = {
+    QUEUE_CONFIG_KEY: QueueConfig,
+    PROGRAM_KEY: QueueConfig,
+    SCHEDULE_PREFIX: Timetable,
+    REGISTERED_FUNCTION_PREFIX: FunctionDefinition,
+    SERVICE_KEY: Service,
+    VERSION_PREFIX: Version,
+}
+_DERIVED_FIELDS: Final = (
+    "named",
+    "grants",
+    "job_api",
+    "continues",
+    "due",
+    "last",
+    "begun",
+    "holder",
+    "fence",
+)
+_KEY_OF_FIELD: Final = {
+    **dict.fromkeys(("source", "blob", "suffix", "name"), "program"),
+    **dict.fromkeys(("grants", "capabilities"), "capability"),
+    "tries": "max_attempts",
+    "at_once": "concurrency",
+    "group_at_once": "group_concurrency",
+    "timeout": "execution_timeout",
+    "secrets": "secret",
+    "secret_headers": "http_secret",
+    "dirs": "dir",
+    "files": "file",
+    "packages": "package",
+    "executor": "grant",
+    "address": "serve",
+    "body": "request_size",
+    "answer": "answer_time",
+}
+_COUNT_LIMITS: Final = ("children", "descriptors", "files", "subprocesses")
+_SIZES: Final = ("memory", "output", "max_files", "request_size")
+
+
+async def differences(
+    access: Access, part: Part, current: bytes, writes: Sequence[tuple[str, bytes]]
+) -> list[str]:
+    """Return one text for each changed setting. `current` is the record that defines the part."""
+    found: list[str] = []
+    for key, value in writes:
+        kind, before = _RECORD_TYPES.get(key[: key.find("/") + 1] or key), current
+        if kind is Version:
+            running = f"{part.name}/{VERSION_PREFIX}{Service.read(current).version}"
+            item = await access.call_with_record_store(partial(Store.get, key=running))
+            before = item.value if item else Version().content()
+        if kind is not None:
+            found += _compare(_settings(kind.read(before)), _settings(kind.read(value)))
+    return sorted(set(found))
+
+
+def _settings(record: Record) -> dict[str, object]:
+    if isinstance(record, Service):
+        return {"replicas": record.copies}
+    fields = {name: value for name, value in asdict(record).items() if name not in _DERIVED_FIELDS}
+    fields |= fields.pop("spec", {})
+    fields |= fields.pop("serve", None) or {}
+    fields |= fields.pop("health", {})
+    limits = fields.pop("limits", None) or {}
+    return fields | {f"max_{name}" if name in _COUNT_LIMITS else name: each for name, each in limits.items()}
+
+
+def _compare(before: dict[str, object], after: dict[str, object]) -> Iterator[str]:
+    for name in before.keys() | after.keys():
+        old, new, key = before.get(name), after.get(name), _KEY_OF_FIELD.get(name, name)
+        if old == new:
+            continue
+        if key in ("program", "item") or isinstance(old, bytes) or isinstance(new, bytes):
+            yield f"{key} changed"
+        elif isinstance(old, dict) or isinstance(new, dict):
+            # Values are not shown, since an environment variable may be confidential.
+            was, now = (each if isinstance(each, dict) else {} for each in (old, new))
+            for entry in was.keys() | now.keys():
+                if was.get(entry) != now.get(entry):
+                    change = "added" if entry not in was else "changed" if entry in now else "removed"
+                    yield f"{key} {entry} {change}"
+        else:
+            yield f"{key}: {_format(key, old)} -> {_format(key, new)}"
+
+
+def _format(key: str, value: object) -> str:
+    if value is None:
+        return "unset"
+    if isinstance(value, int) and key.endswith(_SIZES):
+        return format_size(value)
+    if isinstance(value, float):
+        return "unset" if not value else f"{value:g}/s" if key.endswith("rate") else format_duration(value)
+    return json.dumps(value, ensure_ascii=False, default=str)
