@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.base.text import decode_text
 from wetware.cli.work.options import read_input, source_spec
-from wetware.cli.work.service import _build_service_spec
+from wetware.cli.work.service import build_service_spec
 from wetware.errors import LocalError
 from wetware.services.blobs.client import Blobs
 from wetware.work.functions import Functions
@@ -82,7 +82,7 @@ async def prepare_call(client: ClusterClient, declared: Declaration, folder: Pat
             given["arguments"] = declared.words.get("args", [])
             given["max_surge"] = given["max_surge"] or 0  # None would keep the cluster's setting
             arguments = {"replicas": given.pop("replicas")}
-            arguments |= await _build_service_spec(client, str(path), given)
+            arguments |= await build_service_spec(client, str(path), given)
         else:
             named = inspect.signature(Jobs.use if kind == "queue" else Functions.register).parameters
             arguments = {name: given.pop(name) for name in named if name in given}

@@ -210,7 +210,7 @@ class ServiceResult(SilentResult):
         return _service_state_json(self.state)
 
 
-async def _build_service_spec(client: ClusterClient, file: str, given: dict[str, Any]) -> dict[str, Any]:
+async def build_service_spec(client: ClusterClient, file: str, given: dict[str, Any]) -> dict[str, Any]:
     """Convert the options to the arguments of `Service.run` and `Service.update`."""
     path = Path(file)
     program = (
@@ -285,7 +285,7 @@ def run(*, replicas: int | None, **given: Any) -> ServiceResult:
     name, file = _NameFirstCommand.pop_name_and_file(given)
 
     async def change(client: ClusterClient, handle: Service) -> None:
-        await handle.run(replicas=replicas, **await _build_service_spec(client, file, given))
+        await handle.run(replicas=replicas, **await build_service_spec(client, file, given))
 
     return _change_and_wait(name, change, given)
 
@@ -310,7 +310,7 @@ def update(**given: Any) -> ServiceResult:
     name, file = _NameFirstCommand.pop_name_and_file(given)
 
     async def change(client: ClusterClient, handle: Service) -> None:
-        await handle.update(**await _build_service_spec(client, file, given))
+        await handle.update(**await build_service_spec(client, file, given))
 
     return _change_and_wait(name, change, given)
 
