@@ -85,11 +85,15 @@ async def test_tenant_can_neither_claim_a_route_nor_forge_an_address(tmp_path, a
             await asyncio.sleep(0.01)
 
 
-async def test_routes_need_the_token_and_a_store():
+async def test_routes_need_the_token_and_a_store(monkeypatch):
+    discovery = "wetware.admin.traefik.STORE_DISCOVERY_SECONDS"
+    monkeypatch.setattr(discovery, float("inf"))
     provider = TraefikProvider(SETTINGS, SimpleNamespace(exists=False), Policy())
     for header in ("", "Bearer", "Bearer é", f"Basic {TOKEN}", f"Bearer {TOKEN[:-1]}"):
         assert (await provider.respond(replace(POLL, headers={"authorization": header}))).status == 401
     assert (await provider.respond(POLL)).status == 503
+    monkeypatch.setattr(discovery, 0)
+    assert await routes(provider) == {}
 
 
 def test_any_service_name_becomes_one_label_of_its_own():

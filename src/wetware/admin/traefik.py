@@ -16,6 +16,7 @@ import hmac
 import json
 import logging
 import re
+import time
 from collections import defaultdict
 from dataclasses import dataclass, field
 from http import HTTPStatus
@@ -40,6 +41,8 @@ __all__ = ["TraefikProvider", "TraefikSettings"]
 MIN_TOKEN_LENGTH: Final = 16
 STORE_TIMEOUT_SECONDS: Final = 4.0
 """Below Traefik's default `pollTimeout`."""
+STORE_DISCOVERY_SECONDS: Final = 10.0
+"""How long a new node may take to find the store. After that, no store means no routes."""
 
 _log: Final = logging.getLogger(__name__)
 
@@ -70,6 +73,7 @@ class TraefikProvider:
 
     def __init__(self, settings: TraefikSettings, store: ClusterStore, policy: Policy) -> None:
         self._settings, self._store, self._policy = settings, store, policy
+        self._started = time.monotonic()
         self._warned: set[Endpoint] = set()
 
     async def respond(self, request: Request) -> Response:
@@ -97,8 +101,10 @@ class TraefikProvider:
         return Response(body=body.encode(), content_type="application/json")
 
     async def _endpoints(self) -> set[Endpoint]:
-        if not self._store.exists:  # a read would create one; a new node may not have found it yet
-            raise LocalError("this node knows no key-value store yet: the first service creates it")
+        if not self._store.exists:  # a read would create one
+            if time.monotonic() - self._started < STORE_DISCOVERY_SECONDS:
+                raise LocalError("this node has not found the key-value store yet: try again")
+            return set()  # after errors, Traefik would poll ever more rarely
         return set(await read_endpoints(InternalRecords(self._store.service)))
 
     def _configuration(self, endpoints: Iterable[Endpoint]) -> dict[str, object]:
