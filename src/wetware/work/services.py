@@ -32,6 +32,7 @@ from wetware.serving.settings import Serve
 from wetware.spawn.host_objects import exported
 from wetware.work.access import list_queues_and_services
 from wetware.work.answers import delete_keys_with_prefix
+from wetware.work.core.health import HEALTH_OPTIONS, HealthCheck, drain_seconds
 from wetware.work.core.records import PROGRAM_KEY, QUEUE_CONFIG_KEY, needs_newer_node
 from wetware.work.core.replicas import (
     PLACEMENT_KEY,
@@ -40,7 +41,10 @@ from wetware.work.core.replicas import (
     VERSION_PREFIX,
     Replica,
     Version,
+    fallback_version,
+    previous_version,
     replica_of,
+    with_previous_version,
 )
 from wetware.work.core.replicas import Service as DesiredState
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
@@ -53,6 +57,7 @@ from wetware.work.service_states import (
     is_replica_blocked,
     replica_states,
     replicas_by_slot,
+    version_numbers,
 )
 from wetware.work.stored_spec import CommonWorkSpec, referenced_blobs, stored_spec
 
@@ -63,7 +68,7 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
     from wetware.work.access import Access
 
-__all__ = ["CopyState", "Service", "ServiceSpec", "ServiceState", "services"]
+__all__ = ["CopyState", "Service", "ServiceOptions", "ServiceSpec", "ServiceState", "services"]
 
 T = TypeVar("T")
 _Change = tuple[DesiredState, dict[str, bytes], list[str]]
@@ -106,6 +111,26 @@ class ServiceSpec(CommonWorkSpec, total=False):
     isolation: Literal["shared", "process"]
 
 
+class ServiceOptions(ServiceSpec, total=False):
+    """A `ServiceSpec`, with the health check and the drain time. Durations are seconds, or text such as "5s".
+
+    Attributes:
+        health_path: a path that each replica must answer with a status from 200 to 399.
+        health_interval: the time between two checks; 5 seconds by default.
+        health_timeout: the time after which a check fails; 5 seconds by default.
+        healthy_after: the number of consecutive passes that make a new replica ready; 1 by default.
+        unhealthy_after: the number of consecutive failures that restart a replica; 3 by default.
+        drain: how long a replica keeps serving after it has stopped counting as ready; 0 by default.
+    """
+
+    health_path: str | None
+    health_interval: float | str | None
+    health_timeout: float | str | None
+    healthy_after: int | None
+    unhealthy_after: int | None
+    drain: float | str | None
+
+
 class Service:
     """A handle for a service, which need not exist yet. Get one from `client.service` or `node.service`.
 
@@ -138,7 +163,7 @@ class Service:
         where: Sequence[str] = (),
         max_surge: int | None = None,
         fetch_packages: bool = True,
-        **spec: Unpack[ServiceSpec],
+        **spec: Unpack[ServiceOptions],
     ) -> None:
         """Create the service, or update and scale it to match the arguments.
 
@@ -153,7 +178,7 @@ class Service:
             max_surge: 1 to make an update wait until each new replica is ready before it stops the old
                 replica; by default the current setting, or 0 for a new service.
             fetch_packages: whether to fetch and bundle the packages in a Python file's `# /// script` header.
-            **spec: what each replica is given: see `ServiceSpec`.
+            **spec: what each replica is given, and how it is checked: see `ServiceOptions`.
 
         Raises:
             LocalError: a queue has this name, an argument is invalid, or the program cannot be read.
@@ -188,7 +213,7 @@ class Service:
         where: Sequence[str] = (),
         max_surge: int | None = None,
         fetch_packages: bool = True,
-        **spec: Unpack[ServiceSpec],
+        **spec: Unpack[ServiceOptions],
     ) -> None:
         """Replace the replicas one at a time, even if nothing has changed. `ready` waits for the outcome.
 
@@ -217,13 +242,43 @@ class Service:
             new = replace(version, max_surge=current.max_surge) if keep_surge and current else version
             if not restart and Version.read(new.content()) == current:
                 return None
-            number = self._updated_to = wished.latest + 1
-            then = replace(
-                wished, version=number, latest=number, before=wished.before or wished.version, trouble=""
-            )
-            return then, {f"{VERSION_PREFIX}{number}": new.content()}, []
+            return self._start_update(wished, found, new)
 
         self._updated_to = 0
+        await self._commit_change(change, blobs)
+
+    def _start_update(self, wished: DesiredState, found: Records, new: Version) -> _Change:
+        number = self._updated_to = wished.latest + 1
+        then = replace(wished, version=number, latest=number, before=_fallback(wished, found), trouble="")
+        return then, {f"{VERSION_PREFIX}{number}": new.content()}, []
+
+    async def rollback(self) -> None:
+        """Return to the previous version's program and settings. `ready` waits for the outcome.
+
+        This cancels an update in progress. Otherwise it is an update itself, with a new version number.
+
+        Raises:
+            LocalError: there is no such service, or it has no previous version.
+        """
+        blobs: list[str] = []
+        seen: set[int] = set()
+
+        def change(wished: DesiredState, found: Records) -> _Change | None:
+            seen.add(wished.version)
+            if len(seen) > 1:  # another attempt could undo a rollback whose response was lost
+                raise LocalError(f"the version of {self.name!r} has just changed: check `ww service ls`")
+            number = previous_version(wished, version_numbers(found))
+            if (record := found.get(f"{VERSION_PREFIX}{number}")) is None:
+                raise LocalError(
+                    f"the service {self.name!r} has no previous version: deploy one with `ww service update`"
+                )
+            if _fallback(wished, found) == number:
+                self._updated_to = 0
+                return with_previous_version(wished, "the update was cancelled"), {}, []
+            version = Version.read(record[0])
+            blobs[:] = filter(None, [version.blob, *referenced_blobs(version.spec)])
+            return self._start_update(wished, found, version)
+
         await self._commit_change(change, blobs)
 
     @renamed_keywords(copies="replicas")
@@ -265,7 +320,7 @@ class Service:
         wished = DesiredState.read(found[SERVICE_KEY][0])
         copies = sorted(replica_states(found), key=lambda copy: (copy.number, copy.version))
         version = found.get(f"{VERSION_PREFIX}{wished.version}")
-        where = () if version is None else tuple(Version.read(version[0]).where)
+        current = Version() if version is None else Version.read(version[0])
         waiting = []
         for key, (value, _) in found.items():
             with contextlib.suppress(LocalError):
@@ -275,7 +330,15 @@ class Service:
                     else []
                 )
         return ServiceState(
-            self.name, wished.copies, wished.version, wished.trouble, where, tuple(copies), tuple(waiting)
+            self.name,
+            wished.copies,
+            wished.version,
+            wished.trouble,
+            tuple(current.where),
+            tuple(copies),
+            tuple(waiting),
+            previous_version(wished, version_numbers(found)),
+            str(current.health.get("health_path", "")),
         )
 
     async def ready(self) -> ServiceState:
@@ -355,7 +418,7 @@ class Service:
         program: str | Path | bytes,
         where: Sequence[str],
         max_surge: int | None,
-        spec: ServiceSpec,
+        spec: ServiceOptions,
         *,
         fetch: bool,
     ) -> tuple[Version, list[str]]:
@@ -374,7 +437,13 @@ class Service:
                 raise LocalError(f"`{label}` must be a list of strings, not {texts!r}")
         for each in where:
             Condition.parse(each)
-        stored = stored_spec(spec, ServiceSpec, "run")
+        check, drain = HealthCheck.parse(spec), drain_seconds(spec.get("drain"))
+        if (check or drain) and spec.get("serve") is None:
+            raise LocalError(
+                f"{'health_path' if check else 'drain'} needs a service that serves HTTP: set serve (--serve)"
+            )
+        for_spawn = {key: value for key, value in spec.items() if key not in (*HEALTH_OPTIONS, "drain")}
+        stored = stored_spec(for_spawn, ServiceOptions, "run")
         if (serve := stored.get("serve")) is not None:
             serve = serve if isinstance(serve, Serve) else Serve(str(serve))
             if serve.key:
@@ -389,6 +458,7 @@ class Service:
         name = "program" if isinstance(program, bytes) else Path(program).name
         version = Version(b"", "", name, list(where), stored, named=needs_newer_node(stored, "capabilities"))
         version = replace(version, max_surge=max_surge or 0, grants="grants" in stored)
+        version = replace(version, health=asdict(check) if check else {}, drain=drain)
         if len(source) <= MAX_INLINE_PROGRAM_BYTES:
             return replace(version, source=source), referenced_blobs(stored)
         cid = str(await self._access.blobs(lambda blobs: blobs.put(source, pin=False, name=name)))
@@ -408,6 +478,13 @@ async def _bundle_script_packages(program: str | Path | bytes) -> str | Path | b
     from wetware.sandbox.packages import script_with_packages
 
     return await asyncio.to_thread(script_with_packages, source, _log.debug) or program
+
+
+def _fallback(wished: DesiredState, found: Records) -> int:
+    try:
+        return fallback_version(wished, [Replica.read(each) for each, _ in replicas_by_slot(found).values()])
+    except LocalError:  # a damaged replica must not prevent an update
+        return fallback_version(wished, [])
 
 
 def _check_replicas(replicas: int) -> None:

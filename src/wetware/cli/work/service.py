@@ -12,31 +12,44 @@ import click
 
 from wetware.admin.command_error import CommandError
 from wetware.admin.nodes import MIN_SHORT_NAME_LENGTH, PEER_ID_PREFIX
+from wetware.cli.account_options import account_options
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.connection_options import client_options, cluster_connection, where_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.options import (
+    DURATION_TYPE,
     PROGRAM_TYPE,
     limit_arguments_from_options,
     limit_options,
 )
 from wetware.cli.removal import Removal
-from wetware.cli.results import AbbreviatedCell, Block, SilentResult, Table, Text
+from wetware.cli.results import AbbreviatedCell, Block, Result, SilentResult, Table, Text
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.serving import pop_serving_options, serving_options
+from wetware.cli.work.listing import list_work
 from wetware.cli.work.options import pop_resource_options, resource_options, secret_option
+from wetware.work.core.health import HEALTH_OPTIONS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 
     from wetware.cluster_client import ClusterClient
     from wetware.work.services import CopyState, Service, ServiceState
+    from wetware.work_methods import WorkMethods
 
-__all__ = ["Output", "ServiceResult", "Services", "logs", "ls", "rm", "run", "scale", "service", "update"]
+__all__ = [
+    "ServiceResult",
+    "Services",
+    "ls",
+    "rm",
+    "rollback",
+    "run",
+    "scale",
+    "service",
+    "update",
+]
 
 MAX_REPLICAS = 100
-MAX_LOG_BYTES = 1 << 20
-"""The maximum size of each output stream that `logs` shows. Nodes retain no more than this."""
 
 
 class _Commands(LazyGroup):
@@ -44,8 +57,9 @@ class _Commands(LazyGroup):
         "run": ("wetware.cli.work.service", "run", "Keep replicas of a program running."),
         "ls": ("wetware.cli.work.service", "ls", "List services, or the replicas of one."),
         "scale": ("wetware.cli.work.service", "scale", "Change the number of replicas."),
+        "rollback": ("wetware.cli.work.service", "rollback", "Return to the previous version."),
         "update": ("wetware.cli.work.service", "update", "Replace the program, one replica at a time."),
-        "logs": ("wetware.cli.work.service", "logs", "Show the output of the replicas."),
+        "logs": ("wetware.cli.work.service_logs", "logs", "Show the output of the replicas."),
         "rm": ("wetware.cli.work.service", "rm", "Stop and remove services."),
     }
 
@@ -89,6 +103,16 @@ _PROGRAM_OPTIONS = (
         help="With 1, an update starts each new replica before it stops the old one.",
     ),
     serving_options,
+    click.option("--health-path", metavar="PATH", help="A replica must answer GET PATH with 2xx or 3xx."),
+    click.option("--health-interval", type=DURATION_TYPE, help="The time between checks; 5s by default."),
+    click.option("--health-timeout", type=DURATION_TYPE, help="The timeout of a check; 5s by default."),
+    click.option(
+        "--healthy-after", type=int, help="Passes in a row that make a replica ready; 1 by default."
+    ),
+    click.option("--unhealthy-after", type=int, help="Failures in a row that restart it; 3 by default."),
+    click.option(
+        "--drain", type=DURATION_TYPE, help="How long a replica keeps serving after it is taken out."
+    ),
     click.option("--isolated", is_flag=True, help="Run each replica in its own operating-system process."),
     click.option(
         "--grant",
@@ -186,7 +210,7 @@ class ServiceResult(SilentResult):
         return _service_state_json(self.state)
 
 
-async def _build_service_spec(client: ClusterClient, file: str, given: dict[str, Any]) -> dict[str, Any]:
+async def build_service_spec(client: ClusterClient, file: str, given: dict[str, Any]) -> dict[str, Any]:
     """Convert the options to the arguments of `Service.run` and `Service.update`."""
     path = Path(file)
     program = (
@@ -197,6 +221,7 @@ async def _build_service_spec(client: ClusterClient, file: str, given: dict[str,
         "fetch_packages": False,  # done above, with progress messages
         "where": given.pop("where"),
         "max_surge": given.pop("max_surge"),
+        **{name: given.pop(name) for name in (*HEALTH_OPTIONS, "drain")},
         "args": list(given.pop("arguments")),
         **await pop_resource_options(client, given),
         "isolation": "process" if given.pop("isolated") else "shared",
@@ -260,7 +285,7 @@ def run(*, replicas: int | None, **given: Any) -> ServiceResult:
     name, file = _NameFirstCommand.pop_name_and_file(given)
 
     async def change(client: ClusterClient, handle: Service) -> None:
-        await handle.run(replicas=replicas, **await _build_service_spec(client, file, given))
+        await handle.run(replicas=replicas, **await build_service_spec(client, file, given))
 
     return _change_and_wait(name, change, given)
 
@@ -285,9 +310,22 @@ def update(**given: Any) -> ServiceResult:
     name, file = _NameFirstCommand.pop_name_and_file(given)
 
     async def change(client: ClusterClient, handle: Service) -> None:
-        await handle.update(**await _build_service_spec(client, file, given))
+        await handle.update(**await build_service_spec(client, file, given))
 
     return _change_and_wait(name, change, given)
+
+
+@click.command(short_help="Return to the previous version.", epilog="Example: ww service rollback web")
+@name_argument
+@click.option("--detach", "-d", is_flag=True, help="Do not wait until the replicas are ready.")
+@client_options
+@json_option
+def rollback(*, name: str, **options: Any) -> ServiceResult:
+    """Return service NAME to its previous program and options, one replica at a time.
+
+    This also cancels an update in progress. After a complete rollback, a second one undoes the first.
+    """
+    return _change_and_wait(name, lambda _client, handle: handle.rollback(), options)
 
 
 @click.command(short_help="Change the number of replicas.", epilog="Example: ww service scale web 5")
@@ -302,76 +340,18 @@ def scale(*, name: str, copies: int, **options: Any) -> ServiceResult:
 
 @click.command(short_help="List services, or the replicas of one.", epilog="Example: ww service ls web")
 @click.argument("name", required=False)
+@account_options
 @client_options
 @json_option
-def ls(*, name: str | None, **options: Any) -> Services:
+def ls(*, name: str | None, **options: Any) -> Result:
     """List the services of this account, or the replicas of service NAME."""
 
-    async def fetch() -> Services:
-        async with cluster_connection(reconnect=True, **options) as client:
-            if name is None:
-                return Services(await client.services())
-            return Services([await (await client.service(name)).state()], copies=True)
+    async def fetch(client: WorkMethods) -> Result:
+        if name is None:
+            return Services(await client.services())
+        return Services([await (await client.service(name)).state()], copies=True)
 
-    return asyncio.run(fetch())
-
-
-@dataclass(frozen=True, slots=True)
-class Output:
-    """The captured output of a service's replicas, keyed by replica number."""
-
-    texts: Mapping[int, str]
-    output_stream: Literal["stdout", "stderr"] = "stdout"
-
-    @property
-    def exit_code(self) -> int:
-        """Always 0, even if there is no output."""
-        return ExitCode.OK
-
-    def output_blocks(self) -> Sequence[Block]:
-        """Return the lines, prefixed with the replica's number if there are several."""
-        several = len(self.texts) > 1
-        lines = [
-            f"{number}: {line}" if several else line
-            for number, text in self.texts.items()
-            for line in text.splitlines()
-        ]
-        return [Text("\n".join(lines))] if lines else []
-
-    def to_json(self) -> dict[str, object]:
-        """Return the output of each replica."""
-        return {"copies": {str(number): text for number, text in self.texts.items()}}
-
-
-@click.command(short_help="Show the output of the replicas.", epilog="Example: ww service logs web")
-@name_argument
-@click.option(
-    "--replica", "--copy", "copy", type=click.IntRange(0, MAX_REPLICAS), help="Show only this replica."
-)
-@client_options
-@json_option
-def logs(*, name: str, copy: int | None, **options: Any) -> Output:
-    """Show the output of the replicas of service NAME. For a replica that has exited, show its last output.
-
-    To follow one replica, find its process with `ww service ls NAME`, and run `ww logs --follow PID@NODE`.
-    """
-
-    async def fetch() -> Output:
-        async with _service(name, options) as (client, handle):
-            copies = [each for each in (await handle.state()).copies if copy in (None, each.number)]
-            return Output({each.number: await _last_replica_output(client, each) for each in copies})
-
-    return asyncio.run(fetch())
-
-
-async def _last_replica_output(client: ClusterClient, copy: CopyState) -> str:
-    from wetware.errors import WetwareError
-    from wetware.work.node.last_output import last_output
-
-    if copy.process:
-        with contextlib.suppress(WetwareError):  # it has exited meanwhile
-            return await last_output(await client.process(copy.process), MAX_LOG_BYTES)
-    return copy.said
+    return list_work(fetch, options, service=name)
 
 
 class RemovedServices(Removal):
