@@ -233,6 +233,19 @@ async def test_repetition_finishes_a_deployment_that_was_interrupted_at_any_writ
         assert await records(client) == []
 
 
+@pytest.mark.slow
+async def test_repetition_reports_the_rollback_of_an_update_that_an_earlier_run_started(client, apply, write):
+    await apply(SHOP)
+    changed = SHOP.replace("large.py", "web.py")
+    await apply(changed)
+    repetition = Deployment(client, ApplicationFile(write(changed)))
+    await repetition.plan()
+    await repetition.write()
+    await (await client.service("web")).rollback()
+    await repetition.wait_for_services()
+    assert any("version 2 was rolled back" in each.error for each in repetition.changes.values())
+
+
 def documented(page, language):
     return re.search(f"```{language}\n(.*?)```", (EXAMPLES.parent / "docs" / page).read_text(), re.DOTALL)[1]
 

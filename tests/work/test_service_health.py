@@ -231,3 +231,23 @@ async def test_replica_keeps_serving_during_the_drain_time(cluster, web, app, ca
         cluster.node.find(int(old.process.partition("@")[0])).kill()  # an exit ends the drain time
     if cause == "update":
         assert (await web.ready()).version == 2
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_rollback_does_not_take_out_a_replica_while_another_drains(cluster, web, app):
+    async def draining(number):
+        state = await until(web, lambda state: state.replicas[number].state == "stopping")
+        return cluster.node.find(int(state.replicas[number].process.partition("@")[0]))
+
+    await web.run(app, args=["good"], replicas=2, drain="1h", **SERVED)
+    await web.ready()
+    await web.update(app, args=["good"], drain="1h", **SERVED)
+    (await draining(0)).kill()  # an exit ends the drain time
+    second = await draining(1)
+    await web.rollback()
+    await asyncio.sleep(1)
+    assert (await web.state()).ready == 1
+    second.kill()
+    (await draining(0)).kill()
+    assert (await web.ready()).version == 1

@@ -27,6 +27,7 @@ from wetware.work.access import ClientAccess
 from wetware.work.answers import delete_keys_with_prefix
 from wetware.work.core.records import PROGRAM_KEY, QUEUE_CLAIM_KEY, QUEUE_CONFIG_KEY
 from wetware.work.core.replicas import PLACEMENT_KEY, REPLICA_PREFIX, VERSION_PREFIX
+from wetware.work.core.replicas import Service as DesiredState
 from wetware.work.dry_run import DryRunAccess
 from wetware.work.jobs import Jobs
 from wetware.work.ownership import KINDS, Owner, Owners, Part
@@ -65,6 +66,7 @@ class Deployment:
         self._owners = Owners(self._access)
         self._calls: list[tuple[Call, Owner]] = []
         self._services: dict[Part, Service] = {}
+        self._compared_versions: dict[Part, int] = {}
         self.changes: dict[Part, Change] = {}
 
     async def plan(self) -> None:
@@ -101,6 +103,8 @@ class Deployment:
         if current:
             details = await differences(self._access, part, current.value, dry_run.writes)
             change = Change(part, "update" if details else "unchanged", details)
+            if part.kind == "service":
+                self._compared_versions[part] = DesiredState.read(current.value).version
             if owner is None:
                 details.append("existed before, so --prune will not remove it")
         self.changes[part] = change
@@ -128,12 +132,19 @@ class Deployment:
     async def wait_for_services(self) -> None:
         """Wait until each service is ready or has failed."""
         for part, service in self._services.items():
+            change = self.changes[part]
             try:
                 state = await service.ready()
             except RemoteError as error:
-                self.changes[part].error = str(error)
-            else:
-                self.changes[part].addresses = [each.address for each in state.copies if each.address]
+                change.error = str(error)
+                continue
+            # An earlier run may have started the update. `ready` then misses a rollback before its call.
+            if state.version < self._compared_versions.get(part, 0):
+                change.error = f"{part.name}: {state.trouble or 'it was replaced meanwhile'}"
+                continue
+            change.addresses = [each.address for each in state.copies if each.address]
+            if any(each.health for each in state.copies):
+                change.details.append(str(state))
 
     async def handle_leftovers(self, *, prune: bool, delete_jobs: bool, dry_run: bool) -> None:
         """Report the parts that the file no longer declares, and remove them if `prune` is set."""

@@ -203,7 +203,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         elif place.kind == PLACEMENT_KEY:
             known.placement = None if value is None else Placement.read(value)
         elif place.kind == RUN_PREFIX:
-            (known.runs.discard if value is None else known.runs.add)(parse_run_key(place.key))
+            known.record_run(parse_run_key(place.key), value)
         elif value is None:
             known.versions.pop(place.key_as_int, None)
             self._programs.pop((place.queue, place.key_as_int), None)
@@ -425,6 +425,8 @@ class ReplicaRunner(TaskRunner[Replica]):
         wanted = known.service.version
         if step is Step.REPLACE and known.placement == Placement(wanted, place.key_as_int):
             if wanted not in known.versions or not known.versions[wanted].max_surge:
+                if copy.ready and known.is_another_stopping(place.key_as_int):
+                    return False
                 await replica.drain("it is being replaced")
                 await replica.kill_and_wait()
                 await self._release_for_replacement(place, run, wanted)

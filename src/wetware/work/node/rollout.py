@@ -20,6 +20,7 @@ from wetware.work.core.replicas import (
     SERVICE_KEY,
     Placement,
     Replica,
+    Run,
     Service,
     Version,
     alternate_replica_slot,
@@ -54,6 +55,7 @@ class KnownService:
         copies: the service's replica records by slot number, each with its version in the key-value store.
         placement: the replacement that a node has accepted, if any.
         runs: the slot and the fencing token of each run whose process may still exist.
+        stopping: those of the runs that were taken out.
     """
 
     service: Service | None = None
@@ -62,6 +64,20 @@ class KnownService:
     copies: dict[int, tuple[Replica, int]] = field(default_factory=dict)
     placement: Placement | None = None
     runs: set[tuple[int, int]] = field(default_factory=set)
+    stopping: set[tuple[int, int]] = field(default_factory=set)
+
+    def record_run(self, run: tuple[int, int], value: bytes | None) -> None:
+        """Apply a change of a `Run` record. A `value` of None is a deletion. Raises `LocalError`."""
+        (self.runs.discard if value is None else self.runs.add)(run)
+        self.stopping.discard(run)
+        if value is not None and Run.read(value).stopping:
+            self.stopping.add(run)
+
+    def is_another_stopping(self, slot: int) -> bool:
+        """Return whether another replica was taken out. Its record says "ready" for as long as it drains."""
+        return any(
+            each != slot and (each, copy.fence) in self.stopping for each, copy in self.replicas.items()
+        )
 
     @property
     def replicas(self) -> dict[int, Replica]:
