@@ -332,8 +332,9 @@ class StoreHandle(Store_Server):
         if self.holder.revoked:
             raise RemoteError(self.holder.revoked)
         allowed = self._writable if write else self._readable
+        sees_all = self._sees_internal_keys
         for key in keys:
-            if not self._is_visible(key):
+            if not (sees_all or self._is_visible(key)):
                 raise RemoteError(_RESERVED_KEY_MESSAGE)
             if not key.startswith(allowed):
                 right = "write" if write else "read"

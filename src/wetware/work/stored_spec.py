@@ -158,17 +158,19 @@ def duration_to_seconds(given: float | str | dt.timedelta) -> float:
 
 def _check_types(spec: Mapping[str, Any]) -> None:
     """Reject invalid arguments now, instead of letting them fail later on a node."""
-    for name in ("values", "files", "env", "dirs", "capabilities", "grants"):
-        given = spec.get(name) or {}
-        if not isinstance(given, Mapping) or not all(isinstance(key, str) for key in given):
-            raise LocalError(f"invalid {name} {given!r:.60}: use a mapping whose keys are strings")
+    for name, given in spec.items():
+        if not given:
+            continue
+        if name in ("values", "files", "env", "dirs", "capabilities", "grants"):
+            if not isinstance(given, Mapping) or not all(isinstance(key, str) for key in given):
+                raise LocalError(f"invalid {name} {given!r:.60}: use a mapping whose keys are strings")
+        elif name in ("packages", "imports", "args") and (
+            not isinstance(given, list | tuple) or not all(isinstance(each, str) for each in given)
+        ):
+            raise LocalError(f"invalid {name} {given!r:.60}: use a list of strings")
     for name, value in (spec.get("env") or {}).items():
         if not isinstance(value, str):
             raise LocalError(f"the environment variable {name} is a {type(value).__name__}: use a string")
-    for name in ("packages", "imports", "args"):
-        given = spec.get(name) or ()
-        if not isinstance(given, list | tuple) or not all(isinstance(each, str) for each in given):
-            raise LocalError(f"invalid {name} {given!r:.60}: use a list of strings")
     if spec.get("isolation", "shared") not in ("shared", "process"):
         raise LocalError(f"invalid isolation {spec['isolation']!r}: use 'shared' or 'process'")
     if spec.get("executor", False) not in (False, True, "cluster"):

@@ -78,7 +78,7 @@ class WorkQuota:
 
     def record_change(self, place: RecordKey, value: bytes | None) -> None:
         """Update an account's usage after a record has changed. `value` is None if it was deleted."""
-        usage = self._account_usage(place.account)
+        usage = self._usage.get(place.account) or self._account_usage(place.account)
         if usage.quota is None:
             return
         key = str(place)

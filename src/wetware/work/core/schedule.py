@@ -239,7 +239,8 @@ class TaskScheduler:
         order = (created, max(0.0, task.due)) if before is None else before.order  # NaN cannot be sorted
         if group := group_id(task.group) if isinstance(task, Job) else "":
             self._groups_of(place.queue).add_job(group, version)
-        self.remove(place)
+        if before is not None:
+            self.remove(place)
         self._tasks[place] = _TaskState(
             version, task.begun, task.holder, task.due, task.priority, order, group
         )
@@ -276,29 +277,31 @@ class TaskScheduler:
             del self._sizes[place.queue]
 
     def _make_ready(self, place: RecordKey) -> None:
-        if place not in self._paused:
-            self._set_ready(place, ready=True)
+        if place in self._paused:
+            return
+        known = self._tasks[place]
+        task = -known.priority, known.order, place
+        if known.group:
+            self._groups[place.queue].set_ready(known.group, ReadyTask(*task), ready=True)
+        else:
+            self._offer(task)
 
     def _remove_from_ready_tasks(self, place: RecordKey) -> None:
-        self._set_ready(place, ready=False)
-
-    def _set_ready(self, place: RecordKey, *, ready: bool) -> None:
         known = self._tasks[place]
-        task = ReadyTask(-known.priority, known.order, place)
+        task = -known.priority, known.order, place
         if known.group:
-            self._groups[place.queue].set_ready(known.group, task, ready=ready)
-        elif ready:
-            self._offer(task)
+            self._groups[place.queue].set_ready(known.group, ReadyTask(*task), ready=False)
         else:
             self._withdraw(task)
 
-    def _offer(self, task: ReadyTask) -> None:
-        levels, priority = self._ready.setdefault(task.place.queue, {}), -task.rank
+    def _offer(self, task: tuple[int, tuple[int, float], RecordKey]) -> None:
+        rank, order, place = task
+        levels, priority = self._ready.setdefault(place.queue, {}), -rank
         if priority not in levels:
             levels[priority] = SortedSet()
-        levels[priority].add((task.order, task.place))
+        levels[priority].add((order, place))
 
-    def _withdraw(self, task: ReadyTask) -> None:
+    def _withdraw(self, task: tuple[int, tuple[int, float], RecordKey]) -> None:
         rank, order, place = task
         levels, priority = self._ready.get(place.queue, {}), -rank
         if (order, place) in levels.get(priority, ()):
@@ -326,8 +329,8 @@ class TaskScheduler:
             groups.start_round(now)
         self._limit_lifts_at = math.inf
         chosen: list[ClaimCandidate] = []
-        counts = Counter[str]()
-        by_account = Counter[str]()
+        counts: dict[str, int] = defaultdict(int)
+        by_account: dict[str, int] = defaultdict(int)
 
         def may_start(account: str) -> bool:
             return len(chosen) < room or by_account[account] < spare(account)
@@ -366,7 +369,7 @@ class TaskScheduler:
             if known is not None and known.version == version:
                 self._make_ready(place)
 
-    def _next_queue(self, now: float, chosen: Counter[str], may_start: Callable[[str], bool]) -> str | None:
+    def _next_queue(self, now: float, chosen: dict[str, int], may_start: Callable[[str], bool]) -> str | None:
         """Return the next queue in round-robin order, or None if no task may start."""
         for account in list(self._accounts):
             queues = self._queues[account]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
@@ -42,23 +41,25 @@ def read_stored_attempts(item: Item | None) -> AttemptHistory:
 
 def mark_lost_attempts(runs: AttemptHistory) -> AttemptHistory:
     """Mark each unfinished attempt as failed because its node was lost."""
-    return replace(runs, attempts=[a if a[3] else [*a[:4], str(NodeLost(a[1]))] for a in runs.attempts])
+    return runs.replaced(attempts=[a if a[3] else [*a[:4], str(NodeLost(a[1]))] for a in runs.attempts])
 
 
 def start_attempt(runs: AttemptHistory, number: int, node: str, now: float) -> AttemptHistory:
     """Append a new attempt, and drop the oldest ones beyond the limit."""
-    return replace(runs, attempts=[*runs.attempts, [number, node, now, 0.0, ""]][-MAX_STORED_ATTEMPTS:])
+    return runs.replaced(attempts=[*runs.attempts, [number, node, now, 0.0, ""]][-MAX_STORED_ATTEMPTS:])
 
 
 def end_attempt(runs: AttemptHistory, error: str, now: float) -> AttemptHistory:
     """End the last attempt; `error` is empty if it succeeded."""
-    last = [[*attempt[:3], now, error[:MAX_ERROR_LENGTH]] for attempt in runs.attempts[-1:]]
-    return replace(runs, attempts=[*runs.attempts[:-1], *last])
+    if not runs.attempts:
+        return runs
+    *earlier, last = runs.attempts
+    return runs.replaced(attempts=[*earlier, [*last[:3], now, error[:MAX_ERROR_LENGTH]]])
 
 
 def drop_last_attempt(runs: AttemptHistory) -> AttemptHistory:
     """Remove the last attempt from the history, because its program never started."""
-    return replace(runs, attempts=runs.attempts[:-1])
+    return runs.replaced(attempts=runs.attempts[:-1])
 
 
 def current_attempt_node(runs: AttemptHistory) -> str:

@@ -75,6 +75,7 @@ if TYPE_CHECKING:
 
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.result import Result
+    from wetware.wasm.limits import Limits
     from wetware.work.core.schedule import ClaimCandidate
     from wetware.work.node.names import AccountSession
     from wetware.work.node.worker import Worker
@@ -115,6 +116,8 @@ class JobRunner(TaskRunner[Job]):
         super().__init__(worker, room or 2 * (os.cpu_count() or 1))
         self._session = session
         self._queue_programs: dict[str, dict[str, QueueConfig]] = {}
+        self._last_limited: tuple[QueueConfig, Limits, QueueConfig] | None = None
+        """The last job's configuration, its admitted limits, and the two combined, for the next job."""
         self._writing_results: set[RecordKey] = set()
         self._batches = ResultBatches()
         self._runs: dict[RecordKey, AttemptHistory] = {}  # of the jobs that this node claims or runs
@@ -325,7 +328,10 @@ class JobRunner(TaskRunner[Job]):
         """
         if self.worker.admission is not None:
             limits = self.worker.admission.check_queue(place.queue, use.spec)
-            use = replace(use, spec={**use.spec, "limits": limits})
+            last = self._last_limited
+            if last is None or last[0] is not use or last[1] is not limits:
+                last = self._last_limited = use, limits, use.replaced(spec={**use.spec, "limits": limits})
+            use = last[2]
         node, item = self._session(place.account), task.item
         if task.large:
             item = plain_data.decode(await read_single_file_blob(task.large, blobs_of(node.session)))

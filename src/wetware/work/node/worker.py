@@ -297,14 +297,6 @@ class Worker:
             runner.wakeup.set()
 
     def _dispatch_change(self, key: str, value: bytes | None, version: int, created: int = 0) -> None:
-        if key.startswith(LEASE_HOLDER_PREFIX):
-            number = int(key.removeprefix(LEASE_HOLDER_PREFIX))
-            for runner in self._runners:
-                (runner.schedule.on_lease_expired if value is None else runner.schedule.on_lease_granted)(
-                    number
-                )
-            self._wake()
-            return
         if (place := RecordKey.parse(key)) is not None:
             self.quota.record_change(place, value)
             for runner in self._followers.get(place.kind, ()):
@@ -312,6 +304,13 @@ class Worker:
                     runner.schedule.set_creation_version(place, created)
                 runner.on_change(place, value, version)
                 runner.wakeup.set()
+        elif key.startswith(LEASE_HOLDER_PREFIX):
+            number = int(key.removeprefix(LEASE_HOLDER_PREFIX))
+            for runner in self._runners:
+                (runner.schedule.on_lease_expired if value is None else runner.schedule.on_lease_granted)(
+                    number
+                )
+            self._wake()
 
     # --- claiming
     async def _claim_loop(self, runner: TaskRunner[Any]) -> None:
