@@ -246,6 +246,12 @@ async def test_repetition_reports_the_rollback_of_an_update_that_an_earlier_run_
     assert any("version 2 was rolled back" in each.error for each in repetition.changes.values())
 
 
+@pytest.mark.slow
+async def test_capability_for_a_missing_queue_gets_a_warning(apply):
+    planned = await apply(SHOP + "capability = { a = 'queue:mails', b = 'queue:mials' }", dry_run=True)
+    assert planned["web"] == ["create", "warning: no queue 'mials' in the file or the cluster"]
+
+
 def documented(page, language):
     return re.search(f"```{language}\n(.*?)```", (EXAMPLES.parent / "docs" / page).read_text(), re.DOTALL)[1]
 

@@ -16,13 +16,13 @@ from wetware.errors import LocalError
 from wetware.services.blobs.client import Blobs
 from wetware.work.functions import Functions
 from wetware.work.jobs import Jobs
+from wetware.work.ownership import Part
 from wetware.work.services import Service
 
 if TYPE_CHECKING:
     from wetware.cli.apply.application_file import Declaration
     from wetware.cluster_client import ClusterClient
     from wetware.work.access import Access
-    from wetware.work.ownership import Part
 
 __all__ = ["Call", "prepare_call"]
 
@@ -47,6 +47,14 @@ class Call:
         return [
             *(("secret", name) for name in self.arguments.get("secrets", {}).values()),
             *(("http_secret", name) for headers in hosts for name in headers.values()),
+        ]
+
+    def granted_parts(self) -> list[Part]:
+        """Return the queues and services that the part gets as capabilities."""
+        return [
+            Part("queue" if isinstance(each, Jobs) else "service", each.name)
+            for each in self.arguments.get("capabilities", {}).values()
+            if isinstance(each, Jobs | Service)
         ]
 
     async def send(self, access: Access) -> Service | None:

@@ -107,6 +107,10 @@ class Deployment:
                 self._compared_versions[part] = DesiredState.read(current.value).version
             if owner is None:
                 details.append("existed before, so --prune will not remove it")
+        declared = {each.part for each in self._application.declarations}
+        for each in call.granted_parts():  # not an error: another application may create it later
+            if each not in declared and not await each.read(self._access):
+                change.details.append(f"warning: no {each.kind} {each.name!r} in the file or the cluster")
         self.changes[part] = change
         self._calls.append((call, owner or Owner(self._application.name, adopted=current is not None)))
 
