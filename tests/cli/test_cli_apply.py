@@ -164,6 +164,7 @@ async def test_dry_run_shows_the_difference_and_repetition_writes_nothing(client
         ("[queue.mails.schedule.b]\ncron = 'often'", "line 16: "),
         ("[queue.mails.schedule.b]\ncron = '@daily'\nzone = 'Mars'", "line 17: "),
         ("[queue.mails.schedule.b]\ncron = '@daily'\nitem = 2026-01-01", "line 1[57]: "),
+        ("[queue.b]\nprogram = 'data/a.txt'", "line 16: .*not WebAssembly"),
         ("[function.f]\nprogram = 'send.py'", "line 1[56]: "),
     ],
 )
@@ -250,6 +251,16 @@ async def test_repetition_reports_the_rollback_of_an_update_that_an_earlier_run_
 async def test_capability_for_a_missing_queue_gets_a_warning(apply):
     planned = await apply(SHOP + "capability = { a = 'queue:mails', b = 'queue:mials' }", dry_run=True)
     assert planned["web"] == ["create", "warning: no queue 'mials' in the file or the cluster"]
+
+
+@pytest.mark.slow
+async def test_folders_and_webassembly_are_programs_and_syntax_errors_warn(apply, tmp_path, capsys):
+    (tmp_path / "shop/data/__main__.py").write_text("pass")
+    (tmp_path / "shop/a.wat").write_text('(module (func (export "_start")))')
+    (tmp_path / "shop/web.py").write_text("def (")
+    text = EMPTY + "service.a.program = 'data'\nqueue.b.program = 'a.wat'\nservice.c.program = 'web.py'"
+    assert await apply(text, dry_run=True) == {name: ["create"] for name in "abc"}
+    assert "web.py may not run: invalid syntax (line 1)" in capsys.readouterr().err
 
 
 def documented(page, language):

@@ -59,8 +59,14 @@ class _DryRunStore(Store):
         return _DryRunStore(super().narrowed(prefix, read_only=read_only), self._writes)
 
     async def _send_commit(
-        self, _expect: Mapping[str, int], values: Mapping[str, bytes], *_: object, **__: object
+        self,
+        expect: Mapping[str, int],
+        values: Mapping[str, bytes],
+        delete: object,
+        lease: object,
+        blobs: object,
     ) -> Committed:
+        del expect, delete, lease, blobs
         self._writes.extend(values.items())
         return Committed(True, 0, ())
 

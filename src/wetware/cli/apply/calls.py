@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import contextlib
 import inspect
 from dataclasses import dataclass
@@ -10,10 +11,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from wetware.base.text import decode_text
+from wetware.cli.render import note
 from wetware.cli.work.options import read_input, source_spec
 from wetware.cli.work.service import build_service_spec
 from wetware.errors import LocalError
 from wetware.services.blobs.client import Blobs
+from wetware.wasm.loading.loader import program_bytes
+from wetware.wasm.loading.module import ModuleKind, kind_of
+from wetware.wasm.python.bundle import is_bundle
 from wetware.work.functions import Functions
 from wetware.work.jobs import Jobs
 from wetware.work.ownership import Part
@@ -85,6 +90,8 @@ async def prepare_call(client: ClusterClient, declared: Declaration, folder: Pat
     if any(each.writable for each in directories):
         raise LocalError("an uploaded dir is read-only: remove :rw")
     path = folder / declared.program
+    if kind != "function":  # `register` parses its source
+        await _check_program(path)
     with contextlib.chdir(folder):
         if kind == "service":
             given["arguments"] = declared.words.get("args", [])
@@ -100,6 +107,17 @@ async def prepare_call(client: ClusterClient, declared: Declaration, folder: Pat
     elif kind == "queue":
         arguments["program"] = _read_source(path) if path.suffix == ".py" else path
     return Call(declared.part, arguments, {each.guest: folder / each.host for each in directories})
+
+
+async def _check_program(path: Path) -> None:
+    """Find the faults that `run` and `use` leave to the node, which would be too late."""
+    if path.suffix == ".py":
+        try:
+            ast.parse(_read_source(path))
+        except (SyntaxError, ValueError, RecursionError) as error:  # guests may run a newer Python
+            note(f"{path.name} may not run: {str(error).replace('<unknown>, ', '')}")
+    elif not is_bundle(content := await program_bytes(path)) and kind_of(content) is ModuleKind.OTHER:
+        raise LocalError(f"the program {path.name} is not WebAssembly: use a .wasm, .wat or .py file")
 
 
 def _read_source(path: Path) -> str:

@@ -49,8 +49,9 @@ class ApplyResult:
             )
             for each in self.changes
         ]
-        addresses = [Text(f"{each.part.name}: {url}") for each in self.changes for url in each.addresses]
-        return [Table("parts", ("kind", "name", "action", "details"), rows), *addresses]
+        addresses = "\n".join(f"{each.part.name}: {url}" for each in self.changes for url in each.addresses)
+        table = Table("parts", ("kind", "name", "action", "details"), rows)
+        return [table, Text(addresses)] if addresses else [table]
 
     def to_json(self) -> dict[str, object]:
         """Return each part with its change."""
