@@ -45,9 +45,9 @@ jobs:
           apt-get update && apt-get install -y --no-install-recommends
           binaryen chromium etcd-server iproute2 prometheus redis-server
           mmdebstrap qemu-user
-      - if: matrix.suite != 'examples' # these packages conflict with the newer Rust below
+      - if: matrix.suite != 'examples' && matrix.suite != 'cli' # these packages conflict with the newer Rust below
         run: apt-get install -y --no-install-recommends cargo libstd-rust-dev-wasm32 lld
-      - if: matrix.suite == 'examples'
+      - if: matrix.suite == 'examples' || matrix.suite == 'cli'
         run: .ci/rust-toolchain build/rust && echo "$PWD/build/rust/bin" >> "$GITHUB_PATH"
       - if: matrix.suite == 'cli'
         uses: actions/checkout@v4
