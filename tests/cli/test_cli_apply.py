@@ -251,6 +251,9 @@ async def test_repetition_reports_the_rollback_of_an_update_that_an_earlier_run_
 async def test_capability_for_a_missing_queue_gets_a_warning(apply):
     planned = await apply(SHOP + "capability = { a = 'queue:mails', b = 'queue:mials' }", dry_run=True)
     assert planned["web"] == ["create", "warning: no queue 'mials' in the file or the cluster"]
+    await apply(QUEUE)
+    planned = await apply(EMPTY + "[queue.b]\nprogram = 'send.py'\ncapability.a = 'queue:mails'", prune=True)
+    assert planned["mails"] == ["remove", "warning: b still has a capability for it"]
 
 
 @pytest.mark.slow
@@ -273,7 +276,7 @@ def test_documented_ci_script_deploys_and_a_broken_release_prunes_nothing(fleet,
     fleet.ww("whoami", "--id", code=0)
     fleet.ww("cluster", "key", "create", code=0)
     node = fleet.start("--data", str(fleet.folder / "node"), "--serve", "127.0.0.1:*")
-    text = documented("deploying.md", "toml").replace("replicas = 2", "replicas = 1")
+    text = documented("deploying.md", "toml").replace("replicas = 2", "replicas = 1").replace("10s", "1s")
     file = Path(write(text))
     env = fleet.env | {
         "ACCOUNT_KEY": base64.b64encode((data / "account.key").read_bytes()).decode(),
@@ -289,5 +292,14 @@ def test_documented_ci_script_deploys_and_a_broken_release_prunes_nothing(fleet,
     file.with_name("web.py").write_text("import nope\n")
     failed = fleet.ww("apply", "--json", "--prune", write(text.partition("[function")[0]), code=1)
     assert b"rolled back" in failed.stderr
+    assert b"done in" not in failed.stderr
+    assert b"version 2 was rolled back" in fleet.ww("service", "ls", "web", code=0).stderr
     actions = {each["name"]: each["action"] for each in json.loads(failed.stdout)["parts"]}
     assert actions == {"mails": "unchanged", "mails/digest": "unchanged", "web": "update", "refund": "keep"}
+
+
+@pytest.mark.slow
+def test_rollback_command_names_the_version(cluster, write):
+    for program in ("web.py", "send.py"):
+        cluster.ww("apply", write(f"{EMPTY}[service.web]\nprogram = '{program}'\nreplicas = 0"), code=0)
+    assert b"of version 1" in cluster.ww("service", "rollback", "web", code=0).stderr

@@ -18,6 +18,7 @@ from wetware.work.core.health import CheckHistory, HealthCheck
 from wetware.work.core.replicas import Health, Replica, Service, obsolete_versions, records_after_exit
 from wetware.work.monitor.index import WorkIndex
 from wetware.work.monitor.problems import find_problems
+from wetware.work.services import CopyState, ServiceState, _last_output_suffix
 
 APP = """
 import asyncio, sys
@@ -148,6 +149,13 @@ def test_rollback_names_the_exception_and_not_the_lines_after_it():
     )
     _, service = records_after_exit(Service(version=2, before=1), Replica(version=2), "exited", said, 0, 0)
     assert service.trouble == "version 2 was rolled back: exited (ModuleNotFoundError: nope)"
+
+
+def test_repeated_traceback_is_reported_once():
+    traceback = 'Traceback (most recent call last):\n  File "a.py", line 1\nKeyError: 1\n'
+    replica = CopyState(0, "waiting", 1, "", "", 0, 1, "exited", f"starting\n{traceback * 9}")
+    state = ServiceState("web", 1, 1, "", (), (replica,))
+    assert _last_output_suffix(state) == f"\nstarting\n{traceback}".rstrip()
 
 
 def test_failed_and_superseded_updates_do_not_become_the_previous_version():

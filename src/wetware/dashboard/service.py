@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import asdict, replace
+from hashlib import sha256
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
@@ -51,13 +52,15 @@ def _describe_version(state: ServiceState, number: int, record: bytes) -> dict[s
     try:
         version = Version.read(record)
         program, check = str(version.name), _describe_check(version)
+        code = sha256(version.source or version.blob.encode(errors="replace")).hexdigest()[:12]
     except LocalError as error:
-        program, check = str(error), ""
+        program, check, code = str(error), "", ""
     replicas = [each.state for each in state.copies if each.version == number]
     return {
         "number": number,
         "role": {state.previous: "previous", state.version: "current"}.get(number, "replaced"),
         "program": program[:MAX_TEXT_LENGTH],
+        "code": code,
         "check": check[:MAX_TEXT_LENGTH],
         "replicas": len(replicas),
         "ready": replicas.count("ready"),

@@ -17,6 +17,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import re
 from collections.abc import Collection, Mapping
 from dataclasses import asdict, replace
 from functools import partial
@@ -493,7 +494,9 @@ def _check_replicas(replicas: int) -> None:
 
 
 def _last_output_suffix(state: ServiceState) -> str:
-    said = next((copy.said for copy in state.copies if copy.said), "").rstrip()
+    said = next((copy.said for copy in state.copies if copy.said), "")
+    # Each failed health check may have logged the same traceback.
+    said = "".join(dict.fromkeys(re.split(r"(?m)^(?=Traceback )", said))).rstrip()
     return f"\n{said}" if said else ""
 
 

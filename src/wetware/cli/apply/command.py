@@ -124,6 +124,7 @@ def apply(
                 with WaitIndicator() as waiting:
                     waiting.begin("waiting for the services; they start even if you stop waiting", after=1.0)
                     await deployment.wait_for_services()
+                    waiting.end(done=not any(each.error for each in deployment.changes.values()))
             await deployment.handle_leftovers(prune=prune, delete_jobs=delete_jobs, dry_run=dry_run)
             return list(deployment.changes.values())
 

@@ -171,6 +171,8 @@ class Deployment:
             else:
                 change = await self._plan_removal(part, delete_jobs=delete_jobs)
             self.changes[part] = change
+            users = [call.part.name for call, _ in self._calls if part in call.granted_parts()]
+            change.details += [f"warning: {name} still has a capability for it" for name in users]
             if change.action == "remove" and not dry_run:
                 await self._owners.begin_change(part, owner)
                 await self._remove(part, delete_jobs=delete_jobs)

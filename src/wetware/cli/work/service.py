@@ -23,6 +23,7 @@ from wetware.cli.options import (
     limit_options,
 )
 from wetware.cli.removal import Removal
+from wetware.cli.render import note
 from wetware.cli.results import AbbreviatedCell, Block, Result, SilentResult, Table, Text
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.serving import pop_serving_options, serving_options
@@ -325,7 +326,13 @@ def rollback(*, name: str, **options: Any) -> ServiceResult:
 
     This also cancels an update in progress. After a complete rollback, a second one undoes the first.
     """
-    return _change_and_wait(name, lambda _client, handle: handle.rollback(), options)
+
+    async def change(_client: ClusterClient, handle: Service) -> None:
+        previous = (await handle.state()).previous
+        await handle.rollback()
+        note(f"returning {name} to the program and options of version {previous}")
+
+    return _change_and_wait(name, change, options)
 
 
 @click.command(short_help="Change the number of replicas.", epilog="Example: ww service scale web 5")
@@ -349,7 +356,10 @@ def ls(*, name: str | None, **options: Any) -> Result:
     async def fetch(client: WorkMethods) -> Result:
         if name is None:
             return Services(await client.services())
-        return Services([await (await client.service(name)).state()], copies=True)
+        state = await (await client.service(name)).state()
+        if state.trouble:
+            note(f"{name} is at version {state.version}; {state.trouble}")
+        return Services([state], copies=True)
 
     return list_work(fetch, options, service=name)
 
