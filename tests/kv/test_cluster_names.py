@@ -200,7 +200,7 @@ async def test_background_writes_of_names_are_repeated_until_they_succeed(tmp_pa
         await nodes.stop("anna")
 
 
-async def test_full_store_restores_and_deletes_names_but_accepts_no_new_one(tmp_path, monkeypatch):
+async def test_full_embedded_store_restores_and_deletes_names_but_accepts_no_new_one(tmp_path, monkeypatch):
     monkeypatch.setattr(store_neighbours, "DISCOVERY_TIMEOUT_SECONDS", 0.2)
     nodes, key = Nodes(tmp_path), cluster_names.RECORD_PREFIX + "cluster/stamp"
     await nodes.start("anna")
