@@ -196,5 +196,6 @@ def test_removed_charge_is_noticed(child, name):
 @pytest.mark.slow
 def test_fuzzer_notices_a_removed_charge(child):
     process, port = child
-    rounds = ({**make_round(seed, port), "scripts": [], "without_charges": True} for seed in (1, 2, 4, 5))
+    # Each new host function changes what a seed generates, so the test takes the first seed that hoards.
+    rounds = ({**make_round(seed, port), "scripts": [], "without_charges": True} for seed in range(1, 60))
     assert any("was charged" in problem for each in rounds for problem in ask(process, each)["problems"])
