@@ -251,6 +251,8 @@ async def echo(reader, writer):
 
 async def main(scratch, options):
     problems = Problems()
+    if options.get("interpreted"):  # the first worker would wait until every program of the shell is compiled
+        patch("wetware.wasm.python.command_files.shell_commands", dict).start()
     server = await asyncio.start_server(echo, "127.0.0.1", 0)
     port = server.sockets[0].getsockname()[1]
     async with Node(
