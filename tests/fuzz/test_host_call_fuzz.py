@@ -1,5 +1,8 @@
 """Generated guests cannot crash their node, change another guest's memory, or outlast their deadline."""
 
+import subprocess
+import sys
+
 import pytest
 from fuzz_host_calls import CONFIGURATIONS, GUESTS, ROUNDS_PER_CHILD, configuration_of, run_rounds
 
@@ -22,6 +25,21 @@ def test_generated_guests_are_contained_in_every_other_configuration(configurati
     first = FIRST_SEEDS[configuration]
     assert configuration_of(first) == configuration
     check(range(first, first + len(GUESTS)), scripts=8)
+
+
+@pytest.mark.slow
+def test_worker_loads_the_subprocess_calls_for_a_plain_component():
+    """A spare worker can be older than the fork server's imports, and cannot import once it is confined."""
+    program = """
+import sys
+from unittest.mock import Mock, patch
+from wetware.wasm.isolation.recipes import ComponentRecipe, Engines
+with patch("wetware.wasm.engine.Engine.load_component"):
+    with patch("wetware.wasm.component.program.ComponentProgram"):
+        ComponentRecipe(Mock(), command=False).build_program(Engines(interpreted=False), None, 0, "")
+print("wetware.wasm.posix.python.calls" in sys.modules)
+"""
+    assert subprocess.check_output([sys.executable, "-c", program]) == b"True\n"
 
 
 @pytest.mark.nightly

@@ -179,6 +179,7 @@ class ComponentRecipe:
         from wetware.wasm.component.program import ComponentProgram
 
         engines.unload()
+        engines.commands()  # any component may import the calls for subprocesses
         engine, linkage = engines.component_engine_and_linkage(command=self.command)
         component = engine.load_component(code)
         return ComponentProgram(engine, linkage, BytecodeCache(), component, cid, size, self.info)
