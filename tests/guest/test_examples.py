@@ -70,7 +70,11 @@ def test_capability_delegation_example_runs():
     ]
 
 
-@pytest.mark.parametrize("schema", sorted(EXAMPLES.glob("**/*.capnp")), ids=lambda path: path.name)
+# `ww build` generates the bindings of the example collatz, so they are not committed.
+SCHEMAS = sorted(set(EXAMPLES.glob("**/*.capnp")) - set(EXAMPLES.glob("collatz/**/*.capnp")))
+
+
+@pytest.mark.parametrize("schema", SCHEMAS, ids=lambda path: path.name)
 def test_generated_example_module_matches_its_schema(schema):
     ((path, text),) = generate([schema]).items()
     assert path.read_text() == text
