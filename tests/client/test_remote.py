@@ -211,7 +211,7 @@ async def test_invalid_spawn_arguments_leave_no_process(there):
     with pytest.raises(LocalError, match="output"):
         await there.spawn(SLEEP, stdout="inherit")
     for spec, story in (
-        ({"args": "abc"}, "must be a list of strings"),
+        ({"args": "abc"}, "use a list of strings"),
         ({"env": ["A=1"]}, "mapping of names to values"),
         ({"dirs": "data"}, r"dirs=\[Dir\('data'"),
         ({"dirs": ["data"]}, r"dirs=\[Dir\('data'"),

@@ -45,15 +45,15 @@ async def test_string_is_rejected_as_a_host_directory(node):
 @pytest.mark.parametrize(
     ("spec", "says"),
     [
-        ({"args": "abc"}, "args must be a list of strings, not the single string 'abc'"),
-        ({"env": ["LANG=C"]}, "env must be a mapping of names to values"),
+        ({"args": "abc"}, "invalid args 'abc': use a list of strings"),
+        ({"env": ["LANG=C"]}, "use a mapping of names to strings"),
         ({"dirs": "data"}, r"use dirs=\[Dir\('data', '/data'\)\]"),
         ({"dirs": ["data"]}, r"use dirs=\[Dir\('data', '/data'\)\]"),
-        ({"dirs": 3}, "dirs must be a list of directories, not 3"),
+        ({"dirs": 3}, "invalid dirs 3"),
         ({"dirs": [Dir("/", "/data"), Dir("/tmp", "/data")]}, "two directories are mounted at /data"),
         ({"limits": "64MiB"}, "invalid limits '64MiB'"),
         ({"executor": "al"}, "invalid executor 'al'"),
-        ({"capabilities": ["http"]}, "must be a mapping of names to capabilities"),
+        ({"capabilities": ["http"]}, "use a mapping of names to capabilities"),
         ({"link": 3}, "3 is not a process of this node"),
     ],
 )

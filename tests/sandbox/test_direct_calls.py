@@ -105,7 +105,7 @@ results"""
 
 async def test_capability_name_that_is_not_a_string_is_rejected(node):
     for start in (partial(node.run, "1"), partial(node.spawn, b"")):
-        with pytest.raises(LocalError, match="invalid capability name 5: use a string"):
+        with pytest.raises(LocalError, match=r"invalid capabilities .5: .*names"):
             await start(capabilities={5: echo})
 
 

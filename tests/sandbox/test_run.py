@@ -209,7 +209,7 @@ async def test_run_ends_when_it_exceeds_its_deadline_or_its_output_limit(node):
 async def test_invalid_arguments_are_rejected(node):
     with pytest.raises(TypeError, match="unexpected keyword argument 'stdout'"):
         await node.run("1", stdout="null")
-    with pytest.raises(LocalError, match="stdin must be text or bytes"):
+    with pytest.raises(LocalError, match=r"invalid stdin .*use text or bytes"):
         await node.run("1", stdin=None)
     with pytest.raises(LocalError, match=r"files\['a'\] must be text or bytes, not int"):
         await node.run("1", files={"a": 1})

@@ -255,7 +255,7 @@ def test_invalid_templates_are_refused():
         ({**SHARED, "step_limits": {"cpu": 0}}, "limit of 0"),
         ({**SHARED, "packages": ["/etc"]}, "invalid requirement"),
         ({**SHARED, "installable": ["a b"]}, "invalid requirement"),
-        ({**SHARED, "idle": []}, "invalid duration"),
+        ({**SHARED, "idle": []}, "invalid idle"),
     ]:
         with pytest.raises(LocalError, match=reason):
             Template.parse(table)

@@ -25,9 +25,10 @@ COMMON = {
     "secret_headers": {"a.test": {"x-key": "key"}},
     "limits": {"memory": 1 << 26},
     "env": {"A": "b"},
+    "isolation": "process",
 }
 SOURCE = {"values": {"a": 1}, "files": {"a": b""}, "packages": ["a>=1"], "imports": ["json"]}
-PROCESS = {"secrets": {"KEY": "key"}, "isolation": "process"}
+PROCESS = {"secrets": {"KEY": "key"}}
 DOCUMENTED = {
     JobSpec: COMMON | SOURCE | PROCESS | {"stdin": "inherit"},
     FunctionSpec: COMMON | SOURCE,

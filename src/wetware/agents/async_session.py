@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Final, Self, TypedDict, TypeVar, Unpack
 from wetware.agents.answers import describe_failure, encodable, truncate_middle
 from wetware.agents.options import SessionSpec, describe_sandbox, limits_of_single_run, run_spec_of
 from wetware.agents.tools import Tools
-from wetware.base.keyword_arguments import check_names
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, LocalError
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
+from wetware.spawn.arguments import check_arguments
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -95,7 +95,7 @@ class AsyncSession:
         keep: str | None = None,
         **spec: Unpack[SessionSpec],
     ) -> None:
-        check_names(spec, SessionSpec, "a session")
+        check_arguments(spec, SessionSpec, "a session")
         self._spec = spec.copy()
         self._is_kept = keep is not None
         self._tools = Tools(reported_errors=spec.pop("reported_errors", ()))

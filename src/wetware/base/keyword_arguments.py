@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import math
 import sys
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, SupportsFloat
 
+from wetware.base.units import MAX_DURATION_SECONDS, parse_duration
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-__all__ = ["check_names", "positive_count"]
+__all__ = ["check_names", "positive_count", "to_seconds"]
 
 
 def check_names(
@@ -39,3 +40,21 @@ def positive_count(name: str, value: float) -> int:
     except TypeError:
         raise LocalError(f"{name} must be a number, not {value!r}") from None
     raise LocalError(f"{name} must be at least 1, not {value}")
+
+
+def to_seconds(name: str, given: object, minimum: float = 0, maximum: float = MAX_DURATION_SECONDS) -> float:
+    """Convert the argument `name` from a number, text or a `timedelta` to seconds. Raises `LocalError`."""
+    seconds = math.nan
+    try:
+        if isinstance(given, str):
+            seconds = parse_duration(given)
+        elif hasattr(given, "total_seconds"):
+            seconds = given.total_seconds()
+        elif given is not True and isinstance(given, (int, float, SupportsFloat)):  # True is not one second
+            seconds = float(given)
+    except (ValueError, TypeError, OverflowError) as error:
+        raise LocalError(f"invalid {name}: {error!s:.200}") from None
+    if not minimum <= seconds <= maximum:
+        end = {math.inf: "any length", MAX_DURATION_SECONDS: "100 years"}.get(maximum, f"{maximum:g} seconds")
+        raise LocalError(f"invalid {name} {given!r:.60}: use a duration from {minimum:g} seconds to {end}")
+    return seconds

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 
-__all__ = ["format_duration", "format_size", "parse_duration", "parse_size"]
+__all__ = ["MAX_DURATION_SECONDS", "format_duration", "format_size", "parse_duration", "parse_size"]
 
 _SIZE_PATTERN = re.compile(r"([0-9]+(?:\.[0-9]+)?)\s*([a-z]*)", re.IGNORECASE)
 _SIZE_UNITS = {"": 1, "b": 1, "byte": 1, "bytes": 1}
@@ -37,7 +37,7 @@ _DURATION_UNITS = {
     )
     for spelling in spellings.split()
 }
-_MAX_DURATION_SECONDS = 100 * 365 * 86400.0
+MAX_DURATION_SECONDS = 100 * 365 * 86400.0
 
 
 def parse_size(text: str) -> int:
@@ -78,7 +78,7 @@ def parse_duration(text: str) -> float:
         ):
             raise ValueError(f"{text!r} is not a duration; write it like 10s, 250ms or 1m30s")
         seconds = sum(number * _DURATION_UNITS[unit] for number, unit in parts)
-    if seconds > _MAX_DURATION_SECONDS:
+    if seconds > MAX_DURATION_SECONDS:
         raise ValueError(f"{text!r} is too long for a duration")
     return seconds
 

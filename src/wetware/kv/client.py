@@ -11,9 +11,10 @@ Keys are text of 1 to 1,024 bytes. Values are bytes; text is stored as UTF-8.
 from __future__ import annotations
 
 import contextlib
+import math
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.units import parse_duration
+from wetware.base.keyword_arguments import to_seconds
 from wetware.capnp.client import hook_of, release
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.core.transaction import Committed, CompactedError, Event, Item, Transaction
@@ -52,12 +53,7 @@ _held_locks: Final[dict[str, list[HeldLock]]] = {}
 
 def lease_seconds(duration: object) -> float:
     """Validate the duration of a lease, given in seconds or as text such as `"10s"`."""
-    try:
-        seconds = parse_duration(duration) if isinstance(duration, str) else duration
-    except ValueError:
-        seconds = None
-    if not isinstance(seconds, int | float):
-        raise LocalError(f"invalid lease duration {duration!r}: use seconds, or text such as '10s'")
+    seconds = to_seconds("lease duration", duration, -math.inf, math.inf)
     if not MIN_LEASE_SECONDS <= seconds <= MAX_LEASE_SECONDS:
         raise LimitError(
             f"invalid lease duration {seconds:g}: use {MIN_LEASE_SECONDS:g} to {MAX_LEASE_SECONDS:g} seconds",

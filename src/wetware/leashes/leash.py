@@ -25,6 +25,7 @@ import asyncio
 import contextlib
 import hashlib
 import inspect
+import math
 import time
 from collections.abc import Mapping
 from copy import copy
@@ -32,8 +33,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
 from wetware.base import plain_data
+from wetware.base.keyword_arguments import to_seconds
 from wetware.base.renamed import renamed_keywords
-from wetware.base.units import parse_duration
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
@@ -192,11 +193,7 @@ class Leash:
         self._membrane = LeashMembrane(self._check, others, self._interface)
         self._until: float | None = None
         if until is not None:
-            try:
-                seconds = parse_duration(until) if isinstance(until, str) else float(until)
-            except (ValueError, TypeError) as error:
-                raise LocalError(f"until: {error}") from None
-            self._until = time.monotonic() + seconds
+            self._until = time.monotonic() + to_seconds("until", until, -math.inf, math.inf)
         self.shown: LeashStatus | None = None
         self.by = ""
         self._client: Client | None = None

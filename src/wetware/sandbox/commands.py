@@ -11,13 +11,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import time
 from collections.abc import Sequence
 from functools import partial
 from signal import SIGKILL
 from typing import TYPE_CHECKING, Final, NamedTuple, Self, TypedDict, TypeVar, Unpack
 
-from wetware.base.keyword_arguments import check_names
+from wetware.base.keyword_arguments import check_names, to_seconds
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.process.reasons import Exited, Limit
@@ -25,7 +26,7 @@ from wetware.sandbox.connection import SandboxEndedError, encoded, os_error
 from wetware.sandbox.result import Result
 from wetware.sandbox.run import apply_output_limit, as_bytes
 from wetware.sandbox.running import STOP_GRACE_SECONDS, OutputForwarder
-from wetware.sandbox.step_limits import CpuWatch, duration_in_seconds, expire
+from wetware.sandbox.step_limits import CpuWatch, expire
 from wetware.spawn.waiting import timeout_excluding_approval_waits
 from wetware.wasm.sandbox_access import CHUNK_BYTES
 
@@ -214,7 +215,7 @@ class Commands:
         """
         check_names(given, CommandInput, "a command")
         stdin, timeout = as_bytes(given.get("stdin", b"")), given.get("timeout")
-        seconds = None if timeout is None else duration_in_seconds("timeout", timeout)
+        seconds = None if timeout is None else to_seconds("timeout", timeout, maximum=math.inf)
         began, has_ended = time.monotonic(), False
         async with self._connect() as connection:
             limits = self._step_limits()

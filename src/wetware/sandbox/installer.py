@@ -20,7 +20,7 @@ from collections import deque
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import LocalError, WetwareError
+from wetware.errors import WetwareError
 from wetware.wasm.python.data_package import package_name_of
 from wetware.wasm.python.index_wheels import check_requirements, fetch_index_wheels
 from wetware.wasm.python.wheels import NativeCodeError, is_library, merge, normalize_package_name
@@ -53,8 +53,6 @@ class Installer:
     """Serves one interpreter's requests for packages. Raises `LocalError` for an invalid `installable`."""
 
     def __init__(self, installable: Sequence[str]) -> None:
-        if isinstance(installable, str) or not all(isinstance(each, str) for each in installable):
-            raise LocalError(f'installable must be a list such as ["tabulate"], not {installable!r}')
         check_requirements(installable)
         self._installable = [(package_name_of(each), each) for each in installable]
         self._downloads = 0

@@ -20,6 +20,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import math
 import time
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -27,7 +28,7 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from wetware.base import snippet_request
-from wetware.base.keyword_arguments import check_names, positive_count
+from wetware.base.keyword_arguments import positive_count, to_seconds
 from wetware.base.renamed import renamed_keywords
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import Client
@@ -62,10 +63,10 @@ from wetware.sandbox.step_limits import (
     MIN_CPU_BETWEEN_STEPS,
     CpuWatch,
     checked_step_limits,
-    duration_in_seconds,
     expire,
 )
 from wetware.sandbox.tracing import trace_calls, traced_snippet
+from wetware.spawn.arguments import check_arguments
 from wetware.spawn.spec import capability_of
 from wetware.spawn.waiting import timeout_excluding_approval_waits
 from wetware.wasm.limits import Limits
@@ -82,6 +83,11 @@ if TYPE_CHECKING:
 
 __all__ = ["NEW_SESSION_ARGUMENTS", "Interpreter", "InterpreterSpec", "expiry_time"]
 
+SINGLE_RUN_ARGUMENTS: Final = {
+    "stdin": "each snippet has its own stdin, so pass it to `run`",
+    "on_output": "read the output from each result",
+    **dict.fromkeys(("shell", "cwd"), "use its `commands.run`"),
+}
 _CREATION_ONLY_ARGUMENTS: Final = ("packages", "imports")
 NEW_SESSION_ARGUMENTS: Final = ("values", "files", "packages", "imports", "env", "pool_processes")
 """The arguments that apply only to a new session. A forked or resumed session keeps the originals."""
@@ -91,7 +97,7 @@ INTERRUPT_GRACE_SECONDS: Final = 1.0
 
 def expiry_time(after: float | str | None) -> float:
     """Return the Unix time at which a session expires, or 0 for never. Raises `LocalError`."""
-    return 0.0 if after is None else time.time() + duration_in_seconds("expires", after)
+    return 0.0 if after is None else time.time() + to_seconds("expires", after, maximum=math.inf)
 
 
 def _snippet_request(source: str, name: str, inputs: dict[str, object]) -> bytes:
@@ -141,14 +147,10 @@ class Interpreter:
         *,
         renewed: bool = False,
     ) -> None:
-        check_names(spec, InterpreterSpec, "interpreter")
-        self._idle = duration_in_seconds("idle", idle)
-        if "stdin" in spec:
-            raise LocalError("each snippet has its own stdin: pass `stdin` to `run` instead")
-        if "on_output" in spec:
-            raise LocalError("an interpreter does not support on_output: read the output from each result")
-        if "shell" in spec or "cwd" in spec:
-            raise LocalError("`shell` and `cwd` apply to a single run: use the interpreter's `commands.run`")
+        check_arguments(spec, InterpreterSpec, "interpreter")
+        self._idle = to_seconds("idle", idle, maximum=math.inf)
+        for name in SINGLE_RUN_ARGUMENTS.keys() & spec.keys():
+            raise LocalError(f"an interpreter does not support {name}: {SINGLE_RUN_ARGUMENTS[name]}")
         self._node = node
         self._spec = spec
         options: dict[str, object] = {**spec}
@@ -374,7 +376,7 @@ class Interpreter:
             ClosedError: The interpreter has ended; the message says why.
             LocalError: An argument is invalid.
         """
-        seconds = self._step_seconds if timeout is None else duration_in_seconds("timeout", timeout)
+        seconds = self._step_seconds if timeout is None else to_seconds("timeout", timeout, maximum=math.inf)
         inputs: dict[str, object] = {}
         if (content := as_bytes(stdin)) or values or files or not isinstance(source, str):
             inputs = {

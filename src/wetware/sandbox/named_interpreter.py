@@ -56,6 +56,7 @@ class NamedInterpreter(Interpreter):
     ) -> None:
         super().__init__(node, idle, spec)
         self._name = name
+        expiry_time(expires)  # an error that waited for the first save would lose the session
         self._expires = expires
         self._full_spec = spec
         self._session_lock: SessionLock | None = None

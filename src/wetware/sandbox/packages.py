@@ -19,6 +19,7 @@ import asyncio
 import contextlib
 import json
 import logging
+from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -30,6 +31,7 @@ from wetware.base.private_directory import cache_root, private_directory
 from wetware.base.private_paths import scratch_folder
 from wetware.base.text import decode_text
 from wetware.errors import LimitError, LocalError
+from wetware.spawn.arguments import check_values
 from wetware.wasm.limits import Limits
 from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, create_archive, unbundle
@@ -93,17 +95,14 @@ async def program_with_packages(
         LocalError: A package does not exist, or has native code that cannot be linked.
         BrokenError: The package index is unreachable.
     """
-    if isinstance(packages, str | Path):
-        raise LocalError(f'packages must be a list, such as ["{packages}"]')
-    given = list(packages)
+    given = list(packages) if isinstance(packages, Iterator) else packages or ()
+    check_values({"packages": given})
     requirements = sorted({each for each in given if isinstance(each, str)})
     links = sorted({each for each in given if isinstance(each, Path)})
-    if len(requirements) + len(links) < len(set(given)):
-        raise LocalError("each entry of packages must be a requirement string, or a Path to wheels")
     for requirement in requirements:
         if not is_index_requirement(requirement):  # pip would treat other strings as options, files or URLs
             raise LocalError(f'invalid requirement {requirement[:80]!r}: name a package, such as "jinja2>=3"')
-    modules = encode_imports_file(imports)
+    modules = encode_imports_file(imports or ())
     key = *requirements, modules
     of_account = getattr(node, "package_program", None)
     known = None if links or of_account else _program_paths.get(key)

@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypedDict, Unpa
 
 from wetware.base import snippet_request
 from wetware.base.data_file_names import DATA_FILE_PREFIX
-from wetware.base.keyword_arguments import check_names
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
@@ -38,7 +37,7 @@ from wetware.sandbox.running import ActiveRun
 from wetware.sandbox.source_text import reject_file_name
 from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
-from wetware.spawn.arguments import check_capability_names
+from wetware.spawn.arguments import check_arguments
 from wetware.spawn.host_objects import as_capability
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.compression import mentions_compression, with_compression
@@ -150,7 +149,7 @@ async def run_observed(
     on_start: Callable[[ActiveRun], None] | None,
 ) -> Result:
     """Like `run`, but pass the started process to `on_start`, so that the caller can read its output."""
-    check_names(spec, RunSpec, "run")
+    check_arguments(spec, RunSpec, "run")
     options: dict[str, Any] = {**spec}
     with traced_run(node, options) as traced:
         result = await _run(node, source, options, on_start)
@@ -398,7 +397,6 @@ def export_capabilities(given: Mapping[str, object] | None) -> tuple[list[str], 
     Return the names of the Python functions and objects, which become variables in the snippet, and a mapping
     of all capabilities by name.
     """
-    check_capability_names(given or ())
     names: list[str] = []
     capabilities: dict[str, Client | Server] = {}
     for name, what in (given or {}).items():

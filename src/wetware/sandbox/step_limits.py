@@ -12,7 +12,6 @@ import os
 from dataclasses import fields
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.units import parse_duration
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Limit
 from wetware.wasm.limits import DEFAULT_LIMITS, Limits
@@ -20,7 +19,7 @@ from wetware.wasm.limits import DEFAULT_LIMITS, Limits
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
-__all__ = ["MIN_CPU_BETWEEN_STEPS", "CpuWatch", "checked_step_limits", "duration_in_seconds", "expire"]
+__all__ = ["MIN_CPU_BETWEEN_STEPS", "CpuWatch", "checked_step_limits", "expire"]
 
 MIN_CPU_BETWEEN_STEPS: Final = 1.0
 """The seconds of CPU time that an interpreter may always use after a reply, for example to free memory."""
@@ -37,17 +36,6 @@ def checked_step_limits(given: Limits | Mapping[str, object] | None) -> Limits:
         if name not in _STEP_LIMITS and getattr(limits, name) != getattr(DEFAULT_LIMITS, name):
             raise LocalError(f"step_limits takes only {', '.join(_STEP_LIMITS)}: pass {name} in `limits`")
     return limits
-
-
-def duration_in_seconds(name: str, given: float | str) -> float:
-    """Convert the duration argument `name` to seconds. Raises `LocalError` if it is invalid."""
-    try:
-        seconds = parse_duration(given) if isinstance(given, str) else float(given)
-    except (ValueError, TypeError, OverflowError) as error:
-        raise LocalError(f"{name}: {error}") from None
-    if not seconds >= 0:  # also refuses NaN
-        raise LocalError(f"{name}: {given!r} is not a duration; use 0 or more seconds")
-    return seconds
 
 
 async def expire(limit: asyncio.Timeout, _why: Limit) -> None:

@@ -1,21 +1,24 @@
-"""Validates the arguments of every `spawn` before they are used.
+"""The table of options, and the check that every way of starting a process applies to them.
 
+The table says which values an option has. A `TypedDict` says which options a method or a kind of work takes.
 Many mistakes would otherwise pass silently: for example, a string is also a sequence of strings.
+
+Tests: `tests/spawn/test_options.py`, which also generates `docs/options.md`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar
 
 from wetware.base.keyword_arguments import check_names
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
 
-__all__ = ["check_arguments", "check_capability_names", "find_duplicate_mount"]
+__all__ = ["OPTIONS", "check_arguments", "check_values", "find_duplicate_mount", "is_text"]
 
 
 class _GrantedDirectory(Protocol):
@@ -38,77 +41,151 @@ def find_duplicate_mount(directories: Iterable[G]) -> tuple[G, G] | None:
     return None
 
 
-def _check_args(given: Any) -> None:
-    if isinstance(given, str):
-        raise LocalError(f"args must be a list of strings, not the single string {given!r}")
+class Option(NamedTuple):
+    """The values of an option, in words and as a test. The test may raise a more precise `LocalError`."""
+
+    expected: str
+    is_valid: Callable[[object], bool]
 
 
-def _check_env(given: Any) -> None:
-    if not isinstance(given, Mapping):
-        raise LocalError(f"env must be a mapping of names to values, not {given!r}")
+def is_text(given: object) -> bool:
+    """Return whether a value is a string that WASI can pass: valid Unicode without NUL."""
+    if not isinstance(given, str) or "\0" in given:
+        return False
+    return given.isascii() or given.encode(errors="replace").decode() == given
 
 
-def _check_dirs(given: Any) -> None:
-    if isinstance(given, Mapping):
-        return
+def _is_list(given: object, kinds: tuple[type, ...] = (str,)) -> bool:
+    if isinstance(given, (str, bytes)) or not isinstance(given, Iterable):
+        return not given
+    # Looking at the entries of an iterator would use them up.
+    return not isinstance(given, Collection) or all(isinstance(each, kinds) for each in given)
+
+
+def _is_named(given: object) -> bool:
+    return all(isinstance(key, str) for key in given) if isinstance(given, (dict, Mapping)) else not given
+
+
+def _is_object(given: object) -> bool:
+    """Return whether a value is None or may belong to a class of a higher layer, which checks the rest."""
+    return not isinstance(given, (str, bytes, int, float, list, tuple, set, dict))
+
+
+def _is_env(given: object) -> bool:
+    if not isinstance(given, (dict, Mapping)):
+        return not given
+    for name, value in given.items():
+        if not is_text(name) or not name or "=" in name:
+            raise LocalError(f"invalid name {name!r:.60} in env: use non-empty text without '=' or NUL")
+        if not is_text(value):  # the message leaves out the value, which may be a secret
+            raise LocalError(
+                f"invalid env[{name!r:.60}] of type {type(value).__name__}: use a Unicode string without NUL"
+            )
+    return True
+
+
+def _is_dirs(given: object) -> bool:
+    if isinstance(given, Mapping) or not given:
+        return True
     if isinstance(given, str | Path):
         given = (given,)
     if not isinstance(given, Collection):
-        raise LocalError(f"dirs must be a list of directories, not {given!r}")
+        return False
     for directory in given:
         if isinstance(directory, str | Path):
             raise LocalError(f"a directory needs a mount point: use dirs=[Dir({str(directory)!r}, '/data')]")
+        if not hasattr(directory, "guest"):
+            return False
     if (pair := find_duplicate_mount(given)) is not None:
         raise LocalError(f"two directories are mounted at {pair[0].guest}; give each its own path")
+    return True
 
 
-def _check_limits(given: Any) -> None:
-    if isinstance(given, str | int | float):
-        raise LocalError(f"invalid limits {given!r}; pass a Limits object, such as Limits(memory='64MiB')")
+def _object_or(expected: str, *kinds: type) -> Option:
+    return Option(expected, lambda given: isinstance(given, kinds) or _is_object(given))
 
 
-def _check_executor(given: Any) -> None:
-    if given not in (False, True, "cluster", "all"):
-        raise LocalError(f"invalid executor {given!r}; choose True, 'cluster' or 'all'")
+_FLAG: Final = Option("true or false", (False, True, None).__contains__)
+_TEXT: Final = Option("a Unicode string without NUL", lambda given: given is None or is_text(given))
+_STRINGS: Final = Option("a list of strings", _is_list)
+_CALLBACK: Final = Option("a function", lambda given: given is None or callable(given))
+_LIMITS: Final = _object_or("`Limits` or a mapping, such as {'cpu': '1s'}", dict)
+_HOSTS: Final = Option(
+    "a host, a list of hosts, or a capability",
+    lambda given: isinstance(given, str) or (_is_list if isinstance(given, Iterable) else _is_object)(given),
+)
+_OUTPUT: Final = Option(
+    "'capture', 'pipe', 'inherit', 'null' or a `Path`",
+    lambda given: given in ("pipe", "capture", "inherit", "null") or isinstance(given, Path),
+)
 
-
-def _check_capabilities(given: Any) -> None:
-    if not isinstance(given, Mapping):
-        raise LocalError(f"capabilities must be a mapping of names to capabilities, not {given!r}")
-    check_capability_names(given)
-
-
-def check_capability_names(names: Iterable[object]) -> None:
-    """Raise `LocalError` unless all keys of a `capabilities` argument are strings."""
-    for name in names:
-        if not isinstance(name, str):
-            raise LocalError(
-                f"invalid capability name {name!r}: use a string, as in capabilities={{'search': search}}"
-            )
-
-
-_CHECK_BY_ARGUMENT: Final[Mapping[str, Callable[[Any], None]]] = {
-    "args": _check_args,
-    "env": _check_env,
-    "dirs": _check_dirs,
-    "limits": _check_limits,
-    "executor": _check_executor,
-    "capabilities": _check_capabilities,
+OPTIONS: Final[Mapping[str, Option]] = {
+    "args": _STRINGS,
+    "name": _TEXT,
+    "env": Option("a mapping of names to strings", _is_env),
+    "stdin": Option("text or bytes", lambda given: isinstance(given, (bytes, str, bytearray, memoryview))),
+    "stdout": _OUTPUT,
+    "stderr": _OUTPUT,
+    "on_output": _CALLBACK,
+    "values": Option("a mapping of names to plain data", _is_named),
+    "files": Option("a mapping of names to text or bytes", _is_named),
+    "packages": Option("a list of requirements", lambda given: _is_list(given, (str, Path))),
+    "imports": _STRINGS,
+    "installable": _STRINGS,
+    "shell": _FLAG,
+    "cwd": _TEXT,
+    "pool_processes": Option(
+        "a number of processes, or 0 for threads",
+        lambda given: given is None or (type(given) is int and given >= 0),
+    ),
+    "limits": _LIMITS,
+    "step_limits": _LIMITS,
+    "isolation": Option("'shared' or 'process'", ("shared", "process").__contains__),
+    "dirs": Option("a mapping of guest paths to directories, or a list of `Dir`", _is_dirs),
+    "capabilities": Option("a mapping of names to capabilities", _is_named),
+    "call_timeout": _object_or("a duration, or None for no limit", str, int, float),
+    "http": _HOSTS,
+    "tcp": _HOSTS,
+    "network": _FLAG,
+    "secrets": Option("a mapping of the form {VARIABLE: NAME}", _is_named),
+    "secret_headers": Option(
+        "a mapping of the form {HOST: {HEADER: NAME}}",
+        lambda given: (
+            all(map(_is_named, (given, *given.values()))) if isinstance(given, Mapping) else not given
+        ),
+    ),
+    "serve": _object_or("'HOST:PORT' or a `Serve`", str),
+    "executor": Option("True, 'cluster' or 'all'", (False, True, "cluster", "all", None).__contains__),
+    "cap_store": _object_or("True or a capability store", bool),
+    "view": _FLAG,
+    "parent": _object_or("a process", int),
+    "link": _object_or("a process, or True in a guest", int),
+    "detached": _FLAG,
+    "numbered": _FLAG,
+    "cid": _object_or("the bytes of a CID", bytes),
+    "channel": Option(
+        "'auto', 'listener', 'stream' or 'none'", ("auto", "listener", "stream", "none").__contains__
+    ),
+    "raw": _FLAG,
+    "trace": _CALLBACK,
+    "usage": _object_or("a `Usage`"),
+    "reported_errors": Option("a list of exception classes", lambda given: _is_list(given, (type,))),
 }
 
 
-def check_arguments(spec: Mapping[str, Any], declared: type) -> None:
-    """Validate the names and values of the keyword arguments of a `spawn` call.
+def check_values(spec: Mapping[str, object]) -> None:
+    """Raise `LocalError` if one of these options has an invalid value."""
+    for name, given in spec.items():
+        if not OPTIONS[name].is_valid(given):
+            raise LocalError(f"invalid {name} {given!r:.60}: use {OPTIONS[name].expected}")
 
-    Args:
-        spec: the arguments.
-        declared: the `TypedDict` that lists them.
+
+def check_arguments(spec: Mapping[str, object], declared: type, function: str = "spawn") -> None:
+    """Check the options of a call of `function`, which takes those in the `TypedDict` `declared`.
 
     Raises:
-        TypeError: an argument is not listed.
-        LocalError: an argument has an invalid value.
+        TypeError: an option is not declared.
+        LocalError: an option has an invalid value.
     """
-    check_names(spec, declared)
-    for name, given in spec.items():
-        if given is not None and (check := _CHECK_BY_ARGUMENT.get(name)) is not None:
-            check(given)
+    check_names(spec, declared, function)
+    check_values(spec)

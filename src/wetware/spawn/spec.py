@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict
 
-from wetware.errors import LocalError
+from wetware.spawn.arguments import check_values
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -75,8 +75,7 @@ def is_isolated(isolation: str) -> bool:
 
     Raises `LocalError` if the value is invalid.
     """
-    if isolation not in ("shared", "process"):
-        raise LocalError(f"invalid isolation {isolation!r}; choose 'shared' or 'process'")
+    check_values({"isolation": isolation})
     return isolation == "process"
 
 

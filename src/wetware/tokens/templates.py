@@ -5,19 +5,21 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, cast
 
+from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import LocalError
 from wetware.sandbox.step_limits import checked_step_limits
+from wetware.spawn.arguments import check_values
 from wetware.wasm.python.data_package import package_name_of, resolve_to_installed_wheels
 from wetware.wasm.python.index_wheels import check_requirements
 from wetware.work.job_types import JobSpec
-from wetware.work.stored_spec import check_stored_values, duration_to_seconds, stored_spec
+from wetware.work.stored_spec import stored_spec
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
     from wetware.cluster.core.policy import Policy
 
-__all__ = ["BUILT_IN_TEMPLATE", "DEFAULT_TEMPLATE", "E2B_TEMPLATES", "Template"]
+__all__ = ["BUILT_IN_TEMPLATE", "DEFAULT_TEMPLATE", "E2B_TEMPLATES", "TEMPLATE_KEYS", "Template"]
 
 DEFAULT_TEMPLATE: Final = "default"
 BUILT_IN_TEMPLATE: Final[Mapping[str, object]] = {"accounts": "all"}
@@ -33,7 +35,7 @@ _JOB_KEYS: Final = (
     *("packages", "imports", "env", "limits", "isolation"),
     *("network", "dirs", "capabilities", "secrets", "secret_headers"),
 )
-_KEYS: Final = ("accounts", *_JOB_KEYS, "step_limits", "installable", "idle")
+TEMPLATE_KEYS: Final = ("accounts", *_JOB_KEYS, "step_limits", "installable", "idle")
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,19 +58,19 @@ class Template:
     def parse(cls, given: Mapping[str, object]) -> Template:
         """Validate the table that an operator has written. Raises `LocalError`."""
         for key in given:
-            if key not in _KEYS:
-                raise LocalError(f"a template has no key {key!r:.60}: valid keys are {', '.join(_KEYS)}")
+            if key not in TEMPLATE_KEYS:
+                raise LocalError(
+                    f"a template has no key {key!r:.60}: valid keys are {', '.join(TEMPLATE_KEYS)}"
+                )
         if "accounts" not in given:
             raise LocalError('a template must say who may use it: set `accounts` to "all" or a list')
         accounts = None if given["accounts"] == "all" else frozenset(_strings(given, "accounts"))
-        if not isinstance(given.get("network", False), bool):  # a list of hosts would grant all of them
-            raise LocalError("`network` must be true or false: the nodes' options choose the hosts")
         common = {key: given[key] for key in _JOB_KEYS if key in given}
         spec: dict[str, object] = stored_spec({"isolation": "process", **common}, JobSpec, "template")
-        check_stored_values(spec)
         for key in given.keys() & {"packages", "installable"}:
             check_requirements(_strings(given, key))
 
+        check_values({"step_limits": given.get("step_limits")})
         step = checked_step_limits(cast("Mapping[str, object] | None", given.get("step_limits")))
         if 0 in (step.deadline, step.cpu, step.output):
             raise LocalError("invalid step limit of 0: use a positive value")
@@ -81,7 +83,7 @@ class Template:
         if "installable" in given:
             sandbox["installable"] = _strings(given, "installable")
         if "idle" in given:
-            sandbox["idle"] = duration_to_seconds(cast("float | str", given["idle"]))
+            sandbox["idle"] = to_seconds("idle", given["idle"])
         return cls(accounts, sandbox, {**spec, "limits": limits | lower})
 
     def with_extras(self, packages: Collection[str]) -> Template:

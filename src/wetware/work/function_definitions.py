@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import LimitError, LocalError
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES
 from wetware.sandbox.function_source import last_function_name, source_of
@@ -22,14 +22,13 @@ from wetware.work.core.functions import (
     FunctionDefinition,
 )
 from wetware.work.core.records import needs_newer_node
-from wetware.work.stored_spec import CommonWorkSpec, duration_to_seconds, stored_spec
+from wetware.work.stored_spec import SourceWorkSpec, stored_spec
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping
     from datetime import timedelta
 
     from wetware.kv.client import Store
-    from wetware.wasm.limits import Limits
 
 __all__ = [
     "MAX_NAME_LENGTH",
@@ -46,24 +45,8 @@ _NEEDS_NEW_RUNTIME_PATTERN: Final = re.compile(r"\b(approve|timedelta)\b")
 MAX_NAME_LENGTH: Final = 100
 
 
-class FunctionSpec(CommonWorkSpec, total=False):
-    """The inputs, permissions and limits of a durable function.
-
-    Attributes:
-        values: global variables, by name.
-        files: in-memory files, by name.
-        packages: the packages that it may import.
-        imports: modules to import in advance.
-        limits: the limits of its process, which lasts for one turn. So `deadline` and `cpu` are per turn.
-        env: the complete environment.
-    """
-
-    values: Mapping[str, object]
-    files: Mapping[str, bytes | str]
-    packages: Sequence[str]
-    imports: Sequence[str]
-    limits: Limits | Mapping[str, Any]
-    env: Mapping[str, str]
+class FunctionSpec(SourceWorkSpec, total=False):
+    """The inputs, permissions and limits of a durable function: those of `SourceWorkSpec`."""
 
 
 def build_definition(
@@ -94,10 +77,14 @@ def build_definition(
     # The capabilities come last, so that the same start has the same bytes in all versions.
     if objects := stored.pop("capabilities", None):
         stored["capabilities"] = objects
-    timeout = 0.0 if execution_timeout is None else duration_to_seconds(execution_timeout)
+    timeout = 0.0 if execution_timeout is None else to_seconds("execution_timeout", execution_timeout)
     if execution_timeout is not None and not timeout:
         raise LocalError("invalid execution_timeout of 0: use a positive duration, or leave it out")
-    given = FunctionDefinition(source, called, [], stored, timeout, "continue_as_new" in source)
+    if stored.get("isolation") == "shared":  # older nodes refuse the key, whatever its value
+        del stored["isolation"]
+    given = FunctionDefinition(
+        source, called, [], stored, timeout, "continue_as_new" in source, after_format_6="isolation" in stored
+    )
     return given, Origin(
         called, code=given.code_version, file=str(filename)[-MAX_TEXT_LENGTH:], offset=offset
     )
@@ -119,9 +106,9 @@ def encode_definition(given: FunctionDefinition) -> bytes:
 
 def new_execution(given: FunctionDefinition, now: float) -> Function:
     """Return the record of a function that has not run yet, hidden from the nodes that would fail it."""
-    task = Function(started=now, named=needs_newer_node(given.spec))
-    if given.timeout or given.continues:
-        timeout = duration_to_seconds(given.timeout)
+    task = Function(started=now, named=needs_newer_node(given.spec), after_format_6=given.after_format_6)
+    if given.timeout or given.continues or given.after_format_6:
+        timeout = to_seconds("execution_timeout", given.timeout)
         return replace(task, runtime=RUNTIME_VERSION, unique=True, expires=timeout and now + timeout)
     if "grants" in given.spec or _NEEDS_NEW_RUNTIME_PATTERN.search(given.source):
         return replace(task, runtime=RUNTIME_OF_FORMAT_5, unique=True)

@@ -6,7 +6,6 @@ in its spec, and `node/grants.py` makes new capabilities from them at each start
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 from wetware.errors import LocalError
@@ -18,8 +17,6 @@ __all__ = ["split_grants"]
 def split_grants(spec: dict[str, Any]) -> None:
     """Move the storable capabilities from `spec["capabilities"]` to `spec["grants"]`. Raises `LocalError`."""
     given = spec.get("capabilities") or {}
-    if not isinstance(given, Mapping) or not all(isinstance(variable, str) for variable in given):
-        raise LocalError("`capabilities` must be a mapping from variable names to capabilities")
     grants = {
         variable: grant for variable, held in given.items() if (grant := _describe_capability(variable, held))
     }

@@ -18,6 +18,7 @@ from wetware.errors import LimitError, LocalError
 from wetware.sandbox.function_source import ITEM_VARIABLE, source_with_call
 from wetware.sandbox.run import files_as_bytes
 from wetware.sandbox.source_text import reject_file_name
+from wetware.spawn.arguments import check_values
 from wetware.wasm.python.bundle import MAX_FILES, BundleError, check_name
 from wetware.wasm.python.path_conflicts import check_paths_form_tree
 
@@ -112,21 +113,18 @@ def validate_groups(items: Mapping[str, object], group: str | Mapping[str, str] 
     return groups
 
 
-def validate_files(files: object) -> dict[str, bytes]:
+def validate_files(files: Mapping[str, object]) -> dict[str, bytes]:
     """Return the files of a job as bytes by name."""
-    if not isinstance(files, Mapping) or not all(isinstance(name, str) for name in files):
-        raise LocalError("invalid files: use a mapping of file names to text or bytes")
-    for name, content in files.items():
+    check_values({"files": files})
+    for name in files or ():
         try:
             check_name(name)
         except BundleError:
             raise LocalError(
                 f"invalid file name {name[:80]!r}: use a short, safe relative path such as 'in/data.csv'"
             ) from None
-        if not isinstance(content, str | bytes | bytearray | memoryview):
-            raise LocalError(f"the file {name!r} is a {type(content).__name__}: use text or bytes")
     try:
-        check_paths_form_tree(((name, False) for name in files), MAX_FILES)
+        check_paths_form_tree(((name, False) for name in files or ()), MAX_FILES)
     except ValueError as error:
         raise LocalError(f"invalid files: {error}; rename or remove some") from None
     found = files_as_bytes(files)

@@ -3,47 +3,32 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from wetware.sandbox.result import Result
-from wetware.work.stored_spec import CommonWorkSpec
+from wetware.work.stored_spec import SourceWorkSpec
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Mapping
 
     from wetware.process.reasons import ExitReason
-    from wetware.wasm.limits import Limits
     from wetware.work.core.waiting import WaitingReason
 
 __all__ = ["Attempt", "JobResult", "JobSpec", "JobState"]
 
 
-class JobSpec(CommonWorkSpec, total=False):
-    """The inputs, rights and limits of each job.
+class JobSpec(SourceWorkSpec, total=False):
+    """The inputs, rights and limits of each job: those of `SourceWorkSpec`, and the following.
 
     These are the arguments of `run` that can be stored and used after the caller has disconnected.
 
     Attributes:
         stdin: the content of standard input.
-        values: global variables for Python source, by name.
-        files: in-memory files for Python source, by name.
-        packages: the packages that the source may import.
-        imports: modules to import in advance.
-        limits: the limits of each job.
-        env: the complete environment.
         secrets: further environment variables, each with the name of the secret that provides its value.
-        isolation: "process" to run each job in its own operating-system process.
     """
 
     stdin: str | bytes
-    values: Mapping[str, object]
-    files: Mapping[str, bytes | str]
-    packages: Sequence[str]
-    imports: Sequence[str]
-    limits: Limits | Mapping[str, Any]
-    env: Mapping[str, str]
     secrets: Mapping[str, str]
-    isolation: Literal["shared", "process"]
 
 
 class Attempt(NamedTuple):

@@ -27,6 +27,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Unpack
 
 from wetware.base import plain_data
+from wetware.base.keyword_arguments import to_seconds
 from wetware.base.renamed import renamed_keywords
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.kv.client import Store
@@ -82,7 +83,7 @@ from wetware.work.job_records import (
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
 from wetware.work.pausable_queue import PausableQueue, is_paused
 from wetware.work.results import pack
-from wetware.work.stored_spec import duration_to_seconds, stored_spec
+from wetware.work.stored_spec import stored_spec
 from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
@@ -199,11 +200,11 @@ class Jobs(PausableQueue, JobOutputs):
             max_attempts,
             concurrency or 0,
             0.0 if rate is None else parse_rate(rate),
-            0.0 if keep is None else duration_to_seconds(keep),
+            0.0 if keep is None else to_seconds("keep", keep),
             named=needs_newer_node(stored, "capabilities"),
             grants="grants" in stored,
-            backoff=None if backoff is None else duration_to_seconds(backoff),
-            max_backoff=None if max_backoff is None else duration_to_seconds(max_backoff),
+            backoff=None if backoff is None else to_seconds("backoff", backoff),
+            max_backoff=None if max_backoff is None else to_seconds("max_backoff", max_backoff),
             job_api=mentions_job_api(source, *files.values()),
             group_at_once=group_concurrency or 0,
             group_rate=0.0 if group_rate is None else parse_rate(group_rate),
@@ -275,7 +276,7 @@ class Jobs(PausableQueue, JobOutputs):
         items = validate_job_items(self.name, jobs)
         groups = validate_groups(items, group)
         check_integer("priority", priority)
-        due = time.time() + seconds if (seconds := duration_to_seconds(delay)) else 0.0
+        due = time.time() + seconds if (seconds := to_seconds("delay", delay)) else 0.0
         check_types(Mapping, files=files or {})
         if (files or {}).keys() - items.keys():
             raise LocalError(
@@ -502,7 +503,7 @@ class Jobs(PausableQueue, JobOutputs):
             check_group(group)
         zone_name: Any = getattr(zone, "key", zone)
         check_types(str, cron=cron, zone=zone_name)
-        seconds = 0.0 if every is None else duration_to_seconds(every)
+        seconds = 0.0 if every is None else to_seconds("every", every)
         wanted = Timetable(
             every=seconds,
             cron=normalize_cron_expression(cron),

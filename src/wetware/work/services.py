@@ -29,7 +29,7 @@ from wetware.base.text import strip_bom
 from wetware.errors import LocalError, RemoteError
 from wetware.kv.client import Store
 from wetware.pool.core.placement import Condition
-from wetware.serving.settings import Serve
+from wetware.spawn.arguments import is_text
 from wetware.spawn.host_objects import exported
 from wetware.work.access import list_queues_and_services
 from wetware.work.answers import delete_keys_with_prefix
@@ -66,7 +66,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 
     from wetware.capnp.runtime import Server
-    from wetware.wasm.limits import Limits
+    from wetware.serving.settings import Serve
     from wetware.work.access import Access
 
 __all__ = ["CopyState", "Service", "ServiceOptions", "ServiceSpec", "ServiceState", "services"]
@@ -89,27 +89,21 @@ _log: Final = logging.getLogger("wetware.jobs")
 
 
 class ServiceSpec(CommonWorkSpec, total=False):
-    """The inputs, rights and limits of each replica.
+    """The inputs, rights and limits of each replica: those of `CommonWorkSpec`, and the following.
 
     These are the arguments of `spawn` that can be stored and used after the caller has disconnected.
 
     Attributes:
         args: the arguments after the program's name.
-        env: the complete environment, apart from `WW_SERVICE`, `WW_COPY` and `WW_FENCE`.
         secrets: further environment variables, each with the name of the secret that provides its value.
-        limits: the limits of each replica.
         serve: the address, `HOST:PORT`, at which each replica serves HTTP on its node; or a `Serve`.
-        isolation: "process" to run each replica in its own operating-system process.
         executor: True lets each replica spawn children on its node, and "cluster" on any node.
     """
 
     executor: bool | Literal["cluster"]
     args: Sequence[str]
-    env: Mapping[str, str]
     secrets: Mapping[str, str]
-    limits: Limits | Mapping[str, Any]
     serve: str | Serve
-    isolation: Literal["shared", "process"]
 
 
 class ServiceOptions(ServiceSpec, total=False):
@@ -428,14 +422,8 @@ class Service:
 
         if max_surge is not None and (type(max_surge) is not int or max_surge not in (0, 1)):
             raise LocalError(f"invalid max_surge {max_surge!r}: use 0 or 1")
-        lists: dict[str, Any] = {"where": where, "args": spec.get("args") or ()}
-        for label, texts in lists.items():
-            if (
-                not isinstance(texts, Collection)
-                or isinstance(texts, str)
-                or not all(isinstance(t, str) for t in texts)
-            ):
-                raise LocalError(f"`{label}` must be a list of strings, not {texts!r}")
+        if not isinstance(where, Collection) or isinstance(where, str) or not all(map(is_text, where)):
+            raise LocalError(f"`where` must be a list of strings, not {where!r}")
         for each in where:
             Condition.parse(each)
         check, drain = HealthCheck.parse(spec), drain_seconds(spec.get("drain"))
@@ -445,14 +433,6 @@ class Service:
             )
         for_spawn = {key: value for key, value in spec.items() if key not in (*HEALTH_OPTIONS, "drain")}
         stored = stored_spec(for_spawn, ServiceOptions, "run")
-        if (serve := stored.get("serve")) is not None:
-            serve = serve if isinstance(serve, Serve) else Serve(str(serve))
-            if serve.key:
-                raise LocalError(
-                    "a service cannot take a TLS key, which would be stored unencrypted: serve plain HTTP "
-                    "behind a proxy that terminates TLS"
-                )
-            stored["serve"] = asdict(serve)
         source = await program_bytes(await _bundle_script_packages(program) if fetch else program)
         if refusal := await self._access.refusal_reason(stored):
             _log.warning("the service %r has to wait or run elsewhere: %s", self.name, refusal)

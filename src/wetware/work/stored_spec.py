@@ -2,33 +2,30 @@
 
 from __future__ import annotations
 
-import datetime as dt
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict
-from typing import Any, Final, TypedDict
+from typing import Any, Final, Literal, TypedDict
 
-from wetware.base.keyword_arguments import check_names
+from wetware.base.keyword_arguments import check_names, to_seconds
 from wetware.base.renamed import rename_former_keys
-from wetware.base.units import parse_duration
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.serving.settings import Serve
+from wetware.spawn.arguments import OPTIONS, check_values
 from wetware.wasm.limits import Limits
 from wetware.work.grant_spec import split_grants
 from wetware.work.node.secret_store import check_name
 
 __all__ = [
     "CommonWorkSpec",
+    "SourceWorkSpec",
     "check_stored_values",
-    "duration_to_seconds",
     "read_stored_spec",
     "referenced_blobs",
     "stored_spec",
 ]
 
-MAX_DURATION_SECONDS: Final = 100 * 365 * 86400.0
-"""The maximum duration, the same as for durations given as text. Listings cannot show much later dates."""
 _FORMER_NAMES: Final = {"patience": "call_timeout"}
 
 
@@ -37,7 +34,12 @@ class CommonWorkSpec(TypedDict, total=False):
 
     Resources are given by name, and the node resolves the names each time it starts the program.
 
+    This class and its subclasses are a security boundary: a node accepts no other stored argument.
+
     Attributes:
+        env: the complete environment, apart from the `WW_` variables that describe the job or the replica.
+        limits: the limits of each job, each replica, or each turn of a function.
+        isolation: "process" to run each of them in its own operating-system process.
         dirs: directories by their paths in the program: the name of a volume, or the CID of a blob.
         network: whether to pass on the HTTP and TCP access that the node grants to this account.
         capabilities: the functions and objects that the program may call, by variable. Each is a name in the
@@ -48,12 +50,31 @@ class CommonWorkSpec(TypedDict, total=False):
         secret_headers: request headers that the program never sees, as `{HOST: {HEADER: SECRET}}`.
     """
 
+    env: Mapping[str, str]
+    limits: Limits | Mapping[str, Any]
+    isolation: Literal["shared", "process"]
     dirs: Mapping[str, str | BlobCid]
     network: bool
     capabilities: Mapping[str, object]
     call_timeout: float | str | None
     patience: float | str | None
     secret_headers: Mapping[str, Mapping[str, str]]
+
+
+class SourceWorkSpec(CommonWorkSpec, total=False):
+    """The arguments of work that runs Python source: those of `CommonWorkSpec`, and the following.
+
+    Attributes:
+        values: global variables, by name.
+        files: in-memory files, by name.
+        packages: the packages that the source may import.
+        imports: modules to import in advance.
+    """
+
+    values: Mapping[str, object]
+    files: Mapping[str, bytes | str]
+    packages: Sequence[str]
+    imports: Sequence[str]
 
 
 def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[str, Any]:
@@ -76,20 +97,26 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
             )
     spec = rename_former_keys(spec, _FORMER_NAMES)
     check_names(spec, declared, function, _FORMER_NAMES)
-    _check_types(spec)
+    check_values(spec)
     stored = {"patience" if name == "call_timeout" else name: value for name, value in spec.items()}
     split_grants(stored)
-    _check_capabilities_are_named(stored.get("capabilities") or {})
-    _check_secrets(stored)
+    _check_storable(stored)
     if "patience" in stored:
         stored["patience"] = (
-            math.inf if stored["patience"] is None else duration_to_seconds(stored["patience"])
+            math.inf if stored["patience"] is None else to_seconds("call_timeout", stored["patience"])
         )
     if stored.get("limits") is not None:
         limits = asdict(Limits.of(stored["limits"]))
         if zero := [name for name, value in limits.items() if value == 0 and name != "subprocesses"]:
             raise LocalError(f"invalid limit of 0 on {zero[0]}: use a positive value")
         stored["limits"] = {name: value for name, value in limits.items() if value is not None}
+    if (serve := stored.get("serve")) is not None:
+        stored["serve"] = asdict(serve if isinstance(serve, Serve) else Serve(str(serve)))
+        if stored["serve"]["key"]:
+            raise LocalError(
+                "a service cannot take a TLS key, which would be stored unencrypted: serve plain HTTP "
+                "behind a proxy that terminates TLS"
+            )
     if dirs := stored.get("dirs"):
         stored["dirs"] = {
             path: {"blob": str(what)} if _is_blob(what) else what for path, what in dirs.items()
@@ -99,6 +126,7 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
                 "jobs, services and durable functions cannot use a local directory, since they may run on "
                 "any node: upload it with `blobs.put`, and pass its CID"
             )
+    check_stored_values(stored)
     return stored
 
 
@@ -120,9 +148,11 @@ def read_stored_spec(stored: Mapping[str, object], declared: type) -> dict[str, 
 def check_stored_values(stored: Mapping[str, Any]) -> None:
     """Raise `LocalError` if a stored argument has the wrong type."""
     stored = {name: value for name, value in stored.items() if value is not None}
-    _check_types(stored)
-    _check_capabilities_are_named(stored.get("capabilities") or {})
-    _check_secrets(stored)
+    # `serve` has another form here, and any true value of `network` has always meant True.
+    check_values(
+        {name: stored[name] for name in stored if name in OPTIONS and name not in ("serve", "network")}
+    )
+    _check_storable(stored)
     if not isinstance(timeout := stored.get("patience", 0), int | float) or not timeout >= 0:
         raise LocalError(f"invalid call_timeout {timeout!r:.60}: use a number of seconds")
     for what in (stored.get("dirs") or {}).values():
@@ -138,51 +168,25 @@ def check_stored_values(stored: Mapping[str, Any]) -> None:
         raise LocalError(f"invalid `limits` or `serve`: {error!s:.200}") from None
 
 
-def duration_to_seconds(given: float | str | dt.timedelta) -> float:
-    """Convert a duration to seconds. Raises `LocalError` if it is invalid."""
-    try:
-        if isinstance(given, dt.timedelta):
-            seconds = given.total_seconds()
-        else:
-            seconds = parse_duration(given) if isinstance(given, str) else float(given)
-    except (TypeError, OverflowError):
-        seconds = math.nan
-    except ValueError as error:
-        raise LocalError(str(error)) from None
-    if not 0 <= seconds < math.inf:
-        raise LocalError(f"invalid duration {given!r}: use seconds, a timedelta, or text such as '5m'")
-    if seconds > MAX_DURATION_SECONDS:
-        raise LocalError(f"the duration {given!r} is too long: use at most 100 years")
-    return seconds
+def duration_to_seconds(given: object) -> float:
+    """Convert a duration to seconds."""
+    return to_seconds("duration", given)
 
 
-def _check_types(spec: Mapping[str, Any]) -> None:
-    """Reject invalid arguments now, instead of letting them fail later on a node."""
-    for name, given in spec.items():
-        if not given:
-            continue
-        if name in ("values", "files", "env", "dirs", "capabilities", "grants"):
-            if not isinstance(given, Mapping) or not all(isinstance(key, str) for key in given):
-                raise LocalError(f"invalid {name} {given!r:.60}: use a mapping whose keys are strings")
-        elif name in ("packages", "imports", "args") and (
-            not isinstance(given, list | tuple) or not all(isinstance(each, str) for each in given)
-        ):
+def _check_storable(stored: Mapping[str, Any]) -> None:
+    """Refuse the values that are valid for a process, but not for work that outlives its caller."""
+    for name in ("dirs", "grants"):
+        given = stored.get(name) or {}
+        if not isinstance(given, Mapping) or not all(isinstance(key, str) for key in given):
+            raise LocalError(f"invalid {name} {given!r:.60}: use a mapping whose keys are strings")
+    for name in ("packages", "imports", "args"):
+        given = stored.get(name) or ()
+        if not isinstance(given, list | tuple) or not all(isinstance(each, str) for each in given):
             raise LocalError(f"invalid {name} {given!r:.60}: use a list of strings")
-    for name, value in (spec.get("env") or {}).items():
-        if not isinstance(value, str):
-            raise LocalError(f"the environment variable {name} is a {type(value).__name__}: use a string")
-    if spec.get("isolation", "shared") not in ("shared", "process"):
-        raise LocalError(f"invalid isolation {spec['isolation']!r}: use 'shared' or 'process'")
-    if spec.get("executor", False) not in (False, True, "cluster"):
-        raise LocalError(f"invalid executor {spec['executor']!r:.60}: use True or 'cluster'")
-    if not isinstance(spec.get("limits"), Limits | Mapping | None):
-        raise LocalError(f"invalid limits {spec['limits']!r:.60}: use `Limits` or a mapping")
-    if not isinstance(spec.get("stdin", ""), str | bytes):
-        raise LocalError(f"stdin is a {type(spec['stdin']).__name__}: use text or bytes")
-
-
-def _check_capabilities_are_named(objects: Mapping[str, object]) -> None:
-    for variable, name in objects.items():
+    if stored.get("executor") == "all":
+        raise LocalError("invalid executor 'all': use True or 'cluster'")
+    _check_secrets(stored)
+    for variable, name in (stored.get("capabilities") or {}).items():
         if not isinstance(name, str):
             raise LocalError(
                 f"cannot store the capability {variable!r}, since it may no longer exist when the job, "
@@ -193,8 +197,6 @@ def _check_capabilities_are_named(objects: Mapping[str, object]) -> None:
 
 def _check_secrets(stored: Mapping[str, Any]) -> None:
     hosts = stored.get("secret_headers") or {}
-    if not isinstance(hosts, Mapping):
-        raise LocalError("invalid `secret_headers`: use a mapping of the form {HOST: {HEADER: NAME}}")
     if hosts and not stored.get("network"):
         raise LocalError("`secret_headers` has no effect without network access: also pass `network=True`")
     for names in (stored.get("secrets") or {}, *hosts.values()):

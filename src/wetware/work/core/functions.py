@@ -203,6 +203,7 @@ class Function(Task):
         closed: a hash of each question that was removed from `asks`, by wait number. The hash is kept until a
             saved state has reached that wait.
         expires: when its `execution_timeout` ends, in seconds since the epoch; 0 if it has none.
+        after_format_6: as in its `FunctionDefinition`.
     """
 
     turn: int = 0
@@ -218,6 +219,7 @@ class Function(Task):
     warnings: Sequence[str] = field(default_factory=list)
     closed: Mapping[str, Any] = field(default_factory=dict)
     expires: float = 0.0
+    after_format_6: bool = False
 
     def content(self) -> bytes:
         """Encode the record.
@@ -229,6 +231,7 @@ class Function(Task):
         is never due. The real values and the new fields are stored in the last entry of `stays`.
 
         Format 5 reads that entry, and fails a listing on a later `runtime`. So that is hidden once more.
+        A third such entry hides the function from format 6.
         """
         if not self.runtime:
             return Record.content(self)
@@ -237,9 +240,9 @@ class Function(Task):
                 Function(holder=self.holder, due=self.due, runtime=self.runtime, expires=self.expires)
             )
             stays = [*self.stays, _HIDDEN_FIELDS_MARKER + inner.decode()]
-            return replace(
-                self, holder=_NO_LEASE, due=math.inf, stays=stays, runtime=RUNTIME_OF_FORMAT_5, expires=0.0
-            ).content()
+            runtime = self.runtime if self.after_format_6 else RUNTIME_OF_FORMAT_5
+            outer = replace(self, holder=_NO_LEASE, due=math.inf, stays=stays, runtime=runtime, expires=0.0)
+            return replace(outer, after_format_6=False).content()
         hidden = Function(
             holder=self.holder,
             due=self.due,
@@ -391,7 +394,9 @@ class Function(Task):
                 warnings=hidden.warnings,
                 closed=hidden.closed,
             )
-        if function.holder == _NO_LEASE and function.stays:
+        for after_format_6 in (False, True):
+            if function.holder != _NO_LEASE or not function.stays:
+                break
             stays, hidden = function.stays[:-1], cls._read_hidden(function.stays[-1])
             function = replace(
                 function,
@@ -400,6 +405,7 @@ class Function(Task):
                 due=hidden.due,
                 runtime=hidden.runtime,
                 expires=hidden.expires,
+                after_format_6=after_format_6,
             )
         if function.runtime > RUNTIME_VERSION:
             raise LocalError("the function was saved by a later version of wetware")
@@ -439,6 +445,7 @@ class FunctionDefinition(Record):
             names in the capability store.
         timeout: its `execution_timeout` in seconds; 0 if it has none.
         continues: True if the source mentions `continue_as_new`, so that older clients do not start it.
+        after_format_6: True if nodes of format 6 and earlier cannot honour `spec`, and must leave it alone.
     """
 
     source: str = ""
@@ -447,6 +454,7 @@ class FunctionDefinition(Record):
     spec: Mapping[str, Any] = field(default_factory=dict)
     timeout: float = 0.0
     continues: bool = False
+    after_format_6: bool = False
 
     @property
     def code_version(self) -> str:

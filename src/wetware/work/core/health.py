@@ -9,7 +9,7 @@ import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.units import parse_duration
+from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -56,8 +56,8 @@ class HealthCheck:
             )
         return cls(
             path,
-            _seconds("health_interval", given.get("health_interval", 5), MIN_CHECK_SECONDS),
-            _seconds("health_timeout", given.get("health_timeout", 5), MIN_CHECK_SECONDS),
+            to_seconds("health_interval", given.get("health_interval", 5), MIN_CHECK_SECONDS, MAX_SECONDS),
+            to_seconds("health_timeout", given.get("health_timeout", 5), MIN_CHECK_SECONDS, MAX_SECONDS),
             _threshold("healthy_after", given.get("healthy_after", 1)),
             _threshold("unhealthy_after", given.get("unhealthy_after", 3)),
         )
@@ -65,21 +65,7 @@ class HealthCheck:
 
 def drain_seconds(value: object) -> float:
     """Return a drain time in seconds. Raises `LocalError` if it is invalid."""
-    return 0.0 if value is None else _seconds("drain", value, 0)
-
-
-def _seconds(name: str, value: object, minimum: float) -> float:
-    try:
-        seconds = parse_duration(value) if isinstance(value, str) else value
-    except ValueError as error:
-        raise LocalError(f"invalid {name}: {error!s:.200}") from None
-    if (
-        isinstance(seconds, bool)
-        or not isinstance(seconds, int | float)
-        or not minimum <= seconds <= MAX_SECONDS
-    ):
-        raise LocalError(f"invalid {name} {value!r:.80}: use {minimum:g} to {MAX_SECONDS:g} seconds")
-    return float(seconds)
+    return 0.0 if value is None else to_seconds("drain", value, 0, MAX_SECONDS)
 
 
 def _threshold(name: str, value: object) -> int:
