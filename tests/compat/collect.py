@@ -48,11 +48,12 @@ RETURNED = {
     "wetware.client.pool": ["Pool"],
     "wetware.client.secrets": ["Secrets"],
     "wetware.client.services": ["Service", "ServiceState", "CopyState"],
+    "wetware.kept.client": ["KeptSandbox", "KeptSandboxes"],
     "wetware.sandbox.interpreter": ["Interpreter"],
     "wetware.services.blobs.client": ["Blobs"],
     "wetware.services.store.client": ["Store"],
 }
-"""Classes that documented methods return, and that users never import; the paths are those of format 4."""
+"""Classes that documented methods return, and that users never import; each has its oldest path."""
 NOT_MEANT = {
     "Process": {"connection", "entry", "executor", "offer"},
     "Program": {

@@ -1,6 +1,6 @@
 """Writes data with one version of wetware, for the tests of all later versions to read.
 
-    python tests/compat/versions.py 5 tests/compat/make_data.py tests/compat/data_v5
+    python tests/compat/versions.py 6 tests/compat/make_data.py tests/compat/data_v6
 
 The folder will contain:
 
@@ -13,16 +13,20 @@ The folder will contain:
 - `node/store` (since format 3): the node's store replica, and one that it has replaced.
 - `work` (since format 4): another node's directory, with a secret, jobs, schedules and a service.
   Since format 5, it also has a registered function, and a job with durable capabilities.
+- `deployed` (since format 6): a node's directory with tokens, templates, pauses, groups and the application
+  `programs/shop`.
+- `full` (since format 6): a node's directory whose store has opened its reserve, and that store's snapshot.
 - `cache`: one compiled program, of which only the name is valid.
 - `sent`: messages and tokens, as bytes.
 - `programs`: a C program and a Python program with a generated module, both from `ww build`.
 - `modes.json`: the modes of all directories and files. Git stores neither those nor empty directories.
 - `expected.json`: the contents of all the above, as read by the version that wrote them.
 
-All keys in it were generated for these tests, and are used nowhere else.
+All keys and tokens in it were generated for these tests, and are used nowhere else.
 """
 
 import asyncio
+import contextlib
 import hashlib
 import json
 import shutil
@@ -31,6 +35,7 @@ import sys
 import tempfile
 from importlib import import_module
 from pathlib import Path
+from unittest import mock
 
 from versions import LOOPBACK, NodeProcess, environment, run_program, with_clock_set_back, ww
 
@@ -40,6 +45,11 @@ from wetware.capnp.generate.__main__ import main as generate
 from wetware.cluster.core.heartbeat import sign_heartbeat
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.identity import NodeKey
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import LimitError
+from wetware.kv.core import keyspace
+from wetware.kv.core.entries import encode_snapshot_parts
+from wetware.kv.core.transaction import Space, Transaction
 from wetware.raft.core.messages import (
     Change,
     ChangeType,
@@ -62,6 +72,7 @@ from wetware.services.blobs.local_files import scan
 from wetware.services.blobs.store import BlobStore
 from wetware.services.pubsub.core.topics import Batch
 from wetware.services.pubsub.signed_batches import encode_batch
+from wetware.tokens.credentials import Credential
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiled_cache import CompiledCache
 
@@ -214,6 +225,52 @@ def make_work(folder):
     return facts
 
 
+def make_deployed(folder):
+    """Write the directory of a node with tokens, templates and an application; return facts about them."""
+    with tempfile.TemporaryDirectory() as name:
+        env = with_clock_set_back(environment(TREE, folder), Path(name))
+        with NodeProcess(env, "--data", folder / "deployed", *LOOPBACK) as node:
+            account = ww(env, "whoami", "--id").strip()
+            tokens = {
+                token: json.loads(ww(env, "token", "create", token, "--json", *words))
+                for token, words in {"own": ["--account", account], "other": [], "revoked": []}.items()
+            }
+            ww(env, "token", "revoke", "revoked")
+            run_program(env, "write_deployed.py")
+            private = Path(name, "private.toml")
+            private.write_text(f'accounts = ["{account}"]\nsecrets = {{ TOKEN = "mail" }}\n')
+            ww(env, "template", "set", "private", private)
+            ww(env, "template", "set", "small", PROGRAMS / "small.toml")
+            ww(env, "apply", PROGRAMS / "shop" / "app.toml")
+            assert node.stop() == 0
+    access = Credential.parse(tokens["own"]["token"]).access_token("0" * 20)
+    return {"tokens": tokens, "access token": access}
+
+
+async def make_full_store(folder, limit=16_000):
+    """Fill a store that has a small limit, and then its reserve. The log also has the refused writes."""
+    with mock.patch.object(keyspace, "MAX_STORE_BYTES", limit), tempfile.TemporaryDirectory() as scratch:
+        async with (
+            asyncio.timeout(60),
+            wetware.Node(data=folder) as node,
+            wetware.Cluster(node, runtime=RuntimeDirectory(Path(scratch, "run"))),
+        ):
+            await node.store.put("data", bytes(limit - 1000))
+            store = node.guests.store
+            while not store.own.engine.keyspace.has_reserve:  # noqa: ASYNC110 - no event reports it
+                await asyncio.sleep(0.05)
+            for space in Space:
+                for size in (3000, 900):
+                    with contextlib.suppress(LimitError):
+                        await store.commit(
+                            Transaction(puts={f"{space.name} {size}": bytes(size)}, space=space)
+                        )
+            state = store.own.engine.keyspace
+            (folder / "snapshot").write_bytes(b"".join(encode_snapshot_parts(state.state())))
+            items = [[item.key, len(item.value), item.version] for item in state.items()]
+            return {"limit": limit, "size": state.size, "items": items}
+
+
 def make_programs(folder):
     """Build a C program and a Python program from their sources in `programs`."""
     env = environment(TREE, folder)
@@ -268,6 +325,8 @@ def main(folder):
     expected = {"programs": make_programs(folder / "programs")}
     expected["node"] = make_node(folder)
     expected["work"] = make_work(folder)
+    expected["deployed"] = make_deployed(folder)
+    expected["full"] = asyncio.run(make_full_store(folder / "full"))
     (folder / "raft").mkdir()
     with tempfile.TemporaryDirectory() as name:
         expected["group"] = asyncio.run(make_group(Path(name)))

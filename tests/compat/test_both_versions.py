@@ -1,6 +1,6 @@
 """Old and current nodes form one cluster for old and current clients, and one Raft group.
 
-Every test runs with each version in `versions.FORMATS`.
+The fixture `trees` provides each version in `versions.FORMATS`.
 """
 
 import asyncio
@@ -14,7 +14,16 @@ from pathlib import Path
 import pytest
 from node_fleet import SLEEP
 from store_voters import until_three_vote
-from versions import LATEST_FIRST, ROOT, TIMEOUT_SECONDS, NodeProcess, checkout_or_skip, environment, ww
+from versions import (
+    LATEST_FIRST,
+    ROOT,
+    TIMEOUT_SECONDS,
+    NodeProcess,
+    checkout_or_skip,
+    environment,
+    formats,
+    ww,
+)
 
 from wetware import RemoteNode, connect
 from wetware.capnp.rpc.vat import Vat
@@ -168,8 +177,9 @@ def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path)
                 assert sorted(item["version"] for item in items) == list(range(1, 7))
 
 
-async def test_old_node_refuses_commands_and_files_with_a_remedy(trees, tmp_path):
-    env = environment(trees["before"], tmp_path)
+@pytest.mark.parametrize("version", formats(last=5))
+async def test_old_node_refuses_commands_and_files_with_a_remedy(version, tmp_path):
+    env = environment(checkout_or_skip(version), tmp_path)
     with NodeProcess(env, "--listen", "127.0.0.1:0", "--no-multicast") as old:
         async with connect([old.address], runtime=RuntimeDirectory(tmp_path / "run")) as client:
             there = RemoteNode(client.session)

@@ -17,6 +17,7 @@ from versions import (
     checkout_or_skip,
     client_of,
     environment,
+    formats,
     run_program,
     ww,
 )
@@ -25,6 +26,9 @@ from wetware.errors import WetwareError
 from wetware.work.core.functions import FUNCTION_PREFIX, RUNTIME_VERSION, Function
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
+
+RUNTIMES = {4: 0, 5: 3, 6: 4}
+"""The highest `RUNTIME_VERSION` that the nodes of each format can resume."""
 
 
 @contextlib.contextmanager
@@ -53,7 +57,7 @@ def name_server(name, arrivals):
             server.shutdown()
 
 
-@pytest.mark.parametrize("version", LATEST_WORK_FIRST)
+@pytest.mark.parametrize("version", [*formats(first=6), *formats(first=4, last=5)])
 @pytest.mark.parametrize(("entry", "keeper"), [("old", "new"), ("new", "old")])
 async def test_old_and_new_nodes_share_jobs_and_suspended_functions(version, entry, keeper, tmp_path):
     """Work is submitted through `entry`; `keeper` holds the store, and finishes what it can resume."""
@@ -84,7 +88,7 @@ async def test_old_and_new_nodes_share_jobs_and_suspended_functions(version, ent
             functions = client.functions
             states = [state async for state in functions.states()]
             # An old node skips what a current node has started, instead of failing it.
-            skips = keeper == "old"
+            skips = keeper == "old" and RUNTIMES[version] < RUNTIME_VERSION
             skipped = [
                 record.key.removeprefix(FUNCTION_PREFIX)
                 for record in await functions._list_records(FUNCTION_PREFIX)
@@ -131,7 +135,7 @@ def test_service_moves_between_old_and_new_nodes(version, client, tmp_path):
         assert "worker/" not in f"{events}{old.errors()}{new.errors()}"
 
 
-@pytest.mark.parametrize("version", LATEST_WORK_FIRST)
+@pytest.mark.parametrize("version", formats(first=4, last=5))
 async def test_isolation_cannot_be_required_while_an_old_node_could_claim_the_work(version, tmp_path):
     old_env, new_env = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
     policy, open_to_all = tmp_path / "policy.toml", '[login]\npolicy = "allow"\ngrant = "all"\n'

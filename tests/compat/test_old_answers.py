@@ -6,13 +6,13 @@ import json
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from versions import (
-    LATEST_WORK_FIRST,
     LOOPBACK,
     ROOT,
     NodeProcess,
     checkout_or_skip,
     client_of,
     environment,
+    formats,
     ww,
 )
 
@@ -21,7 +21,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
 REFUND = 'async def refund(): return [bool(await approve("ada", "refund?")), await expect("a receipt")]'
 
 
-@pytest.mark.parametrize("version", LATEST_WORK_FIRST[:-1])  # format 4 has no `ww function`
+# Format 4 has no `ww function`, and format 5 does not record who answered.
+@pytest.mark.parametrize("version", [*formats(first=6), 5])
 async def test_old_client_approves_and_answers(version, tmp_path):
     old, new = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
     ww(new, "whoami", "--id")

@@ -3,13 +3,13 @@
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from versions import (
-    LATEST_WORK_FIRST,
     LOOPBACK,
     ROOT,
     NodeProcess,
     checkout_or_skip,
     client_of,
     environment,
+    formats,
     ww,
 )
 
@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
 FIND_AND_READ = "import importlib.util\n[bool(importlib.util.find_spec('extra')), open('extra.py').read()]"
 
 
-@pytest.mark.parametrize("version", LATEST_WORK_FIRST)
+@pytest.mark.parametrize("version", formats(first=4, last=5))
 async def test_old_node_leaves_a_job_with_data_files_to_a_current_node(version, tmp_path):
     old, new = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
     ww(new, "whoami", "--id")

@@ -3,13 +3,13 @@
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from versions import (
-    LATEST_WORK_FIRST,
     LOOPBACK,
     ROOT,
     NodeProcess,
     checkout_or_skip,
     client_of,
     environment,
+    formats,
     ww,
 )
 
@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
 EMPTY = '(module (memory (export "memory") 1) (func (export "_start")))'
 
 
-@pytest.mark.parametrize("version", LATEST_WORK_FIRST)
+@pytest.mark.parametrize("version", formats(first=4, last=5))
 async def test_old_node_leaves_queues_that_control_retries_to_a_current_node(version, tmp_path):
     old, new = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
     ww(new, "whoami", "--id")

@@ -21,15 +21,14 @@ from versions import (
     checkout_or_skip,
     client_of,
     environment,
+    formats,
+    opened,
     restore,
     run_program,
     with_clock_set_back,
 )
 
-from wetware import Cluster, Node, RemoteNode, connect
-from wetware.cluster.keys.key_file import load_key
-from wetware.cluster.keys.key_paths import load_ring
-from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware import Node, RemoteNode
 
 pytestmark = PYTHON_GUESTS
 
@@ -44,23 +43,9 @@ def expected(written):
     return json.loads((written / "expected.json").read_text(encoding="utf-8"))["work"]
 
 
-@contextlib.asynccontextmanager
-async def opened(folder):
-    """Start a node on the stored directory, and connect with the stored account."""
-    ring, runtime = load_ring(folder / "home" / "cluster.key"), RuntimeDirectory(folder / "run")
-    node_key, account = load_key(folder / "work" / "node.key"), load_key(folder / "home" / "account.key")
-    options = {"listen": "127.0.0.1:0", "multicast": False, "ring": ring, "runtime": runtime}
-    async with (
-        Node(data=folder / "work") as node,
-        Cluster(node, key=node_key, **options),
-        connect(key=account, ring=ring, runtime=runtime) as client,
-    ):
-        yield client
-
-
 async def test_jobs_and_schedules_stored_by_an_earlier_version_still_run(written, expected, tmp_path):
     restore(written, tmp_path)
-    async with opened(tmp_path) as client:
+    async with opened(tmp_path, "work") as client:
         assert await client.secrets.names() == ["mail"]
         jobs = await client.jobs("mails")
         results = {done.key: done async for done in jobs.results()}
@@ -87,7 +72,7 @@ async def test_jobs_and_schedules_stored_by_an_earlier_version_still_run(written
 async def test_stored_job_and_registered_function_keep_their_durable_capabilities(written, tmp_path):
     restore(written, tmp_path)
     for _ in range(2):  # the second start reads what the current version wrote
-        async with opened(tmp_path) as client:
+        async with opened(tmp_path, "work") as client:
             assert await client.functions.registered() == ["confirm"]
             [done] = [done async for done in (await client.jobs("orders")).results()]
             assert done.value == "tea", done
@@ -99,7 +84,7 @@ async def test_stored_job_and_registered_function_keep_their_durable_capabilitie
 async def test_a_stored_service_restarts_with_its_secret(written, expected, tmp_path):
     restore(written, tmp_path)
     for _ in range(2):  # the second start reads what the current version wrote
-        async with opened(tmp_path) as client:
+        async with opened(tmp_path, "work") as client:
             service = await client.service("mailer")
             # The stored record may still say "ready" for the run that ended with the old node.
             async with contextlib.aclosing(service.states()) as states:
@@ -136,7 +121,7 @@ async def test_suspended_functions_and_saved_sessions_resume(version, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)  # the old commit builds its own interpreter
-@pytest.mark.parametrize("version", LATEST_WORK_FIRST[:-1])  # format 4 has no durable capabilities
+@pytest.mark.parametrize("version", formats(first=5))  # format 4 has no durable capabilities
 async def test_functions_suspended_on_an_answer_a_timer_or_with_capabilities_finish(version, tmp_path):
     old = with_clock_set_back(environment(checkout_or_skip(version), tmp_path), tmp_path)
     words = ["--data", tmp_path / "node", *LOOPBACK]

@@ -25,22 +25,33 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 
-FORMATS = {1: "6cadd7c", 2: "fc700e6", 3: "af3b5cd4", 4: "2bbbf80b", 5: "9cc90a2b"}
+FORMATS = {1: "6cadd7c", 2: "fc700e6", 3: "af3b5cd4", 4: "2bbbf80b", 5: "9cc90a2b", 6: "773363dc"}
 WORK_FORMATS = [version for version in FORMATS if version >= 4]
 """The formats that have jobs, services, durable functions and secrets."""
-LATEST_FIRST = [
-    pytest.param(version, marks=() if version == max(FORMATS) else pytest.mark.nightly)
-    for version in sorted(FORMATS, reverse=True)
-]
-"""Fixture parameters: the integration suite tests the latest format, the nightly suite all of them."""
-LATEST_WORK_FIRST = LATEST_FIRST[: len(WORK_FORMATS)]
-"""The same parameters for `WORK_FORMATS`."""
+GATEWAY_FORMATS = [version for version in FORMATS if version >= 6]
+"""The formats that have the gateway, kept sandboxes, pauses, applications and the store's reserve."""
 ROOT = Path(__file__).parents[2]
 PROGRAMS = Path(__file__).parent / "programs"
 LOOPBACK = ["--listen", "127.0.0.1:0", "--no-multicast"]
 START = "from wetware.cli.main import main; main()"
 TIMEOUT_SECONDS = 60.0
 """Seconds after which a wait fails."""
+
+
+def formats(*, first=1, last=None):
+    """Return test parameters: the integration suite tests the last format, the nightly suite all of them.
+
+    A test of a feature that older versions lack must give `last`, or a new format would change its meaning.
+    """
+    last = last or max(FORMATS)
+    return [
+        pytest.param(version, marks=() if version == last else pytest.mark.nightly)
+        for version in range(last, first - 1, -1)
+    ]
+
+
+LATEST_FIRST = formats()
+LATEST_WORK_FIRST = formats(first=min(WORK_FORMATS))
 
 
 class VersionMissing(Exception):  # noqa: N818 - a fact about the machine, which makes tests skip
@@ -191,6 +202,25 @@ def client_of(node, folder):
     return connect(
         [node.address], key=account, runtime=RuntimeDirectory(folder / "run"), timeout=TIMEOUT_SECONDS
     )
+
+
+@contextlib.asynccontextmanager
+async def opened(folder, name):
+    """Start a node on a restored directory, and connect with the stored account."""
+    from wetware import Cluster, Node, connect
+    from wetware.cluster.keys.key_file import load_key
+    from wetware.cluster.keys.key_paths import load_ring
+    from wetware.cluster.net.runtime_directory import RuntimeDirectory
+
+    ring, runtime = load_ring(folder / "home" / "cluster.key"), RuntimeDirectory(folder / "run")
+    node_key, account = load_key(folder / name / "node.key"), load_key(folder / "home" / "account.key")
+    options = {"listen": "127.0.0.1:0", "multicast": False, "ring": ring, "runtime": runtime}
+    async with (
+        Node(data=folder / name) as node,
+        Cluster(node, key=node_key, **options),
+        connect(key=account, ring=ring, runtime=runtime) as client,
+    ):
+        yield client
 
 
 class NodeProcess:

@@ -1,0 +1,5 @@
+"""The program of a queue."""
+
+import os
+
+print(os.environ["TOKEN"])

@@ -1,0 +1,5 @@
+"""A durable function."""
+
+
+async def refund(amount):
+    return -amount
