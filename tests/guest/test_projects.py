@@ -67,8 +67,11 @@ def test_python_project_builds_runs_and_passes_its_tests(shell, tmp_path, python
         )
     done = shell(sys.executable, "-m", "unittest", "discover", "tests", cwd=project)
     assert "OK" in done.stderr, done.stderr
-    done = shell(sys.executable, "-m", "pytest", "-k", "sandbox_test", cwd=project)
-    assert "1 passed" in done.stdout, done.stdout
+    (project / "own.py").write_text("VALUE = 3")
+    (project / "tests/test_own.py").write_text("import own\ndef test_own(): assert own.VALUE == 3")
+    # With -P, the working directory is not on the path, as with the command `pytest`.
+    done = shell(sys.executable, "-P", "-m", "pytest", "-k", "sandbox_test or test_own", cwd=project)
+    assert "2 passed" in done.stdout, done.stdout
 
 
 def test_c_project_builds_runs_and_passes_its_tests(shell, tmp_path, c_program):

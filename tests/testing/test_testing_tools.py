@@ -4,6 +4,7 @@ import asyncio
 import importlib
 import pkgutil
 import sys
+import urllib.request
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -132,6 +133,21 @@ async def test_cluster_survives_the_loss_of_each_node(ww_cluster):
     assert b"same_account" in (await other.communicate())[0]
     with pytest.raises(LocalError, match="already running"):
         await ww_cluster.start("cleo")
+
+
+@pytest.mark.slow
+async def test_cluster_runs_a_web_service(ww_cluster, tmp_path):
+    (tmp_path / "app.py").write_text(
+        "async def app(scope, receive, send):\n"
+        "    assert scope['type'] == 'http'\n"
+        "    await send({'type': 'http.response.start', 'status': 200})\n"
+        "    await send({'type': 'http.response.body', 'body': b'served'})\n"
+    )
+    web = ww_cluster.client.service("web")
+    await web.run(tmp_path / "app.py", serve="127.0.0.1:0")
+    (replica,) = (await web.ready()).copies
+    with await asyncio.to_thread(urllib.request.urlopen, replica.address) as response:
+        assert response.read() == b"served"
 
 
 @pytest.mark.slow

@@ -10,12 +10,12 @@ from importlib.util import find_spec
 __all__ = ["install_command"]
 
 
-def install_command(package: str) -> str:
-    """Return the command that installs a package into the running Python environment.
+def install_command(*packages: str) -> str:
+    """Return the command that installs packages into the running Python environment.
 
     A plain `pip` often belongs to another Python, and environments created by uv have no pip.
     """
-    python, wanted = shlex.quote(sys.executable or "python3"), shlex.quote(package)
+    python, wanted = shlex.quote(sys.executable or "python3"), shlex.join(packages)
     if find_spec("pip") is None and shutil.which("uv"):
         return f"uv pip install --python {python} {wanted}"
     missing = "" if find_spec("pip") is not None else f"{python} -m ensurepip && "

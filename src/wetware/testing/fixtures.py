@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from wetware.base.installing import install_command
+from wetware.base.extras import extra_command
 from wetware.node import Node
 from wetware.testing.cluster import LocalCluster
 from wetware.testing.fakes import Fake
@@ -17,7 +17,7 @@ try:
     import pytest_asyncio
 except ModuleNotFoundError:
     raise pytest.UsageError(
-        f"the fixtures of wetware.testing need pytest-asyncio: {install_command('pytest-asyncio')}"
+        f"the fixtures of wetware.testing need pytest-asyncio: {extra_command('testing')}"
     ) from None
 
 if TYPE_CHECKING:
@@ -37,7 +37,9 @@ async def ww_node(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Nod
 @pytest_asyncio.fixture
 async def ww_cluster(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[LocalCluster]:
     """Provide a cluster of the nodes anna, bert and cleo. A failed test's report shows their logs."""
-    async with LocalCluster(tmp_path_factory.mktemp("ww_cluster")) as cluster:
+    async with LocalCluster(
+        tmp_path_factory.mktemp("ww_cluster"), options=("--serve", "127.0.0.1:*")
+    ) as cluster:
         yield cluster
         for name, node in cluster.nodes.items():
             print(f"node {name}:", *node.log, sep="\n")  # noqa: T201 - pytest captures it
