@@ -24,6 +24,7 @@ from wetware.spawn.arguments import check_arguments
 from wetware.spawn.process_info import ProcessInfo
 from wetware.spawn.spec import is_isolated
 from wetware.wasm.engine import Engine
+from wetware.wasm.gil import warn_if_gil_is_off
 from wetware.wasm.limits import Limits
 from wetware.wasm.linkage import Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache
@@ -199,6 +200,7 @@ class Node(WorkMethods):
     async def __aenter__(self) -> Self:
         if self._parts is not None:
             raise LocalError("this node is already running; create another Node")
+        warn_if_gil_is_off()
         engine = Engine(interpreted=self._interpreted, command=self._command)
         linkage = Linkage(engine)
         executor = Executor(

@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.linux import memfd_create, pidfd_open
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Trapped
+from wetware.wasm.gil import GIL_OPTIONS
 from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.isolation.guest import IsolatedGuest, Worker
 from wetware.wasm.isolation.records import (
@@ -248,7 +249,8 @@ class _ForkServer:
         environment = {name: os.environ[name] for name in _INHERITED_ENV_NAMES if name in os.environ}
         environment["PYTHONPATH"] = os.pathsep.join(path for path in sys.path if path)
         with theirs:
-            command = [sys.executable, "-P", "-m", "wetware.wasm.isolation.fork_server", str(theirs.fileno())]
+            command = [sys.executable, *GIL_OPTIONS, "-P", "-m", "wetware.wasm.isolation.fork_server"]
+            command.append(str(theirs.fileno()))
             self._process = subprocess.Popen(  # noqa: S603 - this interpreter
                 [*command, *["interpreted"] * interpreted],
                 pass_fds=[theirs.fileno()],
