@@ -44,11 +44,19 @@ PYTHON = BIN / "python"
 # The requirements of pyproject's `dev` extra that the demo needs.
 BUILDER = "componentize-py"
 DEMO_NEEDS = (BUILDER, "ziglang")
-LEVELS = ("bare", "demo", "dev", "agents")  # each level includes the previous one
+LEVELS = ("bare", "demo", "gateway", "dev", "agents")  # each level includes the previous one
 # These modules import the agent frameworks that the level "agents" installs.
 AGENT_ADAPTERS = tuple(
     f"src/wetware/agents/{name}.py" for name in ("deepagents", "inspect_ai", "langchain", "smolagents")
 )
+
+FIRST_RUN = """
+import sys, wetware
+try:
+    wetware.run("")
+except wetware.WetwareError as error:
+    sys.exit(str(error))
+"""
 
 MERMAID = "11.16.0"  # the version that draws the diagrams of the documentation site
 
@@ -94,9 +102,10 @@ def requirements(pyproject: str, level: str) -> tuple[list[str], list[str]]:
     extras: dict[str, list[str]] = tomllib.loads(pyproject)["project"]["optional-dependencies"]
     extra = extras["dev"] + (extras["dev-agents"] if level == "agents" else [])
     first = [need for need in extra if re.match(r"[\w-]+", need)[0] == BUILDER]  # type: ignore[index]  # always matches
-    rest = [need for need in extra if level != "demo" or re.match(r"[\w-]+", need)[0] in DEMO_NEEDS]  # type: ignore[index]  # as above
+    rest = [need for need in extra if level in {"dev", "agents"} or need.startswith(DEMO_NEEDS)]
     if level != "demo":
         first.append("pip>=25")  # Python 3.11's own pip needs twice as long for the second install
+        rest += [need for need in extras.get("gateway", ()) if need not in rest]
     return ["--editable", ".", *first], ["--no-compile", *(need for need in rest if need not in first)]
 
 
@@ -359,7 +368,7 @@ def side_by_side(processors: int) -> list[str]:
 
 def begin_interpreter(**environment: str) -> subprocess.Popen[bytes]:
     """Start building the guest interpreter in the background."""
-    return begin(["-c", "import wetware; wetware.run('')"], {**os.environ, **environment})
+    return begin(["-c", FIRST_RUN], {**os.environ, **environment})
 
 
 def begin(arguments: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:
@@ -556,9 +565,9 @@ def wheel() -> int:
     return 0
 
 
-def data(groups: list[str], extra: list[str]) -> int:
+def data(groups: list[str], extra: list[str], level: str = "dev") -> int:
     """Build groups of guest packages (numpy, pandas and others) in dist/, and install them into `.venv`."""
-    set_up("dev")
+    set_up(level)
     pip = [str(word) for word in read_stamp()["pip"]]  # type: ignore[attr-defined]  # set_up wrote a list
     run(
         "building the guest packages",
@@ -576,6 +585,28 @@ def data(groups: list[str], extra: list[str]) -> int:
     example = "'echo hi', shell=True" if only_shell else "'import pandas', packages=['pandas']"
     say(f"ready: wetware.run({example})")
     return 0
+
+
+def gateway(arguments: list[str]) -> NoReturn:
+    """Set up whatever the whole sandbox lacks, and replace this process with `ww gateway`."""
+    wanted = stamp_of((ROOT / "pyproject.toml").read_text(encoding="utf-8"), "gateway", [])
+    installed = VENV.glob("lib/*/site-packages/wetware_data/shell/commands.json")
+    has_shell = can_grow(read_stamp(), wanted) and any(installed)  # otherwise `.venv` is created again
+    if not has_shell and subprocess.call(
+        [sys.executable, "-m", "builder.prerequisites", "shell"],
+        env={**os.environ, "PYTHONPATH": str(ROOT / "native")},
+    ):
+        raise StepError("cannot build bash and the Unix tools; see above")
+    building = set_up("gateway", interpreter={}) or begin_interpreter()
+    if not has_shell:
+        say("building bash and the Unix tools (once; about five minutes)")
+        data(["shell"], [], "gateway")
+    # Otherwise the first request would wait for the interpreter, and its client could time out.
+    say("preparing the interpreter for Python programs (a minute, unless it is cached)")
+    if building.wait():
+        run("building the interpreter", [str(PYTHON), "-c", FIRST_RUN], "see the output above")
+    say(shlex.join(["ww", "gateway", *arguments]))
+    os.execv(BIN / "ww", ["ww", "gateway", *arguments])  # noqa: S606  # so that signals reach the gateway
 
 
 def fetch_mermaid(folder: Path) -> bool:
@@ -662,6 +693,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         "demo",
         help="run a C program as a process, then crawl a site with three nodes, one of which is killed",
     )
+    commands.add_parser("gateway", help="serve sandboxes with bash over HTTP; `ww gateway` options follow --")
     commands.add_parser("test", help="lint, types and the quick tests; pytest arguments follow --")
     commands.add_parser("integration", help="the integration suite; pytest arguments follow --")
     durations_parser = commands.add_parser("durations", help="record the CPU times that decide what is quick")
@@ -689,7 +721,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     data_parser.add_argument("names", nargs="*", metavar="GROUP", help="a group of native/recipes, or all")
     commands.add_parser("clean", help="remove .venv, build, dist and tool caches")
     parsed = parser.parse_args(arguments, argparse.Namespace(names=[], extra=extra))
-    if extra and parsed.command not in {"test", "integration", "coverage", "slow", "bench", "newest", "data"}:
+    passing_on = {"test", "integration", "coverage", "slow", "bench", "newest", "data", "gateway"}
+    if extra and parsed.command not in passing_on:
         parser.error(f"{parsed.command} does not accept arguments after --")
     return parsed
 
@@ -700,6 +733,8 @@ def main(arguments: list[str]) -> int:
     command, names, extra = parsed.command, parsed.names, parsed.extra
     if command == "demo":
         return demo()
+    if command == "gateway":
+        gateway(extra)
     if command == "test":
         return test(extra)
     if command == "integration":

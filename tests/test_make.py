@@ -252,3 +252,31 @@ def test_engine_version_can_be_overridden(make):
     assert "SUPPORTED_WASMTIME_MAJOR_VERSION: Final = 77\n" in capi
     with pytest.raises(make.StepError, match="not found"):
         make.with_engine("77.0.1", texts[0], "")
+
+
+def test_gateway_names_missing_build_tools_before_it_installs_anything(make, monkeypatch, tmp_path, capfd):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(make, "VENV", tmp_path)
+    monkeypatch.setattr(make, "set_up", lambda *_, **__: pytest.fail("the setup has started"))
+    with pytest.raises(make.StepError):
+        make.main(["gateway"])
+    assert "sudo apt install gcc make patch " in capfd.readouterr().err
+
+
+def test_gateway_builds_the_shell_once_and_passes_its_options_on(make, monkeypatch, tmp_path):
+    built = []
+
+    def build(groups, *_):
+        built.append(groups)
+        (tmp_path / "lib/python3/site-packages/wetware_data/shell/commands.json").mkdir(parents=True)
+
+    monkeypatch.setattr(make, "VENV", tmp_path)
+    monkeypatch.setattr(make, "read_stamp", lambda: make.stamp_of(PYPROJECT, "gateway", []))
+    monkeypatch.setattr(make, "set_up", lambda *_, **__: SimpleNamespace(wait=lambda: 0))
+    monkeypatch.setattr(make, "data", build)
+    monkeypatch.setattr(subprocess, "call", lambda *_, **__: 0)
+    monkeypatch.setattr("os.execv", lambda _, words: sys.exit(" ".join(words)))
+    for _ in range(2):
+        with pytest.raises(SystemExit, match="ww gateway --no-token"):
+            make.main(["gateway", "--", "--no-token"])
+    assert built == [["shell"]]

@@ -1,20 +1,24 @@
-"""Finds everything that a build needs but cannot install itself, before the first recipe starts."""
+"""Finds everything that a build needs but cannot install itself, before the first recipe starts.
+
+`python -m builder.prerequisites GROUP` needs only the standard library, so it can run before the setup.
+"""
 
 from __future__ import annotations
 
 import shutil
 import subprocess
+import sys
 from typing import TYPE_CHECKING
 
 from builder.download import debian_mirror
-from builder.system import BuildError
-from builder.workspace import find_python, python_advice
+from builder.recipe import read_recipes, with_dependencies
+from builder.system import BuildError, exit_on_failure
+from builder.workspace import Workspace, find_python, python_advice
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from builder.recipe import Recipe
-    from builder.workspace import Workspace
 
 
 def check_prerequisites(recipes: Sequence[Recipe], workspace: Workspace) -> None:
@@ -50,10 +54,14 @@ def check_prerequisites(recipes: Sequence[Recipe], workspace: Workspace) -> None
             packages.append(f"python{version or 3}-venv")
 
     downloads = workspace.root / "downloads"
+    # Without a mirror, a source that names its snapshot comes from Debian's archive of snapshots.
     from_debian = [
         recipe
         for recipe in recipes
-        if any(source.debian and not (downloads / source.file_name).exists() for source in recipe.source)
+        if any(
+            source.debian and not source.snapshot and not (downloads / source.file_name).exists()
+            for source in recipe.source
+        )
     ]
     if from_debian and not _has_debian_mirror():
         problems.append(f"a Debian mirror, for the sources of {_names(from_debian)}")
@@ -81,3 +89,15 @@ def _has_debian_mirror() -> bool:
     except BuildError:
         return False
     return True
+
+
+def main(group: str) -> None:
+    """Check the prerequisites of a group's recipes."""
+    recipes = read_recipes()
+    names = [recipe.name for recipe in recipes.values() if recipe.group == group]
+    check_prerequisites(with_dependencies(names, recipes), Workspace.from_environment(None))
+
+
+if __name__ == "__main__":
+    with exit_on_failure():
+        main(sys.argv[1])

@@ -69,3 +69,11 @@ def test_recipe_that_is_up_to_date_needs_nothing(workspace, monkeypatch):
     write_if_changed(workspace.root / "lapack" / steps.DONE_STAMP, stamp)
     monkeypatch.setattr(build_command, "build", steps.build)
     build_command.main(["--no-deps", "lapack"])
+
+
+def test_shell_needs_no_debian_mirror(workspace, tmp_path):
+    for name in ("gcc", "make", "patch"):
+        program(tmp_path / "PATH" / name)
+    prerequisites.main("shell")
+    with pytest.raises(BuildError, match="Debian mirror"):
+        prerequisites.main("data")
