@@ -1,7 +1,7 @@
-"""Add the slow-to-build parts to wheels: the interpreter for Python guests, and compiled modules.
+"""Add the generated parts to packages: the commit, the interpreter for Python guests, and compiled modules.
 
-`WETWARE_INTERPRETER=0` omits the interpreter. It is then built when a Python program first runs, so a failure
-to build it here never fails an installation.
+If the interpreter cannot be built, the build fails: pip hides warnings, and an installation without it lacks
+the tools to build it later. `WETWARE_INTERPRETER=0` omits it on purpose.
 
 Modules run as Python unless `WETWARE_COMPILED=1` requests native code, as `make.py wheel` does for releases.
 Compiling takes minutes. If it was requested and fails, the build fails.
@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import os
 import platform
+import runpy
 import subprocess
 import sys
 import tempfile
@@ -23,6 +24,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 ROOT = Path(__file__).parent
 SOURCES = ROOT / "src"
 MACHINES = ("x86_64", "aarch64")
+WITHOUT_INTERPRETER = "to install wetware without it, set WETWARE_INTERPRETER=0 (see docs/installation.md)"
 
 
 def has_tools() -> bool:
@@ -31,8 +33,8 @@ def has_tools() -> bool:
 
 
 def makes_interpreter() -> bool:
-    """Return whether to build the interpreter."""
-    return has_tools() and os.environ.get("WETWARE_INTERPRETER") != "0"
+    """Return whether to build the interpreter. Other systems than Linux cannot run it."""
+    return sys.platform == "linux" and os.environ.get("WETWARE_INTERPRETER") != "0"
 
 
 def makes_compiled() -> bool:
@@ -49,14 +51,16 @@ def say(line: str) -> None:
 
 
 class CustomBuildHook(BuildHookInterface[Any]):
-    """The Hatchling hook that adds files to a wheel."""
+    """The Hatchling hook that adds files to a wheel or a source archive."""
 
     def dependencies(self) -> list[str]:
         """Return the additional build requirements."""
+        if self.target_name != "wheel":
+            return []
         project = self.build_config.builder.metadata.core
         extras = project.optional_dependencies
         needed: list[str] = []
-        if makes_interpreter():
+        if makes_interpreter() and has_tools():
             needed += [need for need in project.dependencies if need.startswith(("wasmtime", "blake3"))]
             needed += extras["python-guests"]
         if makes_compiled():
@@ -64,16 +68,31 @@ class CustomBuildHook(BuildHookInterface[Any]):
         return needed
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
-        """Build the files and add them to the wheel, unless it is editable."""
+        """Build the files and add them to the package, unless it is editable."""
         if version == "editable":
             return
         self._scratch = tempfile.TemporaryDirectory()
+        self._add_commit(Path(self._scratch.name), build_data["force_include"])
+        if self.target_name != "wheel":
+            return
         if makes_interpreter():
             self._add_interpreter(Path(self._scratch.name), build_data)
         if makes_compiled():
             self._add_compiled(Path(self._scratch.name), build_data)
 
+    def _add_commit(self, scratch: Path, included: dict[str, str]) -> None:
+        build_info = runpy.run_path(str(SOURCES / "wetware" / "base" / "build_info.py"))
+        if commit := build_info["find_commit"](SOURCES / "wetware"):
+            file = scratch / build_info["COMMIT_FILE"]
+            file.write_text(f"{commit}\n", encoding="ascii")
+            included[str(file)] = f"{'' if self.target_name == 'wheel' else 'src/'}wetware/{file.name}"
+
     def _add_interpreter(self, scratch: Path, build_data: dict[str, Any]) -> None:
+        if not has_tools():
+            raise SystemExit(
+                f"the interpreter for Python programs needs glibc on {' or '.join(MACHINES)} to be built, "
+                f"but this system is {platform.platform()}\n{WITHOUT_INTERPRETER}"
+            )
         sys.path.insert(0, str(SOURCES))
         say("building the interpreter for Python programs, which takes about a minute")
         try:
@@ -81,9 +100,11 @@ class CustomBuildHook(BuildHookInterface[Any]):
             from wetware.wasm.python.runner import PACKAGED_INTERPRETER_DIRECTORY
 
             files = build_packaged_files(scratch)
-        except Exception as error:  # noqa: BLE001 - whatever it is, the wheel is complete without
-            self.app.display_warning(f"the interpreter is left to the first run: {error}")
-            return
+        except Exception as error:  # noqa: BLE001 - pip shows the message, and a traceback would bury it
+            raise SystemExit(
+                f"cannot build the interpreter for Python programs: {str(error) or repr(error)}\n"
+                f"{WITHOUT_INTERPRETER}"
+            ) from None
         finally:
             sys.path.remove(str(SOURCES))
         for file in files:

@@ -1,4 +1,4 @@
-"""Builds the distributions behind wetware's extras, such as `wetware[data]`.
+"""Builds the distributions behind wetware's extras, such as `data`.
 
 Each has the wheels of one group of recipes, with their native code and bytecode compiled in advance.
 `wetware/wasm/python/data_package.py` describes the layout, and docs/building-packages.md the commands.
@@ -13,7 +13,6 @@ import json
 import platform
 import sys
 import zipfile
-from importlib.metadata import version
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -26,6 +25,7 @@ from builder.steps import build, is_up_to_date, wheels_of
 from builder.system import BuildError, exit_on_failure, say
 from builder.workspace import Workspace
 
+from wetware import __version__
 from wetware.errors import WetwareError
 from wetware.wasm.python.data_package import (
     BYTECODE_FOLDER,
@@ -108,7 +108,7 @@ def write_wheel(
     licenses: Mapping[str, bytes] | None = None,
 ) -> Path:
     """Write one distribution, which is tied to this version of wetware. Return its path."""
-    release = version("wetware")
+    release = __version__
     fields = [
         *("Metadata-Version: 2.1", f"Name: {name}", f"Version: {release}"),
         *description,

@@ -18,6 +18,8 @@ from pathlib import Path
 from builder.recipe import NATIVE
 from builder.system import BuildError, exit_on_failure
 
+from wetware import __version__
+
 PREFIX = "wetware-"
 
 
@@ -29,7 +31,7 @@ def projects_to_publish(folder: Path, pyproject: str) -> list[str]:
             exactly the required version.
     """
     extras = tomllib.loads(pyproject)["project"]["optional-dependencies"]
-    of_extras: set[str] = {each for extra in extras.values() for each in extra}
+    of_extras = {f"{each.partition('>')[0]}=={__version__}" for extra in extras.values() for each in extra}
     built: dict[str, set[str]] = {}
     required: dict[str, set[str]] = {}
     for path in sorted(folder.glob("wetware_*.whl")):
@@ -44,8 +46,7 @@ def projects_to_publish(folder: Path, pyproject: str) -> list[str]:
     for platform, pins in built.items():
         if missing := sorted(each for each in required[platform] - pins if each.startswith(PREFIX)):
             raise BuildError(
-                f"{folder} has no wheel of {', '.join(missing)} for {platform}: build every group, and pin "
-                "the extras in pyproject.toml to wetware's version"
+                f"{folder} has no wheel of {', '.join(missing)} for {platform}: build every group again"
             )
     return sorted({pin.partition("==")[0].removeprefix(PREFIX) for pins in built.values() for pin in pins})
 

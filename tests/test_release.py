@@ -27,10 +27,9 @@ INSTALLS_BY_NAME = re.compile(
 )
 
 
-def test_extras_for_the_sandbox_are_pinned_to_this_version():
-    assert PROJECT["version"] == wetware.__version__
-    for group in GROUPS:
-        assert PROJECT["optional-dependencies"][group] == [f"wetware-{group}=={wetware.__version__}"]
+def test_deployment_files_and_documents_name_the_image_of_this_version():
+    texts = [path.read_text() for path in (*ROOT.glob("deploy/*"), *ROOT.glob("docs/*.md")) if path.is_file()]
+    assert set(re.findall(r"/wetware:([\d.]+)", "".join(texts))) == {wetware.__version__}
 
 
 def test_contributing_lists_every_name_to_register():
@@ -43,13 +42,14 @@ def test_no_document_or_source_installs_an_unpublished_name():
         assert INSTALLS_BY_NAME.search(command)
     patterns = ("*.md", "docs/*.md", "examples/**/*.md", "sdk/**/*.md", "src/**/*.py", "src/**/*.txt")
     paths = [path for pattern in patterns for path in ROOT.glob(pattern)]
-    assert [path for path in paths if "install wetware[" in path.read_text(encoding="utf-8")] == []
+    # Readers pass such a name to pip even if no command does.
+    assert [path for path in paths if "wetware[" in path.read_text(encoding="utf-8")] == []
     assert [path for path in paths if INSTALLS_BY_NAME.search(path.read_text(encoding="utf-8"))] == []
 
 
 def test_advice_for_a_missing_extra_installs_only_local_wheels():
     advice = how_to_install(["data", "plots"])
-    build, install = re.findall(r"`(.*?)`", advice)
+    build, install = re.findall(r"`(.*?)`", advice)[0].split(" && ", 1)
     assert build == "python3 make.py data data plots"
     assert install.endswith(" --no-deps dist/wetware_*.whl")
 

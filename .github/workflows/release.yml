@@ -19,10 +19,9 @@ jobs:
       - name: Check that the tag matches the version
         if: github.event_name == 'push'
         run: |
-          project="$(python3 -c 'import tomllib; print(tomllib.load(open("pyproject.toml", "rb"))["project"]["version"])')"
           module="$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' src/wetware/__init__.py)"
-          if [[ "$GITHUB_REF_NAME" != "v$project" || "$module" != "$project" ]]; then
-            echo "::error::the tag is $GITHUB_REF_NAME, but pyproject.toml has $project and wetware.__version__ is $module"
+          if [[ "$GITHUB_REF_NAME" != "v$module" ]]; then
+            echo "::error::the tag is $GITHUB_REF_NAME, but wetware.__version__ is $module"
             exit 1
           fi
 
@@ -100,7 +99,7 @@ jobs:
           merge-multiple: true
       - id: list
         run: |
-          names="$(python3 native/release_projects.py dist)"
+          names="$(PYTHONPATH=src python3 native/release_projects.py dist)"
           echo "names=$names" >> "$GITHUB_OUTPUT"
 
   archive:

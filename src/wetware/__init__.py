@@ -63,7 +63,7 @@ __all__ = [
     "run",
 ]
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"
 
 _MODULE_BY_NAME = {
     "Backoff": "pool.supervisor",

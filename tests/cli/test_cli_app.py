@@ -16,6 +16,7 @@ from ww_process import START, environment
 
 from wetware import __version__
 from wetware.admin.command_error import CommandError
+from wetware.base.build_info import current_commit, describe_build
 from wetware.cli import app as app_module
 from wetware.cli.app import COMMANDS, run_command_line
 from wetware.cli.exit_codes import MEANINGS, ExitCode, markdown_table
@@ -26,7 +27,10 @@ DOCS = Path(__file__).parents[2] / "docs"
 
 def test_version_option_prints_the_version(ww):
     done = ww("--version")
-    assert (done.returncode, done.stdout) == (0, f"ww {__version__}\n".encode())
+    assert (done.returncode, done.stdout) == (
+        0,
+        f"ww {describe_build(__version__, current_commit())}\n".encode(),
+    )
 
 
 def test_help_lists_every_command_without_importing_heavy_modules(python):
@@ -292,4 +296,4 @@ def test_python_m_wetware_runs_the_cli():
         text=True,
         check=True,
     )
-    assert shown.stdout == f"ww {__version__}\n"
+    assert shown.stdout == f"ww {describe_build(__version__, current_commit())}\n"

@@ -139,6 +139,23 @@ async def test_store_with_a_failed_replica_reports_no_leader_and_does_not_sugges
     assert ("no leader" in found, "recover" in found, metrics["store_has_quorum"]) == (True, False, False)
 
 
+@pytest.mark.parametrize(
+    ("builds", "state", "words"),
+    [
+        ([("0.2.0", "aa"), ("0.2.0", "aa")], "ok", "all nodes run 0.2.0 (commit aa)"),
+        ([("0.2.0", "aa"), ("0.2.0", "bb")], "missing", "0.2.0 (commit bb) on "),
+        ([("0.1.0", "")], "missing", "reach the node's memory"),
+    ],
+)
+async def test_builds_of_nodes_are_told_apart(health, builds, state, words):
+    health.fleet.rows[:] = [
+        NodeRow(f"12D3KooW{n}", n, "host", own=(f"ww.version={version}", f"ww.commit={commit}"))
+        for n, (version, commit) in enumerate(builds)
+    ]
+    outcome = await CLUSTER_CHECKS["node versions"](health)
+    assert (outcome[0], words in " ".join(outcome)) == (state, True)
+
+
 async def test_node_without_a_version_is_shown_as_older(health):
     health.fleet.rows.append(NodeRow("12D3KooWelderly", 1, "host"))
     state, found, _ = await CLUSTER_CHECKS["node versions"](health)

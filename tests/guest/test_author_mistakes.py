@@ -210,7 +210,7 @@ def test_snippet_hints_name_arguments_instead_of_cli_options():
         "import openpyxl": 'packages=["openpyxl"]',
         "import bs4": 'packages=["beautifulsoup4"]',
         "import polars": "polars has native code",
-        "import xarray": "xarray needs pandas, which comes with wetware[data]",
+        "import xarray": "xarray needs pandas, which comes with the extra `data`",
         "import urllib.request as r; r.urlopen('http://127.0.0.1:9')": 'http="HOST"',
         "import subprocess; subprocess.run(['curl'])": "instead of curl",
         "open('notes.txt')": 'files={"notes.txt": content}',

@@ -66,7 +66,7 @@ def test_every_recipe_group_is_a_package_extra_and_install_hints_name_that_extra
     assert {name: EXTRAS.get(name) for name in compiled} == compiled
     project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text())["project"]
     for group in {each.group for each in recipes}:
-        assert project["optional-dependencies"][group] == [f"wetware-{group}=={project['version']}"]
+        assert project["optional-dependencies"][group] == [f"wetware-{group}>=0.1"]
 
 
 def test_the_base_group_is_always_built_and_unknown_groups_are_rejected():
@@ -132,13 +132,13 @@ def test_compression_package_is_added_if_a_program_has_native_code_or_uses_compr
 
 def test_missing_compression_package_is_an_error_only_if_explicitly_required(uninstalled, tmp_path):
     assert script_with_packages(b"import bz2", print) is None
-    with pytest.raises(BundleError, match=r"not installed; wetware\[data\] has it.*make.py data data"):
+    with pytest.raises(BundleError, match=r"not installed; wetware can build it.*make.py data data"):
         program(tmp_path, [COMPRESSION])
 
 
 def test_error_for_a_native_package_names_the_extra_that_provides_it(uninstalled, tmp_path):
     error = fetch._error_for_pip_failure("No matching distribution found for pandas>=2", [], tmp_path, [])
-    assert str(error).startswith("pandas>=2 has native code: wetware[data] has it for the sandbox: ")
+    assert str(error).startswith("pandas>=2 has native code: wetware can build it for the sandbox: ")
 
 
 def test_error_for_the_requirement_sklearn_suggests_scikit_learn(uninstalled, tmp_path):

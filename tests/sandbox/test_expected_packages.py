@@ -84,8 +84,8 @@ async def test_package_behaves_as_documented(node, package, says):
         for place in data_package.installed_folders(data_package.INDEX_FOLDER)
         for path in place.iterdir()
     }
-    for extra in set(re.findall(r"wetware\[(\w+)\]", says)) - installed:
-        pytest.skip(f"wetware[{extra}] is not installed: python3 make.py data {extra}")
+    for extra in set(re.findall(r"the extra `(\w+)`", says)) - installed:
+        pytest.skip(f"the extra {extra} is not installed: python3 make.py data {extra}")
     limits = Limits(memory="1GiB", deadline="1h")
     if package not in WORK:
         requirement = "gensim>=1" if package == "gensim" else package

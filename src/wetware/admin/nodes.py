@@ -103,7 +103,15 @@ class NodeRow:
     @property
     def version(self) -> str:
         """The node's version of wetware, or "" if the node is too old to report it."""
-        return next((entry.partition("=")[2] for entry in self.own if entry.startswith("ww.version=")), "")
+        return self._own_value("ww.version")
+
+    @property
+    def commit(self) -> str:
+        """The commit of the node's build, or "" if the node does not report it."""
+        return self._own_value("ww.commit")
+
+    def _own_value(self, key: str) -> str:
+        return next((entry.partition("=")[2] for entry in self.own if entry.startswith(f"{key}=")), "")
 
     @property
     def id_suffix(self) -> str:
@@ -122,6 +130,7 @@ class NodeRow:
             "server": f"{self.server:016x}",
             "host": self.host,
             "version": self.version or None,
+            "commit": self.commit or None,
             "addresses": list(self.addresses),
             "meta": dict(entry.partition("=")[::2] for entry in self.meta),
         }

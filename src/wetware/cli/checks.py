@@ -16,9 +16,13 @@ import socket
 import sys
 import time
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Literal
 
+from wetware import __version__
+from wetware.base.build_info import current_commit, describe_build
+from wetware.base.extras import ALL_EXTRAS, extra_command, is_satisfied
 from wetware.cli.cluster.checks import CLUSTER_CHECKS, ClusterCheckRunner
 from wetware.errors import WetwareError
 
@@ -68,6 +72,30 @@ def run_check(what: str, survey: ClusterCheckRunner | None = None) -> Finding:
     return Finding(what, state, found, todo)
 
 
+def _check_version() -> Outcome:
+    return (
+        "ok",
+        f"wetware {describe_build(__version__, current_commit())} on Python {sys.version.split()[0]}",
+        "",
+    )
+
+
+def _check_extra(name: str) -> Outcome:
+    from wetware.wasm.python.command_files import shell_commands
+    from wetware.wasm.python.data_package import INDEX_FOLDER, installed_folders
+
+    purpose, requirements = ALL_EXTRAS[name]
+    if requirements:
+        installed = all(map(is_satisfied, requirements))
+    elif name == "shell":
+        installed = bool(shell_commands())
+    else:
+        installed = any((folder / f"{name}.json").is_file() for folder in installed_folders(INDEX_FOLDER))
+    if installed:
+        return "ok", purpose, ""
+    return "missing", purpose if requirements else f"{purpose}; in a checkout of wetware", extra_command(name)
+
+
 def _check_compiled_modules() -> Outcome:
     from wetware.base.extension_modules import is_compiled
 
@@ -85,6 +113,7 @@ def _check_engine() -> Outcome:
     from importlib.metadata import version
 
     from wetware import Node
+    from wetware.wasm.gil import GIL_PROBLEM, GIL_REMEDY, is_gil_off
 
     async def run() -> int:
         async with Node() as node:
@@ -92,6 +121,8 @@ def _check_engine() -> Outcome:
 
     if code := asyncio.run(run()):
         return "wrong", f"an empty program exited with {code}", "reinstall wetware"
+    if is_gil_off():
+        return "wrong", GIL_PROBLEM, GIL_REMEDY
     return "ok", f"wasmtime {version('wasmtime')} runs programs", ""
 
 
@@ -248,6 +279,7 @@ def _check_rust() -> Outcome:
 
 
 CHECKS: Final[dict[str, Callable[[], Outcome] | None]] = {
+    "version": _check_version,
     "engine": _check_engine,
     "isolation": _check_isolation,
     "checks of memory": _check_guard_pages,
@@ -262,5 +294,6 @@ CHECKS: Final[dict[str, Callable[[], Outcome] | None]] = {
     "Go": _check_go,
     "C and Zig": _check_c,
     "Rust": _check_rust,
+    **{f"extra {name}": partial(_check_extra, name) for name in ALL_EXTRAS},
     **dict.fromkeys(CLUSTER_CHECKS),
 }

@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from wetware.base.installing import install_command
+from wetware.base.extras import extra_command
 from wetware.cli.leash_file import (
     apply_leash_file,
     leash_option,
@@ -63,7 +63,7 @@ def mcp(
     except ModuleNotFoundError as error:
         if error.name is None or error.name.partition(".")[0] != "mcp":
             raise
-        raise LocalError(f"ww mcp requires the mcp package: {install_command('mcp>=2,<3')}") from None
+        raise LocalError(f"ww mcp requires the mcp package: {extra_command('mcp')}") from None
 
     async def serve() -> None:
         from wetware.agents.options import describe_methods

@@ -80,6 +80,7 @@ class ClusterViews:
                 "name": name(row.peer),
                 "host": row.host,
                 "version": row.version,
+                "commit": row.commit,
                 "addresses": list(row.addresses),
                 "meta": [_shorten(entry) for entry in row.meta],
                 "processes": len(found.get(row.peer, ())),

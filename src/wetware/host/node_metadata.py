@@ -11,6 +11,7 @@ import os
 from typing import TYPE_CHECKING, Final
 
 from wetware import __version__
+from wetware.base.build_info import current_commit
 from wetware.cluster.core.heartbeat import check_metadata
 from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
 from wetware.cluster.net.membership import ADDRESS_META_KEY
@@ -77,6 +78,10 @@ class NodeMetadata:
                 if added := list(extension.metadata()):
                     self._validate([*entries, *added], type(extension).__name__)
                     entries += added
+        if commit := current_commit():
+            with contextlib.suppress(LocalError):  # the operator's entries may have left no space
+                self._validate([*entries, entry := f"ww.commit={commit}"], "this node")
+                entries.append(entry)
         return tuple(entries)
 
     def _validate(self, entries: Sequence[str], source: str) -> None:

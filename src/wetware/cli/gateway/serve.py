@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from wetware.base.installing import install_command
+from wetware.base.extras import extra_command
 from wetware.cli.connection_options import LISTEN_ADDRESS_TYPE, client_options, cluster_connection
 from wetware.cli.gateway.operator import EMBEDDED_NAMESPACE, ClientOptions, is_namespace_given
 from wetware.cli.network import network_options, pop_network_options
@@ -35,7 +35,6 @@ __all__ = ["gateway"]
 
 _DEFAULTS: Final = Settings()
 _FILE: Final = click.Path(path_type=Path, exists=True, dir_okay=False)
-_REQUIREMENTS: Final = {"fastapi": "fastapi>=0.168,<1", "uvicorn": "uvicorn>=0.58,<1", "mcp": "mcp>=2,<3"}
 _STARTUP_TOKEN: Final = "startup"  # noqa: S105 - its name
 _MAX_TEMPLATE_MEMORY: Final = 4 << 30
 
@@ -85,9 +84,8 @@ def gateway(
 
     With --peer or --cluster, the gateway is a client of a cluster, and keeps no state.
     """
-    if missing := [need for module, need in _REQUIREMENTS.items() if find_spec(module) is None]:
-        command = " ".join([install_command(missing[0]), *map(shlex.quote, missing[1:])])
-        raise LocalError(f"ww gateway requires the extra `gateway`: {command}")
+    if not all(map(find_spec, ("fastapi", "mcp", "python_multipart", "uvicorn"))):
+        raise LocalError(f"ww gateway requires the extra `gateway`: {extra_command('gateway')}")
     http, tcp = pop_network_options(options)
     client = ClientOptions(
         peers=options.pop("peers"),

@@ -54,6 +54,7 @@ export async function nodes(route, { lost = [] }) {
     Node: (row) => (row.gone ? row.name : link(row.name, ["node", row.peer])),
     Host: (row) => row.host,
     Version: (row) => !row.gone && (row.version || "older"),
+    Commit: (row) => !row.gone && row.commit,
     Metadata: (row) => row.meta.join(" "),
     "#Processes": (row) => (row.why ? badge("unreachable") : number(row.processes)),
     "#CPU": (row) => !row.why && percent(row.share),
@@ -75,7 +76,7 @@ export async function node(route) {
   return [
     heading([link("Nodes", ["nodes"])], found.name),
     found.why && h("p.banner.error", null, found.why),
-    facts({ Host: found.host, Version: found.version || "older", Addresses: found.addresses.join(" "), Store: storeRole(found), Metadata: found.meta.join(" "), "Peer id": found.peer }),
+    facts({ Host: found.host, Version: found.version || "older", Commit: found.commit, Addresses: found.addresses.join(" "), Store: storeRole(found), Metadata: found.meta.join(" "), "Peer id": found.peer }),
     section("Processes", processTable(route, state.processes.filter((row) => row.key.endsWith(`@${found.peer}`)), { tree: false })),
   ];
 }

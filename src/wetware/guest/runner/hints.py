@@ -351,7 +351,7 @@ def _installation_advice(module: str, package: str, files: Collection[str]) -> s
     subject = package if needed == package else f"{package} needs {needed}, which"
     group = "" if EXTRAS[needed] == "data" else f" {EXTRAS[needed]}"  # the command's default
     build = f"build it with `python3 make.py data{group}` in wetware's checkout"
-    return f"{subject} comes with wetware[{EXTRAS[needed]}]: if the host lacks that, {build}; then {advice}"
+    return f"{subject} comes with the extra `{EXTRAS[needed]}`: if the host lacks it, {build}; then {advice}"
 
 
 def _missing_package_hint(module: str, package: str, files: Collection[str]) -> str:

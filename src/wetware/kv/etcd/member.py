@@ -6,7 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from wetware.base.installing import install_command
+from wetware.base.extras import extra_command
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.core.transaction import CompactedError
 
@@ -48,7 +48,7 @@ def import_etcd_libraries() -> tuple[Any, Any]:
         import grpc.aio  # type: ignore[import-untyped]  # the package has no types
     except ImportError:
         raise LocalError(
-            f"the etcd backend requires the optional 'etcd' extra: {install_command('aetcd>=1.0,<2')}"
+            f"the etcd backend requires the optional 'etcd' extra: {extra_command('etcd')}"
         ) from None
     return grpc, aetcd.rpc
 

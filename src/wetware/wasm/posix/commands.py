@@ -58,7 +58,10 @@ def hint_for(path: str) -> str:
     if name in PYTHON_COMMANDS or name in shell_commands():
         return f"{name} is in /usr/bin; add that folder to PATH"
     if name not in _ADVICE and not shell_commands():
-        return "bash and the Unix tools are missing: install wetware's extra `shell` on the node"
+        return (
+            "bash and the Unix tools are missing: build the extra `shell` with `python3 make.py data shell` "
+            "in wetware's checkout; `ww doctor` on the node prints the whole command"
+        )
     advice = _ADVICE.get(name, "`ls /usr/bin` lists the commands, and WASI programs also run")
     return f"the sandbox has no command {name[:100]!r}; {advice}"
 

@@ -1,4 +1,4 @@
-"""Decides which programs get the native modules behind `bz2` and `lzma`, if `wetware[data]` is installed.
+"""Decides which programs get the native modules behind `bz2` and `lzma`, if the extra `data` is installed.
 
 A program with a native module needs its own linked interpreter, which starts slower than the standard one and
 makes saved sessions larger. So only these programs get the modules:

@@ -1,4 +1,4 @@
-"""Locates the guest packages that wetware's extras install, such as `wetware[data]`.
+"""Locates the guest packages that wetware's extras install, such as `data`.
 
 Their distributions share the namespace package `wetware_data`; `native/data_package.py` builds them.
 

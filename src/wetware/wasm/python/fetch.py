@@ -28,7 +28,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.installing import install_command
+from wetware.base.extras import extra_command
 from wetware.base.package_extras import COMPRESSION, EXTRAS
 from wetware.base.private_paths import scratch_folder
 from wetware.base.process_group import process_group
@@ -354,16 +354,8 @@ def _native_only_advice(names: Sequence[str]) -> str:
 
 
 def how_to_install(extras: Sequence[str]) -> str:
-    """Return advice on installing extras that provide guest packages.
-
-    The advice never installs an extra by name. Its distribution is not published, so an index could supply
-    a stranger's package, whose native code the node would trust.
-    """
-    return (
-        f"wetware[{','.join(extras)}] has it for the sandbox: in a checkout of wetware, run "
-        f"`python3 make.py data {' '.join(extras)}`, and if you do not use the checkout's .venv, then "
-        f"`{install_command('--no-deps')} dist/wetware_*.whl`"
-    )
+    """Return advice on installing extras that provide guest packages."""
+    return f"wetware can build it for the sandbox: in a checkout of wetware, run `{extra_command(*extras)}`"
 
 
 def _native_wheel(name: str, wanted: str, links: Sequence[Path], needed: DeclaredDependencies) -> str | None:

@@ -17,6 +17,7 @@ import asyncio
 import contextlib
 import logging
 import os
+import signal
 import sys
 from functools import partial
 from importlib import metadata
@@ -73,7 +74,8 @@ __all__ = [
 
 _log = logging.getLogger(__name__)
 
-BUILD_TIMEOUT_SECONDS: Final = 300.0
+MAX_BUILD_CPU_SECONDS: Final = 3600
+"""The builder's CPU time, enough for an emulated CPU. A wall-clock limit would fail on busy machines."""
 MAX_BUILD_DISK_BYTES: Final = 1 << 30
 """The maximum size of the builder's directory, to which code from linked libraries can write."""
 MAX_BUILD_MEMORY_BYTES: Final = 4 << 30
@@ -81,12 +83,11 @@ MAX_BUILD_MEMORY_BYTES: Final = 4 << 30
 PACKAGED_INTERPRETER_DIRECTORY: Final = Path(__file__).parent / "packaged_interpreter"
 """The folder in an installed package that holds the files from `packaged.build_packaged_files`."""
 
-_BUILD_SCRIPT: Final = f"""
-try:
-    import resource
-    resource.setrlimit(resource.RLIMIT_DATA, ({MAX_BUILD_MEMORY_BYTES}, {MAX_BUILD_MEMORY_BYTES}))
-except (ImportError, OSError, ValueError):  # not on this system
-    pass
+_BUILD_SCRIPT: Final = """
+import contextlib, resource
+for kind, limits in (resource.RLIMIT_DATA, ({memory}, {memory})), (resource.RLIMIT_CPU, ({cpu}, {cpu} + 5)):
+    with contextlib.suppress(OSError, ValueError):  # the user's own limit is lower
+        resource.setrlimit(kind, limits)
 from componentize_py import script
 script()
 """
@@ -417,7 +418,8 @@ def _write_files(directory: Path, files: Mapping[str, bytes]) -> None:
 
 async def _run_builder(directory: Path, output: Path) -> None:
     source = directory / "source"
-    command = [sys.executable, "-P", "-c", _BUILD_SCRIPT]
+    script = _BUILD_SCRIPT.format(memory=MAX_BUILD_MEMORY_BYTES, cpu=MAX_BUILD_CPU_SECONDS)
+    command = [sys.executable, "-P", "-c", script]
     command += ["--wit-path", str(source / "guest.wit"), "--world", "python", "componentize"]
     command += ["--python-path", str(source)]
     command += ["--output", str(output), "app"]
@@ -444,21 +446,20 @@ async def _run_builder(directory: Path, output: Path) -> None:
             await _kill_and_wait(process)
     watching = asyncio.create_task(_enforce_build_disk_limit(child, directory))
     try:
-        async with asyncio.timeout(BUILD_TIMEOUT_SECONDS):
-            _, said = await child.communicate()
-    except TimeoutError:
-        raise LimitError(
-            f"{_BUILDER_PACKAGE} took longer than {BUILD_TIMEOUT_SECONDS:g} seconds; "
-            "try again when the machine is less busy",
-            limit="build-seconds",
-            used=BUILD_TIMEOUT_SECONDS,
-            allowed=BUILD_TIMEOUT_SECONDS,
-        ) from None
+        _, said = await child.communicate()
     finally:
         watching.cancel()
         await _kill_and_wait(child)
     if watching.done() and not watching.cancelled():
         raise watching.result()
+    if child.returncode == -signal.SIGXCPU:
+        raise LimitError(
+            f"{_BUILDER_PACKAGE} used more than {MAX_BUILD_CPU_SECONDS} seconds of CPU time, or than "
+            "`ulimit -t` allows; install a wheel that was built on another machine",
+            limit="build-seconds",
+            used=MAX_BUILD_CPU_SECONDS,
+            allowed=MAX_BUILD_CPU_SECONDS,
+        )
     if child.returncode:
         text = said.decode(errors="replace").strip()[:_MAX_MESSAGE_LENGTH]
         raise BrokenError(f"{_BUILDER_PACKAGE} failed with exit code {child.returncode}: {text}")

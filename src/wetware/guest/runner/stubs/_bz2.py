@@ -7,7 +7,7 @@ from io import UnsupportedOperation  # an OSError, like the error for corrupt da
 __all__ = ["BZ2Compressor", "BZ2Decompressor"]
 
 _UNSUPPORTED_MESSAGE = (
-    "a guest has no bzip2: use gzip or zlib, or build wetware[data] on the host "
+    "a guest has no bzip2: use gzip or zlib, or build the extra `data` on the host "
     "(`python3 make.py data`) and add the package wetware-compression"
 )
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 _UNSUPPORTED_MESSAGE = (
-    "a guest has no xz (LZMA): use gzip or zlib, or build wetware[data] on the host "
+    "a guest has no xz (LZMA): use gzip or zlib, or build the extra `data` on the host "
     "(`python3 make.py data`) and add the package wetware-compression"
 )
 
