@@ -13,7 +13,7 @@ Invariants:
    - `BrokenError`: a connection was lost or a node died. Reconnect, or retry on another node.
    - `InternalError`: a bug in wetware. Report it.
 3. A message states the problem and the remedy, in lower case and without a final full stop.
-4. Only `str(error)` is sent to a peer: never a traceback, a file path or a secret.
+4. A peer gets the message, the code and the fields of a limit: never a traceback, a file path or a secret.
 
 This module imports nothing, so that every package and every guest can use it.
 """
@@ -27,6 +27,7 @@ __all__ = [
     "LimitError",
     "LocalError",
     "NodeLostError",
+    "NotRunnableError",
     "OutcomeUnknownError",
     "RemoteError",
     "WetwareError",
@@ -34,11 +35,37 @@ __all__ = [
 
 
 class WetwareError(Exception):
-    """Base class of all wetware errors."""
+    """Base class of all wetware errors.
+
+    Attributes:
+        error_code: a stable name for the cause, which RPC preserves; empty for most errors.
+    """
+
+    error_code = ""
+
+    def with_code(self, code: str) -> WetwareError:
+        """Set `error_code`, and return this error."""
+        self.error_code = code
+        return self
 
 
 class LocalError(WetwareError):
     """The caller's request was malformed, referred to something unknown, or was made in the wrong state."""
+
+
+class NotRunnableError(LocalError):
+    """The bytes are not a program that can run here.
+
+    Attributes:
+        problems: all reasons why it cannot run. The message, and a remote node, report only the first.
+    """
+
+    error_code = "not-runnable"
+
+    def __init__(self, problems: list[Exception]) -> None:
+        more = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
+        super().__init__(f"{problems[0]}{more}")
+        self.problems = problems
 
 
 class RemoteError(WetwareError):
@@ -53,6 +80,11 @@ class LimitError(WetwareError):
         used: the amount in use or requested, in the limit's unit; None if unknown.
         allowed: the maximum amount, in the same unit; None if unknown.
     """
+
+    # For subclasses that skip `__init__`: encoding the error for a peer must not fail.
+    limit = ""
+    used: float | None = None
+    allowed: float | None = None
 
     def __init__(
         self, message: str, *, limit: str = "", used: float | None = None, allowed: float | None = None
@@ -76,6 +108,8 @@ class OutcomeUnknownError(BrokenError):
 
     Unless the request is idempotent, check the state that it would have changed before you retry.
     """
+
+    error_code = "outcome-unknown"
 
 
 class NodeLostError(OutcomeUnknownError):

@@ -375,7 +375,7 @@ async def test_compromised_worker_cannot_forge_saved_state(node):
             with pytest.raises(MessageError):
                 WorkerSnapshot(program, file, struct.pack("<3Q", *sizes))
         with pytest.raises(LocalError, match="cannot be saved: no room"):
-            WorkerSnapshot(program, file, b"no room")
+            WorkerSnapshot(program, file, b" " * 32 + b"no room")
         with pytest.raises(InvalidSessionError):
             WorkerSnapshot(program, file, struct.pack("<3Q", PAGE_BYTES, 100, 100)).state()
         with pytest.raises(PermissionError):

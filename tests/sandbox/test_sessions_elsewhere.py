@@ -11,7 +11,7 @@ from node_fleet import WAIT_SECONDS, Fleet
 from wetware import Limits, RemoteNode, connect
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
+from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
 
 pytestmark = PYTHON_GUESTS
 
@@ -82,17 +82,18 @@ async def test_remote_sessions_can_be_saved_forked_and_resumed(tmp_path):
         for node, start in ((one, saved), (two, saved), (two, str(saved))):
             async with node.interpreter(start=start) as python:
                 assert (await python.run("next(numbers)")).value == 4
-        for limits, error in (("256MiB", LocalError), ("32MiB", LimitError)):
-            with pytest.raises((error, RemoteError), match=r"can only be lowered|32 MiB"):
-                async with one.interpreter(start=saved, limits=Limits(memory=limits)):
-                    pass
+        with pytest.raises(LocalError, match="can only be lowered"):
+            await one.interpreter(start=saved, limits=Limits(memory="256MiB")).__aenter__()
+        with pytest.raises(LimitError) as refused:
+            await one.interpreter(start=saved, limits=Limits(memory="32MiB")).__aenter__()
+        assert (refused.value.limit, refused.value.allowed) == ("memory", 32 << 20)
         for number in range(2):
             other = await world.client(number)
-            with pytest.raises(WetwareError, match="this account has no saved session"):
+            with pytest.raises(LocalError, match="this account has no saved session"):
                 async with other.interpreter(start=str(saved)):
                     pass
         await one.sessions.remove(saved)
-        with pytest.raises(WetwareError, match="this account has no saved session"):
+        with pytest.raises(LocalError, match="this account has no saved session"):
             await one.sessions.find(str(saved))
 
 

@@ -6,9 +6,9 @@ import pytest
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
 from wetware.accounts.work_session import WorkSession
-from wetware.capnp.rpc.exceptions import CallError
+from wetware.capnp.rpc.exceptions import encode_error_for_peer
 from wetware.cluster.core.policy import AccountLimits
-from wetware.errors import LimitError, RemoteError
+from wetware.errors import LimitError, NotRunnableError, RemoteError
 from wetware.host.direct_start import can_start_directly, start_directly
 from wetware.host.executor_capability import ExecutorFacade
 from wetware.process.reasons import Killed, Limit
@@ -117,9 +117,12 @@ async def test_direct_start_raises_the_same_errors_as_a_request(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         [work] = [each for each in cluster.nodes[0].guests.extensions if isinstance(each, WorkExtension)]
         session = WorkSession(work.accounts, str(cluster.keys["ada"].peer))
-        for program, spec in ((EMPTY, {"limits": Limits(memory="2GiB")}), (b"\0asm broken", {})):
-            with pytest.raises(CallError) as direct:
+        for program, spec, kind in (
+            (EMPTY, {"limits": Limits(memory="2GiB")}, LimitError),
+            (b"\0asm broken", {}, NotRunnableError),
+        ):
+            with pytest.raises(kind) as direct:
                 await session.spawn_run(program, **RUN, **spec)
-            with pytest.raises(CallError) as requested:
+            with pytest.raises(kind) as requested:
                 await session.spawn(program, **RUN, **spec)
-            assert repr(direct.value) == repr(requested.value)
+            assert encode_error_for_peer(direct.value) == encode_error_for_peer(requested.value)

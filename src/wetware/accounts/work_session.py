@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from wetware.capnp.rpc.exceptions import call_error, encode_error_for_peer
 from wetware.capnp.rpc.vat import local
 from wetware.client.remote import RemoteNode
-from wetware.errors import WetwareError
 from wetware.host.direct_start import can_start_directly, start_directly
 
 if TYPE_CHECKING:
@@ -45,13 +43,9 @@ class WorkSession(RemoteNode):
     async def spawn_run(self, program: Any, **spec: Any) -> Any:
         """Start a process that runs one job or snippet to completion.
 
-        This bypasses RPC messages, unless the policy restricts the executor with a leash. A refusal
-        raises the same error either way.
+        This bypasses RPC messages, unless the policy restricts the executor with a leash.
         """
         executor = local(self.executor)
         if can_start_directly(executor, spec):
-            try:
-                return await start_directly(executor, program, spec)
-            except WetwareError as error:
-                raise call_error(*encode_error_for_peer(error)) from None
+            return await start_directly(executor, program, spec)
         return await super().spawn_run(program, **spec)

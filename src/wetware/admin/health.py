@@ -49,7 +49,7 @@ async def _read_account_report(kind: str, account: str, monitor: Monitor) -> lis
     try:
         return list(json.loads((await monitor.list(kind=kind, account=account)).json)["rows"])
     except WetwareError as error:
-        if "unknown kind of record" in str(error):
+        if error.error_code == "unknown-report":
             raise UnimplementedError("the node is too old to report on accounts: upgrade it") from None
         raise
 

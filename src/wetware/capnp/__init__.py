@@ -39,6 +39,7 @@ if TYPE_CHECKING:
         OverloadedError,
         PeerAbortedError,
         ProtocolError,
+        RejectedError,
         UnimplementedError,
     )
     from wetware.capnp.rpc.membrane import Crossing, Membrane, methods, only
@@ -78,6 +79,7 @@ __all__ = [
     "OverloadedError",
     "PeerAbortedError",
     "ProtocolError",
+    "RejectedError",
     "SchemaError",
     "Sealer",
     "SturdyRef",
@@ -128,6 +130,7 @@ _LAZY_EXPORTS = {
     "OverloadedError": "rpc.exceptions",
     "PeerAbortedError": "rpc.exceptions",
     "ProtocolError": "rpc.exceptions",
+    "RejectedError": "rpc.exceptions",
     "SchemaError": "errors",
     "Sealer": "rpc.sturdy",
     "SturdyRef": "rpc.sturdy",

@@ -37,7 +37,7 @@ from wetware.client.remote_process import RemoteProcess, SpawnResponse
 from wetware.client.remote_site import RemoteSite
 from wetware.client.slow_requests import wait_while_alive
 from wetware.cluster.keys.identity import PeerId
-from wetware.errors import LocalError, NodeLostError, OutcomeUnknownError, RemoteError
+from wetware.errors import LocalError, NodeLostError, NotRunnableError, OutcomeUnknownError, RemoteError
 from wetware.process.reasons import NodeLost, Shutdown
 from wetware.schema.core_capnp import Executor, Session, Volume
 from wetware.schema.process_capnp import Process as ProcessClient
@@ -446,7 +446,6 @@ class RemoteNode(RemoteWorkMethods):
             RemoteError, LimitError, BrokenError, LocalError: as for `spawn`.
         """
         from wetware.sandbox.packages import compile_modules, program_with_packages
-        from wetware.wasm.loading.loader import NotRunnableError
 
         preloads = program is None and imports and isolation == "shared"
         compiles = program is None and packages and not preloads
@@ -459,12 +458,7 @@ class RemoteNode(RemoteWorkMethods):
         if compiles:
             await compile_modules(self, packages, imports, isolation)
         elif preloads:  # a node runs a program's code only for a spawn
-            try:
-                await self.run("pass", packages=packages, imports=imports)
-            except RemoteError as error:
-                if "cannot be imported ahead" not in str(error):
-                    raise
-                raise NotRunnableError([error]) from None
+            await self.run("pass", packages=packages, imports=imports)
 
     async def find(self, pid: int, *, ended: bool = False) -> RemoteProcess:
         """Return the live or detached process with this pid; with `ended`, also one that recently exited.

@@ -9,7 +9,7 @@ from starlette.responses import Response
 
 from wetware.errors import BrokenError, ClosedError, InternalError, LimitError, LocalError, WetwareError
 from wetware.kept.records import StateLostError
-from wetware.tokens.errors import REVOKED, InvalidTokenError
+from wetware.tokens.errors import InvalidTokenError
 
 __all__ = ["HttpError", "error_response", "status_of"]
 
@@ -24,6 +24,7 @@ _STATUSES: Final = (
     (ClosedError, 503),
     (InternalError, 500),
 )
+_STATUS_BY_CODE: Final = {"token-revoked": 401, "no-template": 404}
 _HEADERS: Final = {401: {"www-authenticate": "Bearer"}, 429: {"retry-after": "1"}, 503: {"retry-after": "1"}}
 
 
@@ -39,8 +40,8 @@ def status_of(error: WetwareError) -> int:
     """Return the HTTP status for an error."""
     if isinstance(error, HttpError):
         return error.status
-    if isinstance(error, BrokenError) and REVOKED in str(error):
-        return 401
+    if error.error_code in _STATUS_BY_CODE:
+        return _STATUS_BY_CODE[error.error_code]
     return next((status for kind, status in _STATUSES if isinstance(error, kind)), 400)
 
 

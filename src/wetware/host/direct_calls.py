@@ -321,5 +321,5 @@ def _encode_results(result: bytes = b"", raised: str = "", message: str = "") ->
 
 
 def _encode_failure(error: BaseException) -> str:
-    kind, reason = encode_error_for_peer(error)
+    kind, reason, _ = encode_error_for_peer(error)  # the interpreters of saved sessions expect no details
     return f"f{kind}{reason}"

@@ -65,6 +65,7 @@ GUEST_CONNECTION_OPTIONS = Options(
         pause_bytes=1 << 20,
         answer_bytes=96 << 20,
         copied_pointers=NODE_COPIED_POINTERS,
+        error_details=False,  # or a guest's error, once forwarded, could pass for the node's own
     ),
     seconds_per_turn=0.02,
     keep_alive=0,  # both ends are in one process, so the connection cannot drop

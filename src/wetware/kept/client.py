@@ -72,7 +72,7 @@ class KeptSandboxes:
             return await (call if self._wait is None else self._wait(call))
         except CallError as error:
             for kind in NoSandboxError, SandboxBusyError, StateLostError:
-                if error.reason.startswith(kind.PREFIX):
+                if error.error_code == kind.error_code:
                     raise kind(error.reason) from None
             raise
 

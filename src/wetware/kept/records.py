@@ -39,24 +39,27 @@ MAX_SECONDS: Final = 100 * 365 * 86400.0
 class NoSandboxError(LocalError, LookupError):
     """The account has no sandbox with this id."""
 
-    PREFIX: Final = "there is no sandbox "
-    """How a client recognizes this error, because RPC carries only its text."""
+    error_code = "no-sandbox"
 
     @classmethod
     def of(cls, sandbox: str) -> Self:
         """Return the error for an id."""
-        return cls(f"{cls.PREFIX}{sandbox[:60]!r}: it may have expired or been killed; create a new one")
+        return cls(
+            f"there is no sandbox {sandbox[:60]!r}: it may have expired or been killed; create a new one"
+        )
 
 
 class SandboxBusyError(RemoteError):
     """The sandbox runs code, a command, a subprocess or a thread, which a saved state cannot hold."""
 
+    error_code = "sandbox-busy"
     PREFIX: Final = "cannot save, pause or fork a busy sandbox: "
 
 
 class StateLostError(BrokenError):
     """The sandbox has lost its unsaved state. The request had no effect, and can be repeated."""
 
+    error_code = "state-lost"
     PREFIX: Final = "changes were lost before this request. "
 
     @classmethod

@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, Unpack
 
 from wetware.base.keyword_arguments import positive_count
 from wetware.base.renamed import renamed_keywords
+from wetware.capnp.rpc.core.limits import Limits as ConnectionLimits
 from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.cluster.net.addresses import parse_address
 from wetware.errors import BrokenError, LimitError, LocalError, NodeLostError, RemoteError, WetwareError
@@ -61,6 +62,13 @@ DEFAULT_CONCURRENCY: Final = 256
 """The default limit on the `map` items that are running, or finished but not yet consumed."""
 NODE_CAPACITY_LIMIT_NAMES: Final = frozenset({"maps", "processes", "node-memory"})
 """The names of the limits that indicate that a node is temporarily full, so that a run should wait."""
+
+
+def _is_refusal_by_node(error: LimitError) -> bool:
+    """Return whether a run may fit later, or under the policy of another node."""
+    if isinstance(error, OverloadedError):  # neither a guest's error nor this side's connection counts
+        return error.error_code != "untrusted" and not hasattr(ConnectionLimits, error.limit)
+    return error.limit in NODE_CAPACITY_LIMIT_NAMES
 
 
 class PoolRunSpec(RunSpec, total=False):
@@ -183,9 +191,7 @@ class Pool:
                     problem = error
                     orders = self._queue.on_node_lost(run, loop.time(), begun=error.begun)
                 except LimitError as error:
-                    if error.limit not in NODE_CAPACITY_LIMIT_NAMES and not (
-                        isinstance(error, OverloadedError) and not error.limit
-                    ):
+                    if not _is_refusal_by_node(error):
                         raise
                     problem = error
                     orders = self._queue.on_run_refused(run, loop.time())

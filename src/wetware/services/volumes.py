@@ -39,7 +39,6 @@ if TYPE_CHECKING:
 __all__ = [
     "DirectoriesInUse",
     "VolumeServer",
-    "is_directory_busy",
     "local_volume_of",
     "local_volumes",
     "reserve_volume",
@@ -138,15 +137,6 @@ class MountingProcess(Protocol):
     def reason(self) -> object: ...
 
 
-_IN_USE_MESSAGE: Final = "the directory is already in use by "
-
-
-def is_directory_busy(error: BaseException) -> bool:
-    """Return whether a spawn has failed only because another process uses one of its directories."""
-    # RPC preserves only the kind and the text, and callers rely on the kind `failed`.
-    return isinstance(error, FailedError) and error.reason.startswith(f"{_IN_USE_MESSAGE}process ")
-
-
 class DirectoriesInUse:
     """Tracks the directories in use by a node's live processes."""
 
@@ -160,14 +150,16 @@ class DirectoriesInUse:
             for process, directories in self._live_mounts()
             for directory in directories
         ]
+        itself = "the same process"
         for volume in volumes:
             place, writable = volume.host_location
             for other, written, who in taken:
                 if (writable or written) and (place.is_relative_to(other) or other.is_relative_to(place)):
                     raise FailedError(
-                        f"{_IN_USE_MESSAGE}{who}, and cannot be shared if either use is writable"
-                    )
-            taken.append((place, writable, "the same process"))
+                        f"the directory is already in use by {who}, "
+                        "and cannot be shared if either use is writable"
+                    ).with_code("" if who == itself else "directory-busy")
+            taken.append((place, writable, itself))
 
     def record_mounts(self, process: MountingProcess, directories: Sequence[Directory]) -> None:
         """Record that a process was given these directories."""

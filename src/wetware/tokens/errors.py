@@ -2,16 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Final
-
 from wetware.errors import LocalError
 
-__all__ = ["NO_TEMPLATE", "REVOKED", "InvalidTokenError", "NotFoundError", "NotPermittedError"]
-
-NO_TEMPLATE: Final = "this account has no template "
-"""How a gateway recognizes this error of a sandbox, because RPC carries only its text."""
-REVOKED: Final = "the token was revoked: ask the operator for a new one"
-"""The reason with which the calls of a revoked token fail."""
+__all__ = ["InvalidTokenError", "NotFoundError", "NotPermittedError"]
 
 
 class InvalidTokenError(LocalError):

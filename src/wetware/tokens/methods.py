@@ -1,6 +1,7 @@
 """Both ends of a call with plain data between a gateway and a node.
 
-Unlike `exported`, which serves guests, this passes on wetware's errors, and queues no calls.
+Unlike `exported`, which serves guests, this passes on wetware's errors, and queues no calls. A
+`LocalError` is part of the result, because older gateways choose the HTTP status from that.
 """
 
 from __future__ import annotations

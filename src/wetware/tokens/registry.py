@@ -12,7 +12,7 @@ from wetware.errors import LocalError
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.kv.internal_records import InternalRecords
 from wetware.tokens.credentials import TokenRecord
-from wetware.tokens.errors import NO_TEMPLATE, NotFoundError
+from wetware.tokens.errors import NotFoundError
 from wetware.tokens.templates import BUILT_IN_TEMPLATE, DEFAULT_TEMPLATE, E2B_TEMPLATES, Template
 
 if TYPE_CHECKING:
@@ -98,7 +98,9 @@ class Registry:
         if expires <= now and (template := await self._read_template(name)) is not None:
             self._templates[name] = now + TEMPLATE_CACHE_SECONDS, template
         if template is None or not template.permits(account, self._policy):
-            raise NotFoundError(f"{NO_TEMPLATE}{name!r:.80}: the operator can add it with `ww template set`")
+            raise NotFoundError(
+                f"this account has no template {name!r:.80}: the operator can add it with `ww template set`"
+            ).with_code("no-template")
         return template
 
     async def _read_template(self, name: str) -> Template | None:

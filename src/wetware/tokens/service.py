@@ -26,7 +26,6 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.tokens.agent_methods import AgentMethods
 from wetware.tokens.credentials import Credential, TokenRecord
-from wetware.tokens.errors import REVOKED
 from wetware.tokens.methods import MethodServer
 from wetware.tokens.registry import Registry
 from wetware.tokens.session import TokenSession, wait_until_revoked
@@ -148,13 +147,19 @@ class TokenService:
     async def _end_stale_sessions(self) -> None:
         tokens = {use.token for use in self._membranes}
         revoked = tokens - {record.id for record in await self.registry.find_tokens(list(tokens))}
-        self._end(lambda use: use.token in revoked, REVOKED)
+        self._end_revoked(revoked)
         unused = {use for use, each in self._membranes.items() if not each.size and not each.under_way}
         self._end(unused.__contains__, "the session was released")
 
-    def _end(self, selects: Callable[[_Use], bool], reason: str) -> None:
+    def _end_revoked(self, tokens: set[str]) -> None:
+        reason = "the token was revoked: ask the operator for a new one"
+        self._end(lambda use: use.token in tokens, reason, "token-revoked")
+
+    def _end(self, selects: Callable[[_Use], bool], reason: str, code: str = "") -> None:
         for use in list(filter(selects, self._membranes)):
-            self._membranes.pop(use).revoke(reason)
+            membrane = self._membranes.pop(use)
+            membrane.revocation_code = code
+            membrane.revoke(reason)
         for account in self._sessions.keys() - {use.account for use in self._membranes}:
             del self._sessions[account]
 
@@ -216,7 +221,7 @@ class TokenService:
 
     async def _revoke(self, token: str) -> bool:
         existed = await self.registry.remove_token(token)
-        self._end(lambda use: use.token == token, REVOKED)
+        self._end_revoked({token})
         return existed
 
     async def _set_template(self, name: str, table: dict[str, object]) -> None:

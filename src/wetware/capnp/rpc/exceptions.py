@@ -3,19 +3,23 @@
 1. A call fails with a `CallError`, whose `kind` is one of the protocol's four (rpc.capnp, `Exception.Type`).
 2. Each kind also belongs to wetware's hierarchy: `overloaded` is a `LimitError`, `disconnected` a
    `BrokenError`, and the others are `RemoteError`s.
-3. A peer receives only a kind and one line of text (`encode_error_for_peer`). For an exception that is not a
-   `WetwareError` it gets only the type, because the message may contain paths or secrets.
+3. A peer receives a kind, one line of text, and details (`encode_error_for_peer`). For an exception that is
+   not a `WetwareError` it gets only the type, because the message may contain paths or secrets.
+4. The details are `wetware|code|caller|limit|used|allowed` in `Exception.trace`, whose format the protocol
+   leaves open. They only refine the kind, and invalid or additional fields are ignored.
 """
 
 from __future__ import annotations
 
 from typing import ClassVar, Final
 
+from wetware.base.old_errors import code_of_old_error
 from wetware.errors import (
     BrokenError,
     ClosedError,
     LimitError,
     LocalError,
+    NotRunnableError,
     OutcomeUnknownError,
     RemoteError,
     WetwareError,
@@ -23,7 +27,10 @@ from wetware.errors import (
 
 __all__ = [
     "EXCEPTION_KINDS",
+    "MAX_DETAILS_BYTES",
     "MAX_REASON_LENGTH",
+    "NO_DETAILS",
+    "UNTRUSTED_DETAILS",
     "CallCancelledError",
     "CallError",
     "DisconnectedError",
@@ -31,6 +38,7 @@ __all__ = [
     "OverloadedError",
     "PeerAbortedError",
     "ProtocolError",
+    "RejectedError",
     "UnansweredError",
     "UnimplementedError",
     "call_error",
@@ -42,6 +50,12 @@ EXCEPTION_KINDS: Final = ("failed", "overloaded", "disconnected", "unimplemented
 
 MAX_REASON_LENGTH: Final = 1000
 """The maximum length of a reason, in characters."""
+MAX_DETAILS_BYTES: Final = 256
+NO_DETAILS: Final = "wetware|"
+UNTRUSTED_DETAILS: Final = "wetware|untrusted"
+"""Replaces a guest's details. Empty ones would let its message pass for that of an older node."""
+_MAX_NAME_LENGTH: Final = 64
+_MAX_AMOUNT: Final = 1 << 64
 
 
 class CallError(RemoteError):
@@ -63,6 +77,16 @@ class FailedError(CallError):
     """The callee failed, and would fail again if nothing changes."""
 
 
+class RejectedError(FailedError, LocalError):
+    """The callee raised a `LocalError`: the request was invalid."""
+
+
+class _RejectedProgramError(RejectedError, NotRunnableError):
+    def __init__(self, reason: str) -> None:
+        NotRunnableError.__init__(self, [RemoteError(reason)])
+        self.reason = reason
+
+
 class OverloadedError(CallError, LimitError):
     """The callee, or a connection to it, is temporarily out of a resource. Back off, or request less."""
 
@@ -82,7 +106,7 @@ class DisconnectedError(CallError, BrokenError):
 
 
 class UnansweredError(DisconnectedError, OutcomeUnknownError):
-    """The connection ended before the answer arrived, so the call may have taken effect."""
+    """An answer was lost, on this connection or beyond the callee, so the call may have taken effect."""
 
 
 class UnimplementedError(CallError):
@@ -104,32 +128,62 @@ class PeerAbortedError(DisconnectedError):
 
 
 _ERROR_CLASS_BY_KIND: Final = (FailedError, OverloadedError, DisconnectedError, UnimplementedError)
+_ERROR_CLASS_BY_CODE: Final[dict[tuple[str, str], type[CallError]]] = {
+    (cls.kind, cls.error_code): cls for cls in (_RejectedProgramError, UnansweredError)
+}
 
 
-def call_error(kind: int, reason: str) -> CallError:
+def call_error(kind: int, reason: str, details: str = NO_DETAILS) -> CallError:
     """Return the error for a received exception. An unknown kind counts as `failed`."""
     cls = _ERROR_CLASS_BY_KIND[kind] if kind < len(_ERROR_CLASS_BY_KIND) else FailedError
-    return cls(reason[:MAX_REASON_LENGTH])
+    fields = details.split("|")[1:] if details.startswith(NO_DETAILS) else []
+    code, fault, limit, used, allowed = (fields + [""] * 5)[:5]
+    code = _valid_name(code) if details else code_of_old_error(cls.kind, reason)
+    if cls is FailedError and fault == "caller":
+        cls = RejectedError
+    error = _ERROR_CLASS_BY_CODE.get((cls.kind, code), cls)(reason[:MAX_REASON_LENGTH])
+    error.error_code = code
+    if isinstance(error, LimitError):
+        error.limit, error.used, error.allowed = _valid_name(limit), _amount(used), _amount(allowed)
+    return error
 
 
-def encode_error_for_peer(error: BaseException) -> tuple[int, str]:
-    """Return the exception kind's number and the message to send to a peer for `error`.
+def encode_error_for_peer(error: BaseException) -> tuple[int, str, str]:
+    """Return the exception kind's number, the message and the details to send to a peer for `error`.
 
     The message never includes a traceback. For an exception that is not one of wetware's, it names only the
     type (`tests/capnp/test_rpc_calls.py`).
     """
-    if isinstance(error, CallError):
-        return EXCEPTION_KINDS.index(error.kind), _sanitize_reason(error.reason)
-    if isinstance(error, NotImplementedError):
-        return 3, "not implemented"
+    if isinstance(error, NotImplementedError) and not isinstance(error, CallError):
+        return 3, "not implemented", NO_DETAILS
     if not isinstance(error, WetwareError):
-        return 0, f"the callee failed with {_sanitize_reason(type(error).__name__)}"
-    kind = 0
+        return 0, f"the callee failed with {_sanitize_reason(type(error).__name__)}", NO_DETAILS
+    kind, reason = 0, str(error)
+    details = (
+        f"{NO_DETAILS}{_valid_name(error.error_code)}|{'caller' if isinstance(error, LocalError) else ''}"
+    )
     if isinstance(error, LimitError):
         kind = 1
+        details += f"|{_valid_name(error.limit)}|{_amount(error.used)}|{_amount(error.allowed)}"
     elif isinstance(error, BrokenError | ClosedError) and not isinstance(error, LocalError):
         kind = 2
-    return kind, _sanitize_reason(str(error))
+    if isinstance(error, CallError):
+        kind, reason = EXCEPTION_KINDS.index(error.kind), error.reason
+    return kind, _sanitize_reason(reason), details
+
+
+def _valid_name(name: object) -> str:
+    if isinstance(name, str) and len(name) <= _MAX_NAME_LENGTH and name.isascii() and name.isprintable():
+        return name.replace("|", "?")
+    return ""
+
+
+def _amount(value: object) -> float | None:
+    try:
+        number = int(text) if (text := str(value)).isdigit() else float(text)
+    except ValueError:
+        return None
+    return number if 0 <= number <= _MAX_AMOUNT else None  # also false for NaN
 
 
 def _sanitize_reason(text: str) -> str:

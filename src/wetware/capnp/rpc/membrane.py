@@ -173,6 +173,7 @@ class Membrane:
         "calls",
         "deciding",
         "patient",
+        "revocation_code",
         "revoked",
         "under_way",
     )
@@ -197,6 +198,7 @@ class Membrane:
         self.under_way: set[_ForwardedAnswer | _PendingCheckAnswer] = set()
         self.calls = 0
         self.deciding = Stopwatch()
+        self.revocation_code = ""  # the `error_code` of calls after `revoke`
         self.revoked: BaseException | None = None
 
     @overload
@@ -329,6 +331,7 @@ class Membrane:
         if self.revoked is not None:
             return
         self.revoked = error = DisconnectedError(reason)
+        error.error_code = self.revocation_code
         for wrapper in list(self._wrappers.values()):
             wrapper.inner = BrokenCap(error)
         for answer in list(self.under_way):

@@ -196,7 +196,9 @@ _runners: weakref.WeakValueDictionary[int, Runner] = weakref.WeakValueDictionary
 def _unknown_method_error(server: Any, call: LocalCall) -> UnimplementedError:
     methods = server.METHODS
     if any(interface == call.interface_id for interface, _ in methods):
-        return UnimplementedError(f"the interface has no method {call.method_id}")
+        error = UnimplementedError(f"the interface has no method {call.method_id}")
+        error.error_code = "no-method"
+        return error
     return UnimplementedError(f"the object does not implement the interface {call.interface_id:#x}")
 
 

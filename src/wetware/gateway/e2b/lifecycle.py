@@ -12,11 +12,9 @@ from pydantic import AwareDatetime, Field, TypeAdapter
 from pydantic.dataclasses import dataclass
 from starlette.responses import Response
 
-from wetware.capnp.rpc.exceptions import FailedError
 from wetware.gateway.caller import caller_of
 from wetware.gateway.e2b.common import CAMEL_CASE, HOME, Strings, answer, parse, timestamp, unsupported
 from wetware.gateway.errors import HttpError
-from wetware.tokens.errors import NO_TEMPLATE
 from wetware.tokens.templates import DEFAULT_TEMPLATE
 
 if TYPE_CHECKING:
@@ -145,19 +143,14 @@ async def _create(request: Request) -> Response:
     session, template = caller_of(request).session, _template(given.template)
     if given.internet is False and await session.call("has_network", template=template):
         raise unsupported(f"withdrawing the network or the objects that the template {template!r:.60} grants")
-    try:
-        info = await session.sandboxes.create(
-            template,
-            key=request.headers.get("idempotency-key", ""),
-            env={"HOME": HOME, **(given.env_vars or {}), "PWD": HOME},
-            metadata=given.metadata,
-            timeout=given.timeout,
-            on_timeout="pause" if given.auto_pause else "kill",
-        )
-    except FailedError as error:
-        if error.reason.startswith(NO_TEMPLATE):
-            raise HttpError(404, error.reason) from None
-        raise
+    info = await session.sandboxes.create(
+        template,
+        key=request.headers.get("idempotency-key", ""),
+        env={"HOME": HOME, **(given.env_vars or {}), "PWD": HOME},
+        metadata=given.metadata,
+        timeout=given.timeout,
+        on_timeout="pause" if given.auto_pause else "kill",
+    )
     return _with_access(request, info, 201)
 
 

@@ -129,7 +129,7 @@ class KeptInterpreter(Interpreter):
             with saving():
                 return await self._capture_state()
         except LocalError as error:
-            if "are still running" not in str(error):  # an isolated process reports only the text
+            if error.error_code != SandboxBusyError.error_code:
                 raise
             raise SandboxBusyError(SandboxBusyError.PREFIX + str(error).partition(": ")[2]) from None
 

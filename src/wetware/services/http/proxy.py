@@ -188,7 +188,7 @@ async def _proxy_request(
     except WetwareError as error:  # the capability is gone, or its node is too old for `reports`
         status = 502 if isinstance(error, DisconnectedError) else 403
         if isinstance(error, OverloadedError):
-            status = 413 if "larger" in str(error) else 504
+            status = 413 if error.error_code == "body-too-large" else 504
         await _send_error_and_close(guest, status, str(error))
         return
     if response.error:

@@ -44,6 +44,7 @@ __all__ = ["SnapshotWriter", "WorkerSnapshot", "create_snapshot_file", "recycle_
 
 _MAX_DESCRIPTION_AND_FILES_BYTES: Final = layout.MAX_DESCRIPTION_BYTES + layout.MAX_CONTENT_BYTES
 """The maximum size of a snapshot, excluding its memory pages."""
+_CODE_BYTES: Final = 32
 
 
 # --- in the worker
@@ -59,7 +60,9 @@ class SnapshotWriter:
         try:
             report = b"".join(map(U64.pack, _write_snapshot(fiber, self._file)))
         except (OSError, WetwareError) as error:
-            report = str(error).encode()[: messages.MAX_CHUNK_BYTES]
+            code = error.error_code if isinstance(error, WetwareError) else ""
+            # The padding keeps a short message from having the size of a successful report.
+            report = f"{code:{_CODE_BYTES}}{error}".encode()[: messages.MAX_CHUNK_BYTES]
         os.close(self._file)
         while not self._link.send(messages.SNAPSHOT_WRITTEN, report):
             self._link.drain()
@@ -119,7 +122,11 @@ class WorkerSnapshot:
 
     def __init__(self, program: PythonProgram, file: OwnedFile, report: bytes) -> None:
         if len(report) != 3 * U64.size:
-            raise LocalError(f"the session cannot be saved: {report.decode(errors='replace')[:200]}")
+            problem = report[_CODE_BYTES:].decode(errors="replace")[:200]
+            code = (
+                "sandbox-busy" if report.startswith(b"sandbox-busy ") else ""
+            )  # a worker gets no other code
+            raise LocalError(f"the session cannot be saved: {problem}").with_code(code)
         self._program = program
         self._file = file
         self._sizes = [U64.unpack_from(report, at * U64.size)[0] for at in range(3)]

@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Final, TypeVar, cast
 from wetware.base.host_paths import open_host_path
 from wetware.base.text import NotTextError, strip_bom
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import LimitError, LocalError
+from wetware.errors import LimitError, LocalError, NotRunnableError
 from wetware.wasm.engine import Engine, InvalidModuleError, Module
 from wetware.wasm.linkage import Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache
@@ -86,19 +86,6 @@ _T = TypeVar("_T")
 
 class NotFoundError(LocalError):
     """There is no such file."""
-
-
-class NotRunnableError(LocalError):
-    """The bytes are not a program that can run here.
-
-    Attributes:
-        problems: All reasons why the program cannot run. The error message states the first reason.
-    """
-
-    def __init__(self, problems: list[Exception]) -> None:
-        more = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
-        super().__init__(f"{problems[0]}{more}")
-        self.problems = problems
 
 
 class UnreadableError(NotRunnableError):

@@ -95,11 +95,13 @@ def check_no_threads(fiber: Guest) -> None:
         more = f" and {len(running) - 3} more" if running[3:] else ""
         raise LocalError(
             f"subprocesses are still running: {', '.join(running[:3])}{more}; wait for them or kill them"
-        )
+        ).with_code("sandbox-busy")
     threads = fiber.threads
     if threads is not None and threads.count:
         names = threads.names or f"{threads.count} without a name"
-        raise LocalError(f"threads are still running ({names}): stop and join them first")
+        raise LocalError(f"threads are still running ({names}): stop and join them first").with_code(
+            "sandbox-busy"
+        )
 
 
 def capture_files_and_clock(fiber: Guest) -> tuple[Sequence[SavedFile], int]:
@@ -125,7 +127,7 @@ class IdleProcessCapture:
         try:
             check_no_threads(fiber)
         except LocalError as error:
-            raise LocalError(f"the session cannot be saved: {error}") from None
+            raise LocalError(f"the session cannot be saved: {error}").with_code(error.error_code) from None
         self._program, self._name = program, program.traceback_name(fiber)
         self._files, self._clock = capture_files_and_clock(fiber)
         self._cpu_ns = fiber.cpu_now_ns() + fiber.subprocess_ns

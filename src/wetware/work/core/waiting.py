@@ -50,14 +50,16 @@ class StartError(Enum):
 def classify_start_error(error: BaseException) -> StartError:
     """Classify an error that was raised before the program started."""
     from wetware.services.blobs.store import NoBlobError  # clients read these records, and need no blob store
-    from wetware.services.volumes import is_directory_busy
 
     if isinstance(error, RefusedError):
         return StartError.REFUSED
     if isinstance(error, LimitError):
         # `run` checks the size of the files itself, and does so in the same way on every node.
-        return StartError.INVALID if error.limit == "files" else StartError.BUSY
-    if isinstance(error, BrokenError | ClosedError | NoBlobError) or is_directory_busy(error):
+        is_input = error.limit == "files" and not isinstance(error, RemoteError)
+        return StartError.INVALID if is_input else StartError.BUSY
+    if isinstance(error, BrokenError | ClosedError | NoBlobError):
+        return StartError.BUSY
+    if isinstance(error, RemoteError) and error.error_code == "directory-busy":
         return StartError.BUSY
     if isinstance(error, OSError) and error.errno in _SHORTAGES:
         return StartError.BUSY

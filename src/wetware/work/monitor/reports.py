@@ -168,7 +168,7 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
         case "functions":
             tables = [(group, group.functions) for group in groups if group.functions.entries]
             return _task_page(index, tables, query, FUNCTION_STATES)
-    raise LocalError(f"cannot list {query.kind[:40]!r}: unknown kind of record")
+    raise LocalError(f"cannot list {query.kind[:40]!r}: unknown kind of record").with_code("unknown-report")
 
 
 def _task_page(

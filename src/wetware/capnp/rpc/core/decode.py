@@ -32,7 +32,13 @@ from wetware.capnp.rpc.core.wire import (
     Descriptor,
     Target,
 )
-from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, ProtocolError, call_error
+from wetware.capnp.rpc.exceptions import (
+    MAX_DETAILS_BYTES,
+    MAX_REASON_LENGTH,
+    UNTRUSTED_DETAILS,
+    ProtocolError,
+    call_error,
+)
 from wetware.capnp.wire.message import traversal_limit_error
 from wetware.capnp.wire.reader import blob_at, follow
 
@@ -122,17 +128,30 @@ def _read_handoff_id(m: RpcMessage, s: Segment, p: int, e: int) -> bytes:
     return bytes(s[start:end]) if 0 <= end <= start + MAX_HANDOFF_ID_BYTES else b""
 
 
+def _read_text(m: RpcMessage, s: Segment, p: int, e: int, max_bytes: int) -> str:
+    """Read the start of the text at pointer `p` of a struct that ends at byte `e`."""
+    if p >= e:
+        return ""
+    s, start, end = blob_at(m, s, p, 8)
+    text = b"" if end < 0 else bytes(s[start : min(end, start + max_bytes)])
+    return text.split(b"\0", 1)[0].decode("utf-8", "replace")
+
+
 class Decoder:
     """Decodes each message and calls the connection's handler for it.
 
     Args:
         connection: the connection, or an object with the same methods (see `trace`).
         encoder: echoes unknown messages; may also be such a stand-in.
+        error_details: see `Limits`.
     """
 
-    __slots__ = ("_answers", "_connection", "_encoder", "_fast_paths", "_handlers", "_questions")
+    __slots__ = ("_answers", "_connection", "_details", "_encoder", "_fast_paths", "_handlers", "_questions")
 
-    def __init__(self, connection: Connection | Any, encoder: Encoder | Any) -> None:
+    def __init__(
+        self, connection: Connection | Any, encoder: Encoder | Any, *, error_details: bool = True
+    ) -> None:
+        self._details = error_details
         self._connection = connection
         self._encoder = encoder
         self._answers = connection.answers
@@ -324,17 +343,11 @@ class Decoder:
             at = e
         return tuple(out)
 
-    @staticmethod
-    def _exception(m: RpcMessage, s: Segment, p: int) -> tuple[int, str]:
+    def _exception(self, m: RpcMessage, s: Segment, p: int) -> tuple[int, str, str]:
         s, o, q, e = _struct(m, s, p)
         kind = s[o + 4] | s[o + 5] << 8 if q > o else 0
-        if q >= e:
-            return kind, ""
-        s, start, end = blob_at(m, s, q, 8)
-        if end < 0:
-            return kind, ""
-        text = bytes(s[start : min(end, start + 4 * MAX_REASON_LENGTH)]).split(b"\0", 1)[0]
-        return kind, text.decode("utf-8", "replace")
+        details = _read_text(m, s, q + 8, e, MAX_DETAILS_BYTES) if self._details else UNTRUSTED_DETAILS
+        return kind, _read_text(m, s, q, e, 4 * MAX_REASON_LENGTH), details
 
     # --- the messages
 

@@ -316,10 +316,10 @@ class Encoder:
         self._send(head, body, table)
 
     def exception(
-        self, answer: int, kind: int, reason: str, *, release_params: bool, no_finish: bool
+        self, answer: int, kind: int, reason: str, details: str = "", *, release_params: bool, no_finish: bool
     ) -> None:
         """Send a `Return` with an exception."""
-        error = _encode_exception(kind, reason)
+        error = _encode_exception(kind, reason, details)
         flags = (0 if release_params else _KEEP_PARAMS_FLAG) | (_NO_FINISH_FLAG if no_finish else 0)
         head = layout.EXCEPTION_RETURN_FORMAT.pack(
             6 + (len(error) >> 3), layout.RETURN_HEAD, answer, flags, 1, 0, layout.POINTER_TO_EXCEPTION
@@ -368,9 +368,9 @@ class Encoder:
         )
         self._queue_urgent(head + entry)
 
-    def resolve_broken(self, promise: int, kind: int, reason: str) -> None:
+    def resolve_broken(self, promise: int, kind: int, reason: str, details: str = "") -> None:
         """Send a `Resolve` message that rejects a promise with an exception."""
-        error = _encode_exception(kind, reason)
+        error = _encode_exception(kind, reason, details)
         head = layout.RESOLVE_HEAD_FORMAT.pack(
             0,
             5 + (len(error) >> 3),
@@ -524,11 +524,12 @@ def _encode_path(path: Sequence[int]) -> bytes:
     return _U64.pack(len(path) << 2 | 1 << 32) + b"".join([_U64.pack(1 | step << 16) for step in path])
 
 
-def _encode_exception(kind: int, reason: str) -> bytes:
-    """Encode an `Exception`: its data word, two pointers, and text."""
-    text = reason[:MAX_REASON_LENGTH].encode("utf-8", "backslashreplace")
-    return (
-        layout.EXCEPTION_FORMAT.pack(kind << 32, layout.byte_list_pointer(1, 3, len(text) + 1), 0)
-        + text
-        + b"\0\0\0\0\0\0\0\0"[: 8 - (len(text) & 7)]
-    )
+def _encode_exception(kind: int, reason: str, details: str = "") -> bytes:
+    """Encode an `Exception`: its data word, two pointers, and their texts."""
+    text, trace = reason[:MAX_REASON_LENGTH].encode("utf-8", "backslashreplace"), details.encode()
+    body, to_trace = text + bytes(8 - (len(text) & 7)), 0
+    if trace:
+        to_trace = layout.byte_list_pointer(2, 3 + (len(body) >> 3), len(trace) + 1)
+        body += trace + bytes(8 - (len(trace) & 7))
+    to_reason = layout.byte_list_pointer(1, 3, len(text) + 1)
+    return layout.EXCEPTION_FORMAT.pack(kind << 32, to_reason, to_trace) + body

@@ -34,6 +34,7 @@ class Limits:
         answer_bytes: the maximum size of the results for which the peer has not sent a `Finish` message yet.
         copied_pointers: the maximum number of pointers in received content that is forwarded or otherwise
             copied, and of list elements that are read from an incoming call; 0 for no limit.
+        error_details: whether to accept the codes and fields of the peer's errors.
     """
 
     message_bytes: int = 64 << 20
@@ -49,3 +50,4 @@ class Limits:
     pause_bytes: int = 4 << 20
     answer_bytes: int = 128 << 20
     copied_pointers: int = 0
+    error_details: bool = True

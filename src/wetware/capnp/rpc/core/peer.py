@@ -93,7 +93,7 @@ class Peer:
         self.agenda = agenda
         self.encoder = Encoder(limits.message_bytes, wake, spill)
         self.connection = Connection(agenda, self.encoder, bootstrap, limits=limits, tail_calls=tail_calls)
-        self._decoder = Decoder(self.connection, self.encoder)
+        self._decoder = Decoder(self.connection, self.encoder, error_details=limits.error_details)
         self._framer = Framer(
             MessageLimits(
                 traversal_words=limits.message_bytes >> 3,
