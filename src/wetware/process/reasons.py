@@ -24,7 +24,7 @@ reason                          `wait`        `ww run` exits with
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final, Literal, TypeAlias
 
 from wetware.base.records import record
 from wetware.base.units import format_duration, format_size
@@ -76,7 +76,7 @@ def amount(limit: str, value: float) -> str:
     return _FORMATTER_BY_LIMIT.get(limit.replace("_", "-"), "{:.15g}".format)(value)
 
 
-class ExitReason:
+class _Reason:
     """The reason why a process exited. The subclasses in this module are the only possible reasons.
 
     Attributes:
@@ -107,7 +107,7 @@ class ExitReason:
 
 
 @record(frozen=True, slots=True)
-class Exited(ExitReason):
+class Exited(_Reason):
     """The program returned from its start function (code 0), or called `proc_exit(code)`.
 
     Attributes:
@@ -118,7 +118,7 @@ class Exited(ExitReason):
     """
 
     code: int
-    kind: ClassVar[str] = "exited"
+    kind: ClassVar[Literal["exited"]] = "exited"
 
     def __post_init__(self) -> None:
         if not 0 <= self.code <= _UINT32_MAX:
@@ -142,7 +142,7 @@ class Exited(ExitReason):
 
 
 @record(frozen=True, slots=True)
-class Killed(ExitReason):
+class Killed(_Reason):
     """The process was killed on request, or its parent has ended.
 
     Attributes:
@@ -150,7 +150,7 @@ class Killed(ExitReason):
     """
 
     by: int | None = None
-    kind: ClassVar[str] = "killed"
+    kind: ClassVar[Literal["killed"]] = "killed"
     _wait_code: ClassVar[int] = 0xFFFF_FFFF
     _exit_status: ClassVar[int] = 137
 
@@ -162,10 +162,10 @@ class Killed(ExitReason):
 
 
 @record(frozen=True, slots=True)
-class Shutdown(ExitReason):
+class Shutdown(_Reason):
     """The node was shut down gracefully."""
 
-    kind: ClassVar[str] = "shutdown"
+    kind: ClassVar[Literal["shutdown"]] = "shutdown"
     _wait_code: ClassVar[int] = 0xFFFF_FFFF
     _exit_status: ClassVar[int] = 137
 
@@ -174,7 +174,7 @@ class Shutdown(ExitReason):
 
 
 @record(frozen=True, slots=True)
-class Linked(ExitReason):
+class Linked(_Reason):
     """The process was ended because a process linked to it ended.
 
     Attributes:
@@ -187,7 +187,7 @@ class Linked(ExitReason):
     origin: Hashable
     via: Hashable
     lost: bool = False
-    kind: ClassVar[str] = "linked"
+    kind: ClassVar[Literal["linked"]] = "linked"
     _wait_code: ClassVar[int] = 0xFFFF_FFFF
     _exit_status: ClassVar[int] = 137
 
@@ -206,7 +206,7 @@ class Linked(ExitReason):
 
 
 @record(frozen=True, slots=True)
-class Limit(ExitReason):
+class Limit(_Reason):
     """The process reached one of its limits.
 
     Attributes:
@@ -222,7 +222,7 @@ class Limit(ExitReason):
     used: float | None = None
     allowed: float | None = None
     then: str = ""
-    kind: ClassVar[str] = "limit"
+    kind: ClassVar[Literal["limit"]] = "limit"
 
     @property
     def wait_code(self) -> int:
@@ -248,7 +248,7 @@ class Limit(ExitReason):
 
 
 @record(frozen=True, slots=True)
-class Trapped(ExitReason):
+class Trapped(_Reason):
     """The program hit a WebAssembly trap, such as `unreachable`, an out-of-bounds access or a stack overflow.
 
     Attributes:
@@ -256,7 +256,7 @@ class Trapped(ExitReason):
     """
 
     message: str
-    kind: ClassVar[str] = "trapped"
+    kind: ClassVar[Literal["trapped"]] = "trapped"
     _wait_code: ClassVar[int] = 0xDFFF_FFFF
     _exit_status: ClassVar[int] = 134
 
@@ -270,7 +270,7 @@ class Trapped(ExitReason):
 
 
 @record(frozen=True, slots=True)
-class NodeLost(ExitReason):
+class NodeLost(_Reason):
     """The process's node is down or unreachable. The process may still be running.
 
     Attributes:
@@ -278,7 +278,7 @@ class NodeLost(ExitReason):
     """
 
     node: str
-    kind: ClassVar[str] = "node-lost"
+    kind: ClassVar[Literal["node-lost"]] = "node-lost"
     _wait_code: ClassVar[int] = 0xBFFF_FFFF
     _exit_status: ClassVar[int] = 1
 
@@ -287,3 +287,9 @@ class NodeLost(ExitReason):
 
     def _fields(self) -> dict[str, object]:
         return {"node": self.node}
+
+
+if TYPE_CHECKING:  # only a union lets a test of `kind` narrow the type
+    ExitReason: TypeAlias = Exited | Killed | Shutdown | Linked | Limit | Trapped | NodeLost
+else:
+    ExitReason = _Reason
