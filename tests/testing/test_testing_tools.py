@@ -143,7 +143,7 @@ async def test_cluster_runs_a_web_service(ww_cluster, tmp_path):
         "    await send({'type': 'http.response.start', 'status': 200})\n"
         "    await send({'type': 'http.response.body', 'body': b'served'})\n"
     )
-    web = ww_cluster.client.service("web")
+    web = await ww_cluster.client.service("web")
     await web.run(tmp_path / "app.py", serve="127.0.0.1:0")
     (replica,) = (await web.ready()).copies
     with await asyncio.to_thread(urllib.request.urlopen, replica.address) as response:
