@@ -8,7 +8,7 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from wetware.client.remote import RemoteProcess
     from wetware.process.reasons import ExitReason
@@ -73,12 +73,18 @@ async def stream_output_until_exit(process: RemoteProcess, label: str, *, raw: b
     return reason
 
 
-def forward_stdin(processes: Sequence[RemoteProcess]) -> asyncio.Task[None]:
-    """Start a task that copies this command's stdin to each of the processes."""
+@contextlib.contextmanager
+def forward_stdin(processes: Sequence[RemoteProcess]) -> Iterator[None]:
+    """Copy this command's stdin to each of the processes while the block runs.
+
+    If a read fails, kill the processes, and raise `CommandError` at the end of the block.
+    """
+    from wetware.admin.command_error import CommandError
     from wetware.cli.local_input import read_chunks
     from wetware.errors import WetwareError
 
     living = list(processes)
+    failures: list[CommandError] = []
 
     async def pump() -> None:
         async for chunk in read_chunks():
@@ -95,4 +101,17 @@ def forward_stdin(processes: Sequence[RemoteProcess]) -> asyncio.Task[None]:
             except WetwareError:
                 continue
 
-    return asyncio.create_task(pump())
+    async def pump_or_kill() -> None:
+        try:
+            await pump()
+        except CommandError as failure:
+            failures.append(failure)
+            await asyncio.gather(*map(kill, living))  # after an EOF, they would take a part for the whole
+
+    pumping = asyncio.create_task(pump_or_kill())
+    try:
+        yield
+    finally:
+        pumping.cancel()
+    if failures:
+        raise failures[0]

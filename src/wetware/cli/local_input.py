@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import os
-import stat
 import threading
 from typing import TYPE_CHECKING, Final
+
+from wetware.admin.command_error import CommandError
+from wetware.cli.blocking_streams import read_blocking
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -17,13 +18,9 @@ CHUNK_BYTES: Final = 64 << 10
 
 
 async def read_chunks(descriptor: int = 0) -> AsyncIterator[bytes]:
-    """Yield a file descriptor's content in chunks until EOF. The descriptor stays in blocking mode."""
-    if stat.S_ISREG(os.fstat(descriptor).st_mode):
-        while chunk := await asyncio.to_thread(os.read, descriptor, CHUNK_BYTES):
-            yield chunk
-        return
+    """Yield a file descriptor's content in chunks until EOF. Raises `CommandError` if a read fails."""
     loop = asyncio.get_running_loop()
-    queue: asyncio.Queue[bytes] = asyncio.Queue(1)
+    queue: asyncio.Queue[bytes | OSError] = asyncio.Queue(1)
     may_read = threading.Semaphore(1)
 
     def read() -> None:
@@ -33,17 +30,21 @@ async def read_chunks(descriptor: int = 0) -> AsyncIterator[bytes]:
             # Backpressure: read ahead by one chunk at most, or a fast producer would fill the memory.
             may_read.acquire()
             try:
-                chunk = os.read(descriptor, CHUNK_BYTES)
-            except OSError:
-                chunk = b""
+                chunk: bytes | OSError = read_blocking(descriptor, CHUNK_BYTES)
+            except OSError as error:
+                chunk = error
             try:
                 loop.call_soon_threadsafe(queue.put_nowait, chunk)
             except RuntimeError:
                 return
-            if not chunk:
+            if not chunk or isinstance(chunk, OSError):
                 return
 
     threading.Thread(target=read, name="stdin", daemon=True).start()
     while chunk := await queue.get():
+        if isinstance(chunk, OSError):
+            raise CommandError(
+                f"cannot read stdin: {chunk.strerror}", hint="redirect it from a file or a pipe"
+            )
         yield chunk
         may_read.release()

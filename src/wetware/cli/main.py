@@ -71,7 +71,9 @@ def fix_umask() -> None:
 
 
 def prepare_streams() -> None:
-    """Replace closed standard streams with the null device, and make stdout escape unencodable text."""
+    """Make the standard streams open and blocking, and make stdout escape unencodable text."""
+    from wetware.cli.blocking_streams import blocking_stream
+
     for descriptor, name in enumerate(("stdin", "stdout", "stderr")):
         if getattr(sys, name) is None:
             null = os.open(os.devnull, os.O_RDWR)
@@ -82,5 +84,7 @@ def prepare_streams() -> None:
             stream = open(descriptor, "w" if descriptor else "r", encoding="utf-8")  # noqa: PTH123, SIM115
             setattr(sys, name, stream)
             setattr(sys, f"__{name}__", stream)  # nodes take the streams that guests inherit from there
+        elif getattr(sys, name) is getattr(sys, f"__{name}__"):  # unless the caller has redirected it
+            setattr(sys, name, blocking_stream(getattr(sys, name)))
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")

@@ -6,7 +6,8 @@ The client sends only source code, input and files. The grants are those of a `W
 from __future__ import annotations
 
 import base64
-from contextlib import contextmanager
+import os
+from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Annotated, Final, Protocol
 
 from mcp.server.mcpserver import MCPServer
@@ -106,6 +107,20 @@ class ToolServer(MCPServer[None]):
         self.add_tool(run_python, description=_TOOL_DESCRIPTION)
         if shell_tool:
             self.add_tool(run_shell, description=_SHELL_DESCRIPTION)
+
+    async def run_stdio_async(self) -> None:
+        """Serve stdin and stdout until the end of input. Raises `LocalError` if either fails."""
+        with ExitStack() as modes:
+            # The SDK bypasses `sys.stdin` and `sys.stdout`, and would take an empty pipe for EOF.
+            for descriptor in (0, 1):
+                modes.callback(os.set_blocking, descriptor, os.get_blocking(descriptor))
+                os.set_blocking(descriptor, True)
+            try:
+                await super().run_stdio_async()
+            except ExceptionGroup as group:
+                if isinstance(error := group.exceptions[0], OSError):
+                    raise LocalError(f"cannot read stdin or write stdout: {error.strerror}") from None
+                raise
 
     async def list_tools(self) -> list[Tool]:
         """List the tools, with the grants of the current workspace."""

@@ -14,6 +14,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import sys
 import time
 from pathlib import Path
@@ -280,14 +281,10 @@ async def _run(
                 reason = NodeLost(process.node.through)  # the program's own node may still be alive
             return process.address, row, time.perf_counter() - started, reason
 
-        feeding = forward_stdin(processes) if job.stdin else None
-        try:
+        with forward_stdin(processes) if job.stdin else contextlib.nullcontext():
             ends = await asyncio.gather(
                 *(follow_until_exit(process, row) for process, row in zip(processes, rows, strict=True))
             )
-        finally:
-            if feeding is not None:
-                feeding.cancel()
         for task in killing:
             task.cancel()
         code = 0 if interrupts.received is None else int(SIGNALS[interrupts.received])

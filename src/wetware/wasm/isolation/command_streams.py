@@ -128,9 +128,7 @@ class NodeStream:
 
     def _transfer(self) -> None:
         if self._source is not None and self._is_asked and not self._is_closing:
-            content: bytes | None = b""
-            with contextlib.suppress(OSError):  # an unreadable input counts as EOF
-                content = self._source.read(self, WINDOW_BYTES)
+            content = self._source.read(self, WINDOW_BYTES)  # a pipe in memory, whose reads cannot fail
             if content is not None:
                 self._is_asked = False
                 self._send(ToWorker.INPUT, self._number, bytes(content))

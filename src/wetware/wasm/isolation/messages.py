@@ -88,6 +88,8 @@ SNAPSHOT_REQUEST: Final = 23
 
 SANDBOX_SOCKET: Final = 24
 """The socket for `sandbox_messages.py` is attached. It is sent at most once."""
+INPUT_ERROR: Final = 25
+"""The errno (u32) of a failed read of stdin, in place of `INPUT_DATA`."""
 
 MAX_CHUNK_BYTES: Final = 64 * 1024
 """The maximum number of output bytes in one message."""

@@ -348,7 +348,7 @@ class StreamServer:
             return
         content: bytes | None = b""
         available: int | None = 0
-        with contextlib.suppress(OSError):  # an unreadable input counts as EOF
+        try:
             if kind == messages.READ_INPUT:
                 # Read ahead, except on an inherited input, where that would take bytes from its other
                 # readers.
@@ -356,6 +356,10 @@ class StreamServer:
                 content = b"" if source is None else source.read(self, most)
             else:
                 available = 0 if source is None else source.available(self)
+        except OSError as error:
+            self._stdin_request = None
+            self._send(messages.INPUT_ERROR, U32.pack(error.errno or errno.EIO))
+            return
         if content is None or available is None:
             return
         self._stdin_request = None

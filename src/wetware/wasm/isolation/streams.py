@@ -172,11 +172,11 @@ class ModuleCodeFetcher:
 class RelayedInput:
     """A guest's stdin, relayed by the node."""
 
-    __slots__ = ("_available", "_link", "_requested", "_response", "filetype")
+    __slots__ = ("_available", "_errno", "_link", "_requested", "_response", "filetype")
 
     def __init__(self, link: Link, filetype: int) -> None:
         self._link = link
-        self._requested = 0
+        self._requested = self._errno = 0
         self._response: memoryview | None = None
         self._available: int | None = None
         self.filetype = filetype
@@ -191,6 +191,8 @@ class RelayedInput:
         self._requested = 0
         if kind == messages.INPUT_DATA:
             self._response = memoryview(content)
+        elif kind == messages.INPUT_ERROR:
+            self._errno, self._available = U32.unpack(content)[0], 1  # a guest that polls must read the error
         else:
             self._available = U32.unpack(content)[0]
 
@@ -202,6 +204,9 @@ class RelayedInput:
                 self._requested = 0
 
     def read(self, waker: Waker, limit: int) -> bytes | None:
+        if number := self._errno:
+            self._errno, self._available = 0, None
+            raise OSError(number, os.strerror(number))
         answer = self._response
         if answer is None:
             self._send_request(waker, messages.READ_INPUT, U32.pack(limit))

@@ -294,7 +294,8 @@ class InheritedInput:
 
     def read(self, waker: Waker, limit: int) -> bytes | None:
         if self._is_readable():
-            return os.read(self._descriptor, limit)
+            with contextlib.suppress(BlockingIOError):  # another reader of the pipe was faster
+                return os.read(self._descriptor, limit)
         self._wake_when_readable(waker)
         return None
 
