@@ -216,7 +216,7 @@ async def test_no_performance_counter_exceeds_the_committed_baseline():
         pytest.skip(f"no counts were committed for Python {guard.interpreter_description()}")
     found = await guard.measure_counts(instructions=False, say=print)
     assert found.keys() == committed.keys(), "python -m wetware.bench.guard commits new ones"
-    assert not guard.find_regressions(found, committed), "if it is worth it: python -m wetware.bench.guard"
+    assert not guard.find_regressions(found, committed), guard.TIMING_ADVICE
 
 
 def test_regression_guard_fails_if_a_counter_grows_by_more_than_ten_percent():
@@ -225,6 +225,17 @@ def test_regression_guard_fails_if_a_counter_grows_by_more_than_ten_percent():
     assert guard.find_regressions({"call": {"bytes": 111.0}}, committed) == [
         "a sequential call: bytes 111, baseline 100"
     ]
+
+
+@pytest.mark.parametrize(("steps", "advice"), [(100, []), (200, [guard.TIMING_ADVICE])])
+async def test_guard_calls_for_a_timing_if_a_count_has_risen(tmp_path, monkeypatch, steps, advice):
+    async def measure(**_):
+        return {"call": {"steps": steps}}
+
+    monkeypatch.setattr(guard, "measure_counts", measure)
+    monkeypatch.setattr(guard, "BASELINE_PATH", tmp_path / "guard.json")
+    guard.BASELINE_PATH.write_text(json.dumps({guard.interpreter_description(): {"call": {"steps": 100}}}))
+    assert (await guard.guard(tmp_path, quick=True, say=print)).failed[-1:] == advice
 
 
 # --- the command

@@ -4,7 +4,8 @@
 
 Invariants:
 
-1. An increase of ten percent in any count fails. A decrease passes, and is committed with its cause.
+1. An increase of ten percent in any count fails, and calls for a timing (`TIMING_ADVICE`). A decrease
+   passes, and is committed with its cause.
 2. Counts are compared only with those of the same Python minor version and build (compiled or not). If
    there are none, that is reported and nothing is compared.
 3. Instructions are counted with valgrind, if it is installed and the run is not a quick one.
@@ -32,6 +33,7 @@ from wetware.errors import InternalError
 
 __all__ = [
     "BASELINE_PATH",
+    "TIMING_ADVICE",
     "TOLERANCE",
     "find_regressions",
     "guard",
@@ -41,6 +43,10 @@ __all__ = [
 
 BASELINE_PATH: Final = Path(__file__).with_name("guard.json")
 TOLERANCE: Final = 1.1
+TIMING_ADVICE: Final = (
+    "a count has risen: time the operation before and after the change, and do not tune code to the count. "
+    "If the time is acceptable, record the new counts with `python -m wetware.bench.guard`"
+)
 _INSTRUCTION_COUNT_PATTERN: Final = re.compile(rb"I\s+refs:\s+([\d,]+)")
 _CASE_TITLES: Final = {name: case[0] for name, case in (CASES | SANDBOX_CASES).items()}
 
@@ -61,7 +67,7 @@ async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Se
         "guard",
         "Guard",
         "The cost of one operation in interpreter steps, memory, system calls and bytes sent, "
-        "next to the committed counts. An increase of more than ten percent is a failure.",
+        "next to the committed counts. An increase of more than ten percent fails, and calls for a timing.",
         {"runs": RUNS_PER_COUNT, "interpreter": interpreter_description()},
     )
     found = await measure_counts(instructions=not quick and shutil.which("valgrind") is not None, say=say)
@@ -72,7 +78,8 @@ async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Se
         section.left_out.append(
             f"the comparison: no counts were committed for Python {interpreter_description()}"
         )
-    section.failed += find_regressions(found, committed)
+    if risen := find_regressions(found, committed):
+        section.failed += [*risen, TIMING_ADVICE]
     rows: list[list[Cell]] = []
     for name, counts in found.items():
         for what, count in counts.items():

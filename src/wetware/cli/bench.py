@@ -92,7 +92,7 @@ def bench(*, parts: tuple[str, ...], quick: bool, out: Path) -> BenchResult:
     busy        a fixed workload split among processes, on one CPU and on several
     native      C, Go, Rust and Python programs: in wetware, in plain wasmtime, and native
     contention  where a node's threads block while it runs the crawler
-    guard       deterministic counters; fails if one is 10 % above the release's
+    guard       deterministic counts; a rise of 10 % fails, and calls for a timing
 
     Without PART, run all parts. Missing compilers are reported, and the benchmarks that need them skipped.
 
