@@ -185,9 +185,11 @@ def test_api_reference_lists_every_public_name():
 def test_policy_reference_lists_every_core_grant_and_limit():
     from dataclasses import fields
 
+    from wetware.base.limit_table import LIMITS
     from wetware.cluster.core.policy import CORE_GRANTS, AccountLimits
 
     names = {grant.partition(":")[0] for grant in CORE_GRANTS} | {
         limit.name for limit in fields(AccountLimits)
     }
+    names -= {"others", *LIMITS}  # the page links to the table of these
     assert names - set(re.findall(r"`(\w+)[`:]", page("policy.md"))) == set()

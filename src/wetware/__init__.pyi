@@ -1,5 +1,6 @@
 # The types of the names that `__init__.py` imports on first use.
 
+from wetware.base.limit_table import LimitSpec
 from wetware.blocking import run
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.client.failover import FailoverSpawner, RemoteCluster, Roaming
@@ -54,6 +55,7 @@ __all__ = [
     "Http",
     "Interpreter",
     "Jobs",
+    "LimitSpec",
     "Limits",
     "Membrane",
     "Node",

@@ -212,7 +212,7 @@ async def test_invalid_spawn_arguments_leave_no_process(there):
         await there.spawn(SLEEP, stdout="inherit")
     for spec, story in (
         ({"args": "abc"}, "use a list of strings"),
-        ({"env": ["A=1"]}, "mapping of names to values"),
+        ({"env": ["A=1"]}, "mapping of names to strings"),
         ({"dirs": "data"}, r"dirs=\[Dir\('data'"),
         ({"dirs": ["data"]}, r"dirs=\[Dir\('data'"),
         ({"executor": "al"}, "choose True, 'cluster' or 'all'"),
@@ -235,8 +235,6 @@ async def test_limits_above_the_node_maximum_are_refused(there):
     """The node must not silently lower the requested limits."""
     with pytest.raises(LimitError, match=r"can be at most .*, not 1 GiB"):
         await there.spawn(EXIT_7, limits=Limits(memory=1 << 30))
-    with pytest.raises(LocalError, match="limit of 0 on children"):  # 0 is the default on the wire
-        await there.spawn(EXIT_7, limits=Limits(children=0))
     process = await there.spawn(SLEEP, limits={"memory": "1MiB", "deadline": "10ms"})
     assert await process.monitor() == Limit("deadline", 0.01, 0.01)
 

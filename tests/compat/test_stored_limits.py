@@ -20,7 +20,7 @@ import asyncio, wetware, wetware.sandbox.interpreter
 wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS = 30
 async def main():
     async with wetware.Node() as node:
-        for limits in (None, {}):
+        for limits in (None, {"cpu": None, "deadline": None}):
             spec = {"limits": limits, "step_limits": {"cpu": 0.2}, "installable": ["tree"]}
             async with node.interpreter(keep="ada", **spec) as py:
                 reason = (await py.run("while True: pass")).reason

@@ -11,7 +11,7 @@ import pytest
 from wetware import Limits, Node
 from wetware.cluster.core.policy import AccountLimits
 from wetware.errors import ClosedError, LimitError
-from wetware.host.spawn_limits import cap_limits, max_limits_for
+from wetware.host.spawn_limits import limits_for_spawn
 from wetware.process.owner import Owner
 from wetware.wasm.engine import parse_text_format
 from wetware.wasm.isolation import sandbox_server
@@ -123,12 +123,12 @@ print(*{"hashlib", "zipfile", "shutil"} & (set(sys.modules) - before))
 
 
 def test_policy_turns_subprocesses_off():
-    off = max_limits_for(AccountLimits(subprocesses=0))
-    assert cap_limits(Limits(), off).subprocesses == 0
+    off = Limits.of(AccountLimits(subprocesses=0).per_process)
+    assert limits_for_spawn({}, off).subprocesses == 0
     with pytest.raises(LimitError, match="at most 0, not 1"):
-        cap_limits(Limits(subprocesses=1), off)
+        limits_for_spawn({"subprocesses": 1}, off)
     for count in (None, 0, 3):
-        assert cap_limits(Limits(subprocesses=count), Limits()).subprocesses == count
+        assert limits_for_spawn({"subprocesses": count}, Limits()).subprocesses == count
 
 
 def listing(name, modified=0.0):

@@ -262,7 +262,7 @@ async def test_limits_are_saved_and_can_only_be_lowered(node):
             pass
 
     with pytest.raises(LocalError, match="memory=134217728, and this limit can only be lowered"):
-        await begin(limits=Limits(memory="256MiB"))
+        await begin(limits=Limits(memory="200MiB"))
     with pytest.raises(LimitError, match="MiB of memory, and the limit is 64 MiB"):
         await begin(limits=Limits(memory="64MiB"))
     with pytest.raises(LocalError, match="cannot change the option `packages`"):

@@ -25,7 +25,7 @@ from wetware.work.core.timetable import Timetable
 from wetware.work.core.waiting import RefusedError
 from wetware.work.jobs import Jobs
 from wetware.work.node import job_runner, task_runner, timer_runners, worker
-from wetware.work.node.admission import clamp_limits
+from wetware.work.node.admission import limits_for_work
 from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.result_batches import MAX_DELAY_SECONDS
 from wetware.work.node.task_runner import MAX_CACHED_RECORD_BYTES
@@ -46,7 +46,7 @@ class Policy:
 
     def check_queue(self, queue, spec):
         self.recent_session(queue.split("/")[1])
-        return clamp_limits(Limits.of(spec.get("limits")), Limits())
+        return limits_for_work(Limits.of(spec.get("limits")), Limits())
 
 
 class World:
@@ -115,9 +115,9 @@ async def states(jobs):
 
 def test_default_limits_are_lowered_to_the_policy_maximum_but_explicit_limits_above_it_are_refused():
     allowed = Limits(memory="128MiB", deadline=20, output=1000)
-    assert clamp_limits(Limits(), allowed) == allowed
+    assert limits_for_work(Limits(), allowed) == allowed
     with pytest.raises(RefusedError, match="deadline"):
-        clamp_limits(Limits(deadline=30), allowed)
+        limits_for_work(Limits(deadline=30), allowed)
 
 
 @simulated

@@ -1290,7 +1290,7 @@ func (c Executor) Rest(ctx context.Context, params func(Executor_rest_Params) er
 		},
 	}
 	if params != nil {
-		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 1}
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 2}
 		s.PlaceArgs = func(s capnp.Struct) error { return params(Executor_rest_Params(s)) }
 	}
 
@@ -3852,12 +3852,12 @@ type Executor_rest_Params capnp.Struct
 const Executor_rest_Params_TypeID = 0xb7a3e964ca6b952f
 
 func NewExecutor_rest_Params(s *capnp.Segment) (Executor_rest_Params, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2})
 	return Executor_rest_Params(st), err
 }
 
 func NewRootExecutor_rest_Params(s *capnp.Segment) (Executor_rest_Params, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2})
 	return Executor_rest_Params(st), err
 }
 
@@ -3911,12 +3911,36 @@ func (s Executor_rest_Params) SetProcess(v Process) error {
 	return capnp.Struct(s).SetPtr(0, in.ToPtr())
 }
 
+func (s Executor_rest_Params) Limits() (Limits, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return Limits(p.Struct()), err
+}
+
+func (s Executor_rest_Params) HasLimits() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Executor_rest_Params) SetLimits(v Limits) error {
+	return capnp.Struct(s).SetPtr(1, capnp.Struct(v).ToPtr())
+}
+
+// NewLimits sets the limits field to a newly
+// allocated Limits struct, preferring placement in s's segment.
+func (s Executor_rest_Params) NewLimits() (Limits, error) {
+	ss, err := NewLimits(capnp.Struct(s).Segment())
+	if err != nil {
+		return Limits{}, err
+	}
+	err = capnp.Struct(s).SetPtr(1, capnp.Struct(ss).ToPtr())
+	return ss, err
+}
+
 // Executor_rest_Params_List is a list of Executor_rest_Params.
 type Executor_rest_Params_List = capnp.StructList[Executor_rest_Params]
 
 // NewExecutor_rest_Params creates a new list of Executor_rest_Params.
 func NewExecutor_rest_Params_List(s *capnp.Segment, sz int32) (Executor_rest_Params_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2}, sz)
 	return capnp.StructList[Executor_rest_Params](l), err
 }
 
@@ -3929,6 +3953,10 @@ func (f Executor_rest_Params_Future) Struct() (Executor_rest_Params, error) {
 }
 func (p Executor_rest_Params_Future) Process() Process {
 	return Process(p.Future.Field(0, nil).Client())
+}
+
+func (p Executor_rest_Params_Future) Limits() Limits_Future {
+	return Limits_Future{Future: p.Future.Field(1, nil)}
 }
 
 type Executor_rest_Results capnp.Struct
@@ -6745,12 +6773,12 @@ type Limits capnp.Struct
 const Limits_TypeID = 0x9e2a19844d93b659
 
 func NewLimits(s *capnp.Segment) (Limits, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 72, PointerCount: 0})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 72, PointerCount: 1})
 	return Limits(st), err
 }
 
 func NewRootLimits(s *capnp.Segment) (Limits, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 72, PointerCount: 0})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 72, PointerCount: 1})
 	return Limits(st), err
 }
 
@@ -6874,12 +6902,36 @@ func (s Limits) SetSubprocesses(v uint32) {
 	capnp.Struct(s).SetUint32(44, v)
 }
 
+func (s Limits) Named() (NamedLimit_List, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return NamedLimit_List(p.List()), err
+}
+
+func (s Limits) HasNamed() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Limits) SetNamed(v NamedLimit_List) error {
+	return capnp.Struct(s).SetPtr(0, v.ToPtr())
+}
+
+// NewNamed sets the named field to a newly
+// allocated NamedLimit_List, preferring placement in s's segment.
+func (s Limits) NewNamed(n int32) (NamedLimit_List, error) {
+	l, err := NewNamedLimit_List(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return NamedLimit_List{}, err
+	}
+	err = capnp.Struct(s).SetPtr(0, l.ToPtr())
+	return l, err
+}
+
 // Limits_List is a list of Limits.
 type Limits_List = capnp.StructList[Limits]
 
 // NewLimits creates a new list of Limits.
 func NewLimits_List(s *capnp.Segment, sz int32) (Limits_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 72, PointerCount: 0}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 72, PointerCount: 1}, sz)
 	return capnp.StructList[Limits](l), err
 }
 
@@ -6889,6 +6941,96 @@ type Limits_Future struct{ *capnp.Future }
 func (f Limits_Future) Struct() (Limits, error) {
 	p, err := f.Future.Ptr()
 	return Limits(p.Struct()), err
+}
+
+type NamedLimit capnp.Struct
+
+// NamedLimit_TypeID is the unique identifier for the type NamedLimit.
+const NamedLimit_TypeID = 0xeaaa1597ac6c2e9c
+
+func NewNamedLimit(s *capnp.Segment) (NamedLimit, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return NamedLimit(st), err
+}
+
+func NewRootNamedLimit(s *capnp.Segment) (NamedLimit, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return NamedLimit(st), err
+}
+
+func ReadRootNamedLimit(msg *capnp.Message) (NamedLimit, error) {
+	root, err := msg.Root()
+	return NamedLimit(root.Struct()), err
+}
+
+func (s NamedLimit) String() string {
+	str, _ := text.Marshal(0xeaaa1597ac6c2e9c, capnp.Struct(s))
+	return str
+}
+
+func (s NamedLimit) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (NamedLimit) DecodeFromPtr(p capnp.Ptr) NamedLimit {
+	return NamedLimit(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s NamedLimit) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s NamedLimit) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s NamedLimit) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s NamedLimit) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s NamedLimit) Name() (string, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.Text(), err
+}
+
+func (s NamedLimit) HasName() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s NamedLimit) NameBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.TextBytes(), err
+}
+
+func (s NamedLimit) SetName(v string) error {
+	return capnp.Struct(s).SetText(0, v)
+}
+
+func (s NamedLimit) Value() float64 {
+	return math.Float64frombits(capnp.Struct(s).Uint64(0))
+}
+
+func (s NamedLimit) SetValue(v float64) {
+	capnp.Struct(s).SetUint64(0, math.Float64bits(v))
+}
+
+// NamedLimit_List is a list of NamedLimit.
+type NamedLimit_List = capnp.StructList[NamedLimit]
+
+// NewNamedLimit creates a new list of NamedLimit.
+func NewNamedLimit_List(s *capnp.Segment, sz int32) (NamedLimit_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1}, sz)
+	return capnp.StructList[NamedLimit](l), err
+}
+
+// NamedLimit_Future is a wrapper for a NamedLimit promised by a client call.
+type NamedLimit_Future struct{ *capnp.Future }
+
+func (f NamedLimit_Future) Struct() (NamedLimit, error) {
+	p, err := f.Future.Ptr()
+	return NamedLimit(p.Struct()), err
 }
 
 type MonitorHandler capnp.Client

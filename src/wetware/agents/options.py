@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, cast
 
 from wetware.agents.answers import MAX_PROMPT_CHARACTERS, encodable
 from wetware.agents.tool_signatures import ToolSignature
+from wetware.base.limit_table import non_default, resolve
 from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.base.units import format_duration, format_size
 from wetware.capnp.runtime import Server
@@ -50,12 +51,7 @@ def limits_of_single_run(spec: SessionSpec) -> Limits:
         step = replace(
             step, deadline=with_default_limits(step).deadline
         )  # or a budget would lengthen the step
-    return replace(
-        budget,
-        deadline=min((each.deadline for each in (budget, step) if each.deadline is not None), default=None),
-        cpu=min((each.cpu for each in (budget, step) if each.cpu is not None), default=None),
-        output=min((each.output for each in (budget, step) if each.output is not None), default=None),
-    )
+    return Limits.of(resolve(budget.given, {}, non_default(step.given)))
 
 
 def describe_sandbox(

@@ -74,7 +74,8 @@ def mcp(
 
         async with Node(standby=1) as node:
             dirs = [Directory(grant.host, grant.guest, writable=grant.writable) for grant in dir]
-            limits = Limits.of(limit_arguments_from_options(options))
+            # Explicit None, or a session of an earlier version would keep its step limits as its budget.
+            limits = Limits.of(dict.fromkeys(step_limits) | limit_arguments_from_options(options))
             given: Any = {"packages": package, "dirs": dirs, "limits": limits, "http": http, "tcp": tcp}
             given |= {"step_limits": step_limits, "installable": installable}
             if isolated:

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from wetware.base.limit_table import LIMITS
 from wetware.base.records import record
-from wetware.base.units import parse_duration, parse_size
+from wetware.base.units import format_size, parse_duration, parse_size
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -310,45 +311,11 @@ dir_option = click.option(
 stdin_option = click.option(
     "--stdin", is_flag=True, help="Let the program read this command's standard input."
 )
-_NO_LIMIT_SUFFIX = "; by default no limit."
-# The defaults repeat those of `wetware.Limits`, which is too slow to import for a help text.
-_LIMIT_OPTIONS = (
-    click.option("--memory", type=SIZE_TYPE, help="Maximum memory, such as 64MiB; by default 256MiB."),
-    click.option(
-        "--deadline", type=DURATION_TYPE, help=f"Maximum wall-clock time, such as 10s{_NO_LIMIT_SUFFIX}"
-    ),
-    click.option("--cpu", type=DURATION_TYPE, help=f"Maximum CPU time, such as 5s{_NO_LIMIT_SUFFIX}"),
-    click.option("--output", type=SIZE_TYPE, help=f"Maximum output, such as 10MB{_NO_LIMIT_SUFFIX}"),
-    click.option(
-        "--max-children", type=click.IntRange(min=0), help="Maximum live child processes; by default 1000."
-    ),
-    click.option(
-        "--max-descriptors", type=click.IntRange(min=0), help="Maximum open file descriptors; by default 64."
-    ),
-    click.option(
-        "--max-files", type=SIZE_TYPE, help="Maximum size of a sandbox's in-memory files; by default 16MiB."
-    ),
-    click.option(
-        "--max-subprocesses",
-        type=click.IntRange(min=0),
-        help="Maximum live subprocesses among the children (0 turns them off); by default no limit.",
-    ),
-    click.option(
-        "--total-processes",
-        type=click.IntRange(min=1),
-        help=f"Maximum live processes, counting the program and all its descendants{_NO_LIMIT_SUFFIX}",
-    ),
-    click.option(
-        "--total-memory",
-        type=SIZE_TYPE,
-        help=f"Maximum total memory of the program and its descendants{_NO_LIMIT_SUFFIX}",
-    ),
-    click.option(
-        "--total-cpu",
-        type=DURATION_TYPE,
-        help=f"Maximum total CPU time of the program and its descendants{_NO_LIMIT_SUFFIX}",
-    ),
-)
+_LIMIT_TYPES: dict[str, tuple[click.ParamType[Any], str]] = {
+    "size": (SIZE_TYPE, ", such as 64MiB"),
+    "duration": (DURATION_TYPE, ", such as 10s"),
+    "count": (click.IntRange(min=0), ""),
+}
 
 
 def environment_options(command: F) -> F:
@@ -366,8 +333,11 @@ def pop_environment_options(options: dict[str, Any]) -> dict[str, str]:
 
 def limit_options(command: F) -> F:
     """Add the resource limit options to a command. `limit_arguments_from_options` reads them."""
-    for option in reversed(_LIMIT_OPTIONS):
-        command = option(command)
+    for limit in reversed(LIMITS.values()):
+        (kind, example), default = _LIMIT_TYPES[limit.unit], limit.default or limit.implied
+        shown = format_size(default).replace(" ", "") if default and limit.unit == "size" else default
+        text = f"Maximum {limit.measures}{example}; by default {shown or 'no limit'}."
+        command = click.option(limit.flag, type=kind, help=text)(command)
     return command
 
 

@@ -24,6 +24,8 @@ def check_protocol_revision(node: RemoteNode, spec: RemoteSpawnSpec) -> None:
     """Raise `LocalError` if the request needs a protocol revision that the node does not support."""
     if spec.get("executor") == "cluster" and node.session.local.revision < REMOTE_CHILDREN_REVISION:
         raise LocalError(f'{node.name} is too old for executor="cluster": upgrade it')
+    if Limits.of(spec.get("limits")).files is not None and node.session.local.revision < COMMANDS_REVISION:
+        raise LocalError(f"{node.name} is too old to enforce files: upgrade it, or omit the limit")
     needs_revision = spec.get("usage") is not None or spec.get("capabilities")
     if not needs_revision or node.session.local.revision:
         return
@@ -44,8 +46,7 @@ async def check_total_limits_supported(node: RemoteNode, limits: object) -> None
     try:
         await node.ask(node.executor.ended())  # this method is newer than those limits
     except UnimplementedError:
-        asked = [name for name in limits.__dataclass_fields__ if name.startswith("total_")]
-        named = ", ".join(name for name in asked if getattr(limits, name) is not None)
+        named = ", ".join(name for name in limits.as_dict() if name.startswith("total_"))
         raise LocalError(
             f"{node.name} is too old to enforce {named}: upgrade it, or omit the limit"
         ) from None

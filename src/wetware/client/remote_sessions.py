@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
 from typing import TYPE_CHECKING, Any
 
+from wetware.base.limit_table import DEFAULTS
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import LocalError
 from wetware.sandbox.snapshots.saved import SavedSession
 from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.spawn.wire_limits import decode_limits, encode_limits
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -57,28 +58,25 @@ class RemoteSessions:
         cid = BlobCid.parse(str(start))
         state = (await self._call_without_timeout(self._node.executor.saved(cid=cid.binary))).state
         info = await self._call_without_timeout(state.info())
-        limits: dict[str, Any] = {
-            field.name: getattr(info.limits, field.name) or None for field in fields(Limits)
-        }
-        if limits["subprocesses"]:
-            limits["subprocesses"] -= 1  # in a message, 0 means that the limit is not set
-        return RemoteSession(self._node, state, Limits(**limits), info.memory, cid)
+        # An older node sends a limit of 0 as "not given", but it gives every limit that has a default.
+        limits = {name: 0 for name, default in DEFAULTS.items() if default} | decode_limits(info.limits)
+        return RemoteSession(self._node, state, Limits.of(limits), info.memory, cid)
 
     async def program(self, saved: SavedSession, _limits: Limits) -> SavedSession:
         """Return the object to pass to `spawn` to resume a saved session. See `Sessions.program`."""
         return await self.find(saved)
 
     async def capture_when_idle(
-        self, process: RemoteProcess, request_snapshot: Coroutine[Any, Any, None]
+        self, process: RemoteProcess, request_snapshot: Coroutine[Any, Any, None], output: int | None = None
     ) -> State:
         """Suspend an interpreter process so that it can be snapshotted, and return its state.
 
         See `Sessions.capture_when_idle`.
         """
         try:
-            state: State = (
-                await self._call_without_timeout(self._node.executor.rest(process=process.capability))
-            ).state
+            limits = encode_limits({"output": output})
+            resting = self._node.executor.rest(process=process.capability, limits=limits)
+            state: State = (await self._call_without_timeout(resting)).state
         except BaseException:
             request_snapshot.close()
             raise

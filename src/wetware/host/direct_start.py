@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeGuard
 
 from wetware.host.executor_capability import ExecutorFacade
-from wetware.host.spawn_limits import cap_limits
+from wetware.host.spawn_limits import limits_for_spawn
 from wetware.host.spawn_plan import NodeSpawnSpec, SpawnPlan
 from wetware.services.outbound.grants import with_network_capabilities
 from wetware.services.volumes import local_volumes
@@ -74,6 +74,6 @@ async def start_directly(executor: ExecutorFacade, source: bytes | Path, spec: M
         "capabilities": with_network_capabilities(spec.get("capabilities"), None, None),
         "local": {"host": ""},  # as for a request; the default would reveal the node's host name
         "isolated": await executor.prepare_spawn(program, asked=is_isolated(spec.get("isolation", "shared"))),
-        "limits": cap_limits(Limits.of(spec.get("limits")), executor.client_session.limits),
+        "limits": limits_for_spawn(Limits.of(spec.get("limits")).given, executor.client_session.limits),
     }
     return executor.guests.spawn(executor, plan, volumes=volumes)

@@ -37,7 +37,7 @@ from wetware.host.client_session import ClientSession
 from wetware.host.exit_record_capability import ExitRecordFacade
 from wetware.host.process_capability import ProcessFacade, local_process_of
 from wetware.host.process_streams import with_retention
-from wetware.host.spawn_limits import effective_limits
+from wetware.host.spawn_limits import limits_for_spawn
 from wetware.process.entry import INIT_PID, Entry
 from wetware.schema.core_capnp import Executor_Server, Limits
 from wetware.schema.inheritance_capnp import Inheritable_Server
@@ -45,6 +45,7 @@ from wetware.services.volumes import local_volumes
 from wetware.spawn.lineage import Lineage
 from wetware.spawn.process_info import exit_reason_fields, info_fields
 from wetware.spawn.wire import decode_spawn_arguments, session_arguments
+from wetware.spawn.wire_limits import decode_limits
 from wetware.wasm.limits import DEFAULT_LIMITS
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.loader import NotRunnableError
@@ -208,10 +209,9 @@ class ExecutorFacade(Executor_Server):
         Raises `LimitError` if an account requests more than it is allowed.
         """
         if self.root is not None:
-            return effective_limits(asked, self.root.fiber.limits)
-        return effective_limits(
-            asked, DEFAULT_LIMITS if self.client_session is None else self.client_session.limits, strict=True
-        )
+            return limits_for_spawn(decode_limits(asked), self.root.fiber.limits, is_child=True)
+        allowed = DEFAULT_LIMITS if self.client_session is None else self.client_session.limits
+        return limits_for_spawn(decode_limits(asked), allowed)
 
     # --- methods of the Go middleware ---
     async def exec(
@@ -514,13 +514,13 @@ class ExecutorFacade(Executor_Server):
             raise FailedError("a node with features=False cannot save or resume sessions: use another node")
         return self._guests.states(str(held.account), held.blobs)
 
-    async def rest(self, *, process: ProcessClient, context: Any) -> Any:
+    async def rest(self, *, process: ProcessClient, limits: Limits, context: Any) -> Any:
         states, found = self._session_states(), await local_process_of(process, self._guests.executor)
         if found is None or not self.is_visible(found.entry):
             raise LocalError(
                 "cannot snapshot the process: it is on another node, or not visible to this session"
             )
-        return {"state": await states.capture_when_idle(found, self.check)}
+        return {"state": await states.capture_when_idle(found, decode_limits(limits), self.check)}
 
     async def saved(self, *, cid: Any, context: Any) -> Any:
         return {"state": await self._session_states().state_for_cid(bytes(cid), self.check)}

@@ -28,7 +28,6 @@ from wetware.host.extension import log_extension_errors, shut_down_extensions
 from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS, GuestConnection
 from wetware.host.inherited_executor import Inheritances, InheritedExecutor
 from wetware.host.remote_nodes import RemoteNodes
-from wetware.host.spawn_limits import max_limits_for
 from wetware.process.owner import Owner
 from wetware.process.stimuli import Kill
 from wetware.schema.core_capnp import Session, Session_Builder
@@ -39,6 +38,8 @@ from wetware.services.channels.server import NodeChannels
 from wetware.services.volumes import DirectoriesInUse
 from wetware.spawn.approval_waits import APPROVAL_NOTIFIER_NAME, track_approval_waits
 from wetware.spawn.process_info import exit_reason_fields
+from wetware.spawn.wire import PROTOCOL_REVISION
+from wetware.wasm.limits import Limits
 from wetware.wasm.streams.outputs import NULL_OUTPUT, BorrowedOutput
 
 if TYPE_CHECKING:
@@ -149,7 +150,7 @@ class Guests:
         if owner is None:
             owner = self._owners[account] = Owner(account)
         owner.max_processes = limits.processes
-        client_session = ClientSession(account, owner, max_limits_for(limits), limits.blobs, isolation)
+        client_session = ClientSession(account, owner, Limits.of(limits.per_process), limits.blobs, isolation)
         return ExecutorFacade(
             self, None, whole=True, client_session=client_session, tenant=owner if own_only else None
         )
@@ -226,7 +227,7 @@ class Guests:
         elif isinstance(executor, InheritedExecutor):
             executor = executor.executor_of(process)
         return Session.new(
-            local=cast("Any", plan.get("local") or {"host": self.host}),
+            local=cast("Any", {**(plan.get("local") or {"host": self.host}), "revision": PROTOCOL_REVISION}),
             # A Go middleware guest would wait forever for the records of a null view.
             view=view or (DeniedViewServer() if process.numbered else None),
             exec=executor or None,

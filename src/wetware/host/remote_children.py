@@ -17,20 +17,21 @@ Tests: `tests/host/test_remote_children.py`.
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final
 
+from wetware.base.limit_table import non_default
 from wetware.capnp.client import release
 from wetware.capnp.members import non_null_fields
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
-from wetware.host.spawn_limits import limits_as_fields
 from wetware.schema.core_capnp import SpawnRequest
 from wetware.spawn.lineage import Lineage
 from wetware.spawn.wire import REMOTE_CHILDREN_REVISION
-from wetware.wasm.limits import DEFAULT_LIMITS
+from wetware.spawn.wire_limits import encode_limits
 
 if TYPE_CHECKING:
+    from wetware.base.limit_table import Values
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.executor_capability import ExecutorFacade
     from wetware.host.guest_sessions import TaskStarter
@@ -67,8 +68,11 @@ class RemoteChildren:
         _reserve_child(parent)
         holder: Executor | None = None
         try:
-            executor, holder = await _executors_at(view, peer)
+            # Defaults are omitted, so that an older node with a lower maximum applies that.
+            asked = non_default(view.effective_limits(request.limits).given)
+            executor, holder, limits = await _executors_at(view, peer, asked)
             forwarded = await _forwarded_request(view, parent, request, executor)
+            forwarded.limits = limits
             spawned = await holder.spawn(request=forwarded)
             if request.link:
                 await view.remote_nodes.links.link(view.guests.capability(parent), spawned.process)
@@ -147,8 +151,10 @@ def _release_child(parent: Process, holder: Executor | None) -> None:
         release(holder)
 
 
-async def _executors_at(view: ExecutorFacade, peer: PeerId) -> tuple[Executor, Executor]:
-    """Return the account's executor on a node, and a narrowed one for the child.
+async def _executors_at(
+    view: ExecutorFacade, peer: PeerId, asked: Values
+) -> tuple[Executor, Executor, Limits_Fields]:
+    """Return the account's executor on a node, a narrowed one for the child, and the limits to send.
 
     Every refusal is `disconnected`, so that callers fail over.
     """
@@ -161,8 +167,9 @@ async def _executors_at(view: ExecutorFacade, peer: PeerId) -> tuple[Executor, E
         elif session.local.revision < REMOTE_CHILDREN_REVISION:
             problem = "it is too old to run the child of another node's process; upgrade it"
         else:
-            return session.exec, (await session.exec.narrowed()).executor
-    except (BrokenError, RemoteError) as error:
+            limits = encode_limits(asked, session.local.revision)
+            return session.exec, (await session.exec.narrowed()).executor, limits
+    except (BrokenError, LocalError, RemoteError) as error:
         problem = str(error)
     raise DisconnectedError(f"cannot spawn on {peer}: {problem}")
 
@@ -170,19 +177,11 @@ async def _executors_at(view: ExecutorFacade, peer: PeerId) -> tuple[Executor, E
 async def _forwarded_request(
     view: ExecutorFacade, parent: Process, request: SpawnRequest, executor: Executor
 ) -> SpawnRequest_Builder:
-    """Build the request for the other node. It has no field that is not set here."""
+    """Build the request for the other node, without its limits. It has no field that is not set here."""
     forwarded = SpawnRequest.new(isolated=view.must_isolate(asked=request.isolated))
     for name in _FORWARDED_FIELDS:
         if value := getattr(request, name):
             setattr(forwarded, name, value)
-    # Defaults are omitted, so that a node with a lower maximum applies that instead of refusing.
-    limits = limits_as_fields(view.effective_limits(request.limits))
-    if zero := [name for name, value in limits.items() if not value]:  # 0 would select the default
-        raise LocalError(f"a limit of 0 on {zero[0]} is not supported on another node: use a positive value")
-    forwarded.limits = cast(
-        "Limits_Fields",
-        {name: value for name, value in limits.items() if value != getattr(DEFAULT_LIMITS, name)},
-    )
     label, address = Lineage.read(request.lineage), f"{parent.pid}@{view.remote_nodes.name}"
     forwarded.lineage = Lineage(
         label.child, label.restarts, address, int(parent.entry.created * 1000)

@@ -26,6 +26,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, ClassVar, Final, Literal, TypeAlias
 
+from wetware.base.limit_table import LIMITS
 from wetware.base.records import record
 from wetware.base.units import format_duration, format_size
 from wetware.errors import LocalError
@@ -50,20 +51,13 @@ DEADLINE: Final = "deadline"
 """The only limit with its own exit code, as in the Go middleware (a context deadline)."""
 
 _FORMATTER_BY_LIMIT: Final[dict[str, Callable[[float], str]]] = {
-    **dict.fromkeys((DEADLINE, "cpu", "total-cpu", "idle", "execution-timeout"), format_duration),
-    **dict.fromkeys(
-        (
-            "memory",
-            "total-memory",
-            "node-memory",
-            "output",
-            "send-bytes",
-            "message-bytes",
-            "results",
-            "value",
-        ),
-        format_size,
-    ),
+    **dict.fromkeys(("idle", "execution-timeout"), format_duration),
+    **dict.fromkeys(("node-memory", "send-bytes", "message-bytes", "results", "value"), format_size),
+    **{
+        name.replace("_", "-"): format_size if limit.unit == "size" else format_duration
+        for name, limit in LIMITS.items()
+        if limit.unit != "count"
+    },
 }
 """Formatters for the limits that are durations or sizes rather than counts."""
 

@@ -74,6 +74,7 @@ from wetware.wasm.limits import Limits
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
 
+    from wetware.base.limit_table import LimitSpec
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.commands import Commands
     from wetware.sandbox.connection import Connection
@@ -116,7 +117,7 @@ class InterpreterSpec(RunSpec, total=False):
             requirements such as "jinja2>=3". By default, none.
     """
 
-    step_limits: Limits | Mapping[str, object] | None
+    step_limits: Limits | LimitSpec | None
     installable: Sequence[str]
 
 
@@ -477,7 +478,9 @@ class Interpreter:
         self._cpu_used = None  # the next snippet must not be charged for the snapshot
         self._watch_cpu_between_steps(DEFAULT_DEADLINE_SECONDS)
         prepare = self._streams.send(encode_request({"rest": True}))
-        return await saved_sessions_of(self._node).capture_when_idle(self._process, prepare)
+        return await saved_sessions_of(self._node).capture_when_idle(
+            self._process, prepare, self._limits.output
+        )
 
     async def fork(self, count: int = 1, *, same_random: bool = False) -> list[Interpreter]:
         """Create independent copies of this interpreter, with the same state, grants and limits.

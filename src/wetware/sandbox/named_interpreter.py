@@ -18,6 +18,7 @@ import logging
 import time
 from typing import TYPE_CHECKING, Any
 
+from wetware.base.limit_table import resolve
 from wetware.errors import LocalError, WetwareError
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, expiry_time
 from wetware.sandbox.snapshots.saved import saved_sessions_of
@@ -111,8 +112,7 @@ class NamedInterpreter(Interpreter):
 
     def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
         # The owner of a named session may also raise its limits.
-        given = self._spec.get("limits")
-        return start.limits if given is None else Limits.of(given)
+        return Limits.of(resolve(Limits.of(self._spec.get("limits")).given, start.limits.given, {}))
 
     async def _on_idle_timeout(self) -> None:
         async with self._lock:

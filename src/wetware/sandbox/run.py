@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from pathlib import Path
 
+    from wetware.base.limit_table import LimitSpec
     from wetware.process.reasons import ExitReason
     from wetware.schema.capstore_capnp import CapStore
     from wetware.schema.core_capnp import Volume
@@ -108,7 +109,7 @@ class RunSpec(TypedDict, total=False):
     capabilities: Mapping[str, object] | None
     packages: Sequence[str | Path]
     imports: Sequence[str]
-    limits: Limits | Mapping[str, Any] | None
+    limits: Limits | LimitSpec | None
     args: Sequence[str]
     name: str | None
     env: Mapping[str, str] | None
@@ -356,7 +357,7 @@ def _with_extra_output_for_reply(limits: Limits) -> Limits:
     return replace(limits, output=(limits.output or 0) + MAX_FILE_BYTES + limits.file_bytes)
 
 
-def with_default_limits(limits: Limits | Mapping[str, Any] | None) -> Limits:
+def with_default_limits(limits: Limits | LimitSpec | None) -> Limits:
     """Return the limits, with the defaults for time and output filled in."""
     return _fill_defaults(Limits.of(limits))
 

@@ -29,7 +29,8 @@ struct Session {
     # The host name, as reported by the operating system.
     revision @7 :UInt16;
     # The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
-    # `wetware.guest.granted` in Python programs; 2 adds subprocesses; 3 adds children on other nodes.
+    # `wetware.guest.granted` in Python programs; 2 adds subprocesses; 3 adds children on other nodes;
+    # 4 adds `Limits.named`.
     coreOnly @9 :Bool;
     # True if the node runs without the built-in features, such as the key-value store and jobs.
     maxOutput @10 :UInt64;
@@ -103,9 +104,10 @@ interface Executor {
   ended @10 () -> (procs :List(Process.Info));
   # List the ended processes that the node still has records of and the caller may see, sorted by pid.
 
-  rest @11 (process :Process.Process) -> (state :State);
+  rest @11 (process :Process.Process, limits :Limits) -> (state :State);
   # Capture the state of a persistent Python interpreter when it next becomes idle. After this call returns,
-  # the caller must make the interpreter call `prepare-rest` (`guest/runner/guest.wit`).
+  # the caller must make the interpreter call `prepare-rest` (`guest/runner/guest.wit`). The state has the
+  # process's limits, lowered to `limits`: the caller enforces a session's `output` limit itself.
 
   saved @12 (cid :Data) -> (state :State);
   # Return a saved session of the caller's account, from any node of the cluster.
@@ -275,6 +277,17 @@ struct Limits {
   # The size of a sandbox's in-memory files.
   subprocesses @10 :UInt32;
   # The number of a sandbox's live subprocesses plus one, so that 1 allows none.
+
+  named @11 :List(NamedLimit);
+  # Limits of 0, and limits without a field. A node refuses a name that it does not know. Before revision 4,
+  # nodes ignore this list.
+}
+
+struct NamedLimit {
+  name @0 :Text;
+  # The name in the Python API, such as `total_cpu`.
+  value @1 :Float64;
+  # Bytes, seconds or a count.
 }
 
 interface MonitorHandler {

@@ -128,7 +128,8 @@ class Session_Local(_rt.StructReader, size=(4, 8), id=0xbce33359b4dd6c02):
     server: _rt.UInt64 = _rt.at(0, doc="""The random number that the node chose when it started.""")
     host: _rt.Text = _rt.at(1, doc="""The host name, as reported by the operating system.""")
     revision: _rt.UInt16 = _rt.at(4, doc="""The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
-    `wetware.guest.granted` in Python programs; 2 adds subprocesses; 3 adds children on other nodes.
+    `wetware.guest.granted` in Python programs; 2 adds subprocesses; 3 adds children on other nodes;
+    4 adds `Limits.named`.
     """)
     core_only: _rt.Bool = _rt.at(80, doc="""True if the node runs without the built-in features, such as the key-value store and jobs.""")
     max_output: _rt.UInt64 = _rt.at(2)
@@ -406,14 +407,18 @@ class Executor_EndedResults_Builder(Executor_EndedResults, _rt.StructBuilder):
     init_procs: _rt.InitList[process_capnp.Info_Builder] = _rt.init("procs")
 class Executor_EndedResults_Promise(_rt.PendingCall[Executor_EndedResults]): __slots__ = ()
 
-class Executor_RestParams(_rt.StructReader, size=(0, 1), id=0xb7a3e964ca6b952f):
+class Executor_RestParams(_rt.StructReader, size=(0, 2), id=0xb7a3e964ca6b952f):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Executor_RestParams_Builder"
     process: _rt.Interface[process_capnp.Process, process_capnp.Process_Server] = _rt.at(0)
+    limits: _rt.Struct[Limits, Limits_Builder, Limits_Fields] = _rt.at(1)
+    has_limits = _rt.has("limits")
     @staticmethod
     def new(**fields: _rt.Unpack[Executor_RestParams_Fields]) -> Executor_RestParams_Builder:
         return _rt.new_message(Executor_RestParams_Builder, fields)
-class Executor_RestParams_Builder(Executor_RestParams, _rt.StructBuilder): __slots__ = ()
+class Executor_RestParams_Builder(Executor_RestParams, _rt.StructBuilder):
+    __slots__ = ()
+    init_limits: _rt.InitStruct[Limits_Builder] = _rt.init("limits")
 
 class Executor_RestResults(_rt.StructReader, size=(0, 1), id=0x98573c9dd1f018a5):
     __slots__ = ()
@@ -547,7 +552,8 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
     @_rt.method(11)
     def rest(self, **params: _rt.Unpack[Executor_RestParams_Fields]) -> Executor_RestResults_Promise:
         """Capture the state of a persistent Python interpreter when it next becomes idle. After this call returns,
-        the caller must make the interpreter call `prepare-rest` (`guest/runner/guest.wit`).
+        the caller must make the interpreter call `prepare-rest` (`guest/runner/guest.wit`). The state has the
+        process's limits, lowered to `limits`: the caller enforces a session's `output` limit itself.
         """
         ...
     @_rt.method(12)
@@ -604,7 +610,7 @@ class Executor_Server(_rt.Server, client=Executor):
     ) -> _rt.Returns[Executor_EndedResults, Executor_EndedResults_Fields]: ...
     @_rt.abstractmethod
     async def rest(
-        self, *, process: process_capnp.Process, context: _rt.CallContext,
+        self, *, process: process_capnp.Process, limits: Limits, context: _rt.CallContext,
     ) -> _rt.Returns[Executor_RestResults, Executor_RestResults_Fields]: ...
     @_rt.abstractmethod
     async def saved(
@@ -902,7 +908,7 @@ class Volume_Server(_rt.Server, client=Volume):
         self, *, context: _rt.CallContext,
     ) -> _rt.Returns[Volume_WritableResults, Volume_WritableResults_Fields]: ...
 
-class Limits(_rt.StructReader, size=(9, 0), id=0x9e2a19844d93b659):
+class Limits(_rt.StructReader, size=(9, 1), id=0x9e2a19844d93b659):
     """The resource limits of a process. 0 selects the node's default, which is finite for memory, children and
     descriptors.
     """
@@ -921,11 +927,27 @@ class Limits(_rt.StructReader, size=(9, 0), id=0x9e2a19844d93b659):
     """)
     files: _rt.UInt64 = _rt.at(8, doc="""The size of a sandbox's in-memory files.""")
     subprocesses: _rt.UInt32 = _rt.at(11, doc="""The number of a sandbox's live subprocesses plus one, so that 1 allows none.""")
+    named: _rt.StructList[NamedLimit, NamedLimit_Builder, NamedLimit_Fields] = _rt.at(0, doc="""Limits of 0, and limits without a field. A node refuses a name that it does not know. Before revision 4,
+    nodes ignore this list.
+    """)
     @staticmethod
     def new(**fields: _rt.Unpack[Limits_Fields]) -> Limits_Builder:
         return _rt.new_message(Limits_Builder, fields)
-class Limits_Builder(Limits, _rt.StructBuilder): __slots__ = ()
+class Limits_Builder(Limits, _rt.StructBuilder):
+    __slots__ = ()
+    init_named: _rt.InitList[NamedLimit_Builder] = _rt.init("named")
 class Limits_Promise(_rt.PendingCall[Limits]): __slots__ = ()
+
+class NamedLimit(_rt.StructReader, size=(1, 1), id=0xeaaa1597ac6c2e9c):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "NamedLimit_Builder"
+    name: _rt.Text = _rt.at(0, doc="""The name in the Python API, such as `total_cpu`.""")
+    value: _rt.Float64 = _rt.at(0, doc="""Bytes, seconds or a count.""")
+    @staticmethod
+    def new(**fields: _rt.Unpack[NamedLimit_Fields]) -> NamedLimit_Builder:
+        return _rt.new_message(NamedLimit_Builder, fields)
+class NamedLimit_Builder(NamedLimit, _rt.StructBuilder): __slots__ = ()
+class NamedLimit_Promise(_rt.PendingCall[NamedLimit]): __slots__ = ()
 
 class MonitorHandler_EndedParams(_rt.StructReader, size=(0, 1), id=0x834bad3e6df30239):
     __slots__ = ()
@@ -1145,6 +1167,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Executor_RestParams_Fields = _rt.TypedDict("Executor_RestParams_Fields", {
         "process": "process_capnp.Process | process_capnp.Process_Server | None",
+        "limits": "Limits | Limits_Fields | None",
     }, total=False)
     Executor_RestResults_Fields = _rt.TypedDict("Executor_RestResults_Fields", {
         "state": "State | State_Server | None",
@@ -1208,8 +1231,9 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Limits_Fields = _rt.TypedDict("Limits_Fields", {
         "memory": "int", "deadline": "float", "cpu": "float", "output": "int", "children": "int",
         "descriptors": "int", "total_processes": "int", "total_memory": "int", "total_cpu": "float",
-        "files": "int", "subprocesses": "int",
+        "files": "int", "subprocesses": "int", "named": "_rt.Iterable[NamedLimit | NamedLimit_Fields]",
     }, total=False)
+    NamedLimit_Fields = _rt.TypedDict("NamedLimit_Fields", {"name": "str", "value": "float"}, total=False)
     MonitorHandler_EndedParams_Fields = _rt.TypedDict("MonitorHandler_EndedParams_Fields", {
         "reason": "process_capnp.ExitReason | process_capnp.ExitReason_Fields | None",
     }, total=False)

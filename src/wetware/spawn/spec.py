@@ -16,8 +16,9 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from pathlib import Path
 
+    from wetware.base.limit_table import LimitSpec
     from wetware.schema.capstore_capnp import CapStore
-    from wetware.schema.core_capnp import Limits_Fields, Volume
+    from wetware.schema.core_capnp import Volume
     from wetware.wasm.limits import Limits
     from wetware.wasm.wasi.setup import Directory
 
@@ -61,7 +62,7 @@ class SpawnSpec(TypedDict, total=False):
     name: str | None
     env: Mapping[str, str] | None
     dirs: Sequence[Directory] | Mapping[str, Directory | Path | Volume | str] | None
-    limits: Limits | Limits_Fields | None
+    limits: Limits | LimitSpec | None
     stdin: Literal["closed", "inherit", "pipe"] | bytes
     stdout: Literal["inherit", "capture", "pipe", "null"] | Path
     stderr: Literal["inherit", "capture", "pipe", "null"] | Path

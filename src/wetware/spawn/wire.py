@@ -10,16 +10,17 @@ Invariants:
 
 from __future__ import annotations
 
-from dataclasses import fields, is_dataclass
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
+from wetware.base.limit_table import LimitFields, non_default, parse_limits
 from wetware.capnp.members import non_null_fields
 from wetware.errors import LocalError
 from wetware.schema.core_capnp import SpawnRequest
 from wetware.spawn.host_objects import as_capability
 from wetware.spawn.lineage import Lineage, current_lineage
 from wetware.spawn.spec import SpawnSpec, capability_of, is_isolated
+from wetware.spawn.wire_limits import encode_limits
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -35,7 +36,7 @@ __all__ = [
     "session_arguments",
 ]
 
-PROTOCOL_REVISION: Final = 3
+PROTOCOL_REVISION: Final = 4
 """The protocol revision offered to clients and guests (`core.capnp:Session.local`)."""
 REMOTE_CHILDREN_REVISION: Final = 3
 
@@ -108,8 +109,10 @@ def new_spawn_request(
         request.args = list(given["args"])
     if given.get("env"):
         request.env = [{"name": name, "value": value} for name, value in given["env"].items()]
-    if limits := _limits_to_wire(given.get("limits")):
-        request.limits = limits
+    if (limits := given.get("limits")) is not None and (
+        fields := _limits_to_wire(limits, own.local.revision)
+    ):
+        request.limits = fields
     for name in given.keys() - _TRANSLATED_ARGUMENTS:
         if given[name] is not None and hasattr(SpawnRequest, name):
             setattr(request, name, capability_of(given[name]))
@@ -152,29 +155,16 @@ def _output_mode_to_wire(kind: Any, *, inherits: bool) -> SpawnRequest.Output:
     return _OUTPUT_MODES_TO_WIRE[kind]
 
 
-def _limits_to_wire(limits: Limits | Limits_Fields | None) -> Limits_Fields:
-    """Return the limits that differ from the defaults. The node caps them at the spawner's limits."""
-    if limits is None or not is_dataclass(limits):
-        if limits and (count := limits.get("subprocesses")) is not None:
-            return {**limits, "subprocesses": count + 1}  # 0 would select the default
-        return limits or {}
-    return _non_default_limits(limits)
+def _limits_to_wire(limits: Limits | Mapping[str, object], revision: int) -> Limits_Fields:
+    """Encode the limits that differ from the defaults. An older node would refuse a default above its own."""
+    if isinstance(limits, LimitFields):
+        return _cached_limits_to_wire(limits, revision)
+    return encode_limits(non_default(parse_limits(limits)), revision)
 
 
 @lru_cache(maxsize=64)
-def _non_default_limits(limits: Limits) -> Limits_Fields:
-    default, requested = type(limits)(), {}
-    for name in (limit.name for limit in fields(limits)):
-        value = getattr(limits, name)
-        if value is not None and value != getattr(default, name):
-            if name == "subprocesses":
-                value += 1
-            if not value:
-                raise LocalError(
-                    f"a limit of 0 on {name} is not supported for a remote process; use a positive value"
-                )
-            requested[name] = value
-    return cast("Limits_Fields", requested)
+def _cached_limits_to_wire(limits: Limits, revision: int) -> Limits_Fields:
+    return _limits_to_wire(limits.given, revision)
 
 
 def _resolve_volumes(dirs: Any, spawner: Spawner) -> Mapping[str, Volume]:

@@ -12,10 +12,12 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final, cast
 
+from wetware.base.limit_table import parse_limits, resolve
 from wetware.errors import LocalError
 from wetware.process.reasons import Limit
 from wetware.sandbox.source_text import mark_as_source
 from wetware.tokens.pacing import Pacer
+from wetware.wasm.limits import Limits
 from wetware.work.job_types import JobSpec
 from wetware.work.node.names import resolve_spec
 
@@ -62,12 +64,12 @@ class TokenSession:
 
     async def spec(self, template: str, seconds: float | None = None) -> dict[str, object]:
         """Return the stored arguments of a run or a job. `seconds` can only shorten its deadline."""
-        if seconds is not None and not seconds > 0:  # a node reads 0 as "no limit"
+        if seconds is not None and not seconds > 0:
             raise LocalError(f"invalid timeout {seconds}: use a positive number of seconds")
         spec = (await self._registry.template(str(self.account), template)).run_spec
-        limits = cast("dict[str, float]", spec["limits"])
-        deadline = min(filter(None, (limits["deadline"], seconds, self.node().max_deadline)))
-        return {**spec, "limits": {**limits, "deadline": deadline}}
+        asked = parse_limits(cast("dict[str, object]", spec["limits"]))
+        deadline = min(filter(None, (seconds, self.node().max_deadline)), default=None)
+        return {**spec, "limits": Limits.of(resolve(asked, {}, {"deadline": deadline})).stored()}
 
     async def templates(self) -> list[str]:
         """Return the names of the templates that the account may use."""

@@ -6,9 +6,11 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.keyword_arguments import to_seconds
+from wetware.base.limit_table import resolve
 from wetware.errors import LocalError
 from wetware.sandbox.step_limits import checked_step_limits
 from wetware.spawn.arguments import check_values
+from wetware.wasm.limits import Limits
 from wetware.wasm.python.data_package import package_name_of, resolve_to_installed_wheels
 from wetware.wasm.python.index_wheels import check_requirements
 from wetware.work.job_types import JobSpec
@@ -76,15 +78,15 @@ class Template:
             raise LocalError("invalid step limit of 0: use a positive value")
         named = {"deadline": step.deadline or DEFAULT_STEP_SECONDS, "cpu": step.cpu, "output": step.output}
         step_limits = {name: limit for name, limit in named.items() if limit is not None}
-        limits = cast("dict[str, float]", spec.get("limits", {}))
-        lower = {name: min(limit, limits.get(name, limit)) for name, limit in step_limits.items()}
+        limits = Limits.of(cast("Mapping[str, object] | None", spec.get("limits")))
+        single_run = Limits.of(resolve(limits.given, {}, step_limits))
 
         sandbox = {**spec, "step_limits": step_limits}
         if "installable" in given:
             sandbox["installable"] = _strings(given, "installable")
         if "idle" in given:
             sandbox["idle"] = to_seconds("idle", given["idle"])
-        return cls(accounts, sandbox, {**spec, "limits": limits | lower})
+        return cls(accounts, sandbox, {**spec, "limits": single_run.stored()})
 
     def with_extras(self, packages: Collection[str]) -> Template:
         """Return a copy that offers those of the packages that need no download."""

@@ -1,4 +1,4 @@
-"""The resource limits of a process, with their defaults.
+"""The resource limits of a process. `base/limit_table.py` defines them.
 
 Memory, children, descriptors and buffers have finite defaults. Deadline, CPU time and total output are
 unlimited by default. A limit becomes the exit reason (`Limit(which)`) in one of two ways:
@@ -15,15 +15,15 @@ all.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, Unpack
 
-from wetware.base.records import record
-from wetware.base.units import parse_duration, parse_size
-from wetware.errors import LocalError
+from wetware.base.limit_table import DEFAULTS, LIMITS, STORED_ZERO, LimitFields, LimitSpec, parse_limits
 from wetware.process.budget import Budget
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+
+    from wetware.base.limit_table import Values
 
 __all__ = [
     "CAPTURE_BUFFER_BYTES",
@@ -49,92 +49,56 @@ OUTPUT_QUEUE_BYTES: Final = 256 * KIB
 """The number of bytes queued for a slow terminal or pipe before the guests that write to it block."""
 
 
-@record(frozen=True, slots=True, kw_only=True)
-class Limits:
+class Limits(LimitFields):
     """The resource limits of one process. Raises `LocalError` for an invalid value.
 
-    Sizes and durations may also be text: `Limits(memory="64MiB", cpu="250ms")` (`base/units.py`).
+    Each limit in `docs/limits.md` is an argument and an attribute. Attributes are bytes, seconds or counts,
+    or None for no limit. Arguments may also be text: `Limits(memory="64MiB", cpu="250ms")`.
 
-    Attributes:
-        memory: The maximum bytes in all memories, tables and native stacks of the process.
-        deadline: The maximum wall-clock seconds from the spawn, including paused time; None for no limit.
-        cpu: The maximum seconds of CPU time, including host calls; None for no limit.
-        output: The maximum bytes written to stdout and stderr together; None for no limit.
-        children: The maximum number of live children.
-        descriptors: The maximum number of open descriptors, including stdio, the channel and granted
-            directories.
-        total_processes: The maximum number of live processes in its subtree, including itself; None for no
-            limit.
-        total_memory: The maximum bytes of memory in its subtree; None for no limit.
-        total_cpu: The maximum seconds of CPU time for its subtree; None for no limit. When that CPU time is
-            used up, the process and all its descendants end.
-        subprocesses: The maximum number of live subprocesses; 0 turns them off. They also count as
-            `children`, and share the process's `memory`, `cpu` and `output`.
-        files: The maximum bytes in a snippet's in-memory files outside `/tmp`; None for 16 MiB.
+    A limit that is not given has its default as an attribute, but a resumed session keeps its saved value.
     """
 
-    memory: int = 256 * MIB
-    deadline: float | None = None
-    cpu: float | None = None
-    output: int | None = None
-    children: int = 1000
-    descriptors: int = 64
-    total_processes: int | None = None
-    total_memory: int | None = None
-    total_cpu: float | None = None
-    subprocesses: int | None = None
-    files: int | None = None
+    __slots__ = ("_given",)
 
-    if TYPE_CHECKING:  # arguments may be text, attributes are numbers
+    def __init__(self, **given: Unpack[LimitSpec]) -> None:
+        if unknown := given.keys() - LIMITS:
+            raise TypeError(f"Limits() got an unexpected keyword argument {min(unknown)!r}")
+        self._assign(parse_limits(given))
 
-        def __init__(
-            self,
-            *,
-            memory: int | str = ...,
-            deadline: float | str | None = ...,
-            cpu: float | str | None = ...,
-            output: int | str | None = ...,
-            children: int = ...,
-            descriptors: int = ...,
-            total_processes: int | None = ...,
-            total_memory: int | str | None = ...,
-            total_cpu: float | str | None = ...,
-            subprocesses: int | None = ...,
-            files: int | str | None = ...,
-        ) -> None: ...
+    def _assign(self, given: Values) -> Limits:
+        for name, value in {**DEFAULTS, **given, "_given": given}.items():
+            object.__setattr__(self, name, value)
+        return self
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return Limits.of, (self.given,)
 
     @classmethod
-    def of(cls, limits: Limits | Mapping[str, Any] | None) -> Limits:
+    def of(cls, limits: Limits | Mapping[str, object] | None) -> Limits:
         """Convert a spawn's `limits` argument: `Limits`, a mapping, or None for the defaults."""
         if limits is None:
             return DEFAULT_LIMITS
         if isinstance(limits, Limits):
             return limits
-        if not hasattr(limits, "keys"):
-            raise LocalError(f"invalid limits {limits!r}: use Limits or a mapping, such as {{'cpu': '5s'}}")
-        names = cls.__dataclass_fields__.keys()
-        if unknown := limits.keys() - names:
-            raise LocalError(f"there is no limit {min(unknown)!r}; the valid limits are {', '.join(names)}")
-        return cls(**limits)
+        return cls._assign(object.__new__(cls), parse_limits(limits))
 
-    def __post_init__(self) -> None:
-        for names, parse in ((_SIZE_FIELDS, parse_size), (_DURATION_FIELDS, parse_duration)):
-            for name in names:
-                value = getattr(self, name)
-                if isinstance(value, str):
-                    try:
-                        object.__setattr__(self, name, parse(value))
-                    except ValueError as error:
-                        raise LocalError(f"the limit {name}: {error}") from None
-        for name in (*_INTEGER_FIELDS, *_OPTIONAL_INTEGER_FIELDS):
-            value = getattr(self, name)
-            optional = name in _OPTIONAL_INTEGER_FIELDS
-            if (value is not None or not optional) and (not isinstance(value, int) or value < 0):
-                raise LocalError(f"the limit {name} is {value!r}; it must be a whole number, 0 or more")
-        for name in _DURATION_FIELDS:
-            value = getattr(self, name)
-            if value is not None and not (isinstance(value, int | float) and value >= 0):
-                raise LocalError(f"the limit {name} is {value!r}; it must be 0 or more, or None for no limit")
+    @property
+    def given(self) -> Values:
+        """The limits that were given as arguments, by name."""
+        # Objects that earlier versions have pickled lack the attribute.
+        return {name: getattr(self, name) for name in getattr(self, "_given", LIMITS)}
+
+    def as_dict(self) -> dict[str, float]:
+        """Return all limits that are not None, by name."""
+        return {name: value for name in LIMITS if (value := getattr(self, name)) is not None}
+
+    def stored(self) -> dict[str, float | str]:
+        """Return the limits for a record of durable work. `of` converts them back."""
+        # Older nodes do enforce `subprocesses=0`.
+        return {
+            name: value if value or name == "subprocesses" else STORED_ZERO
+            for name, value in self.as_dict().items()
+        }
 
     @property
     def budget(self) -> Budget | None:
@@ -155,14 +119,7 @@ class Limits:
         """The limits without the `total_` ones, for a child that already shares its parent's budget."""
         if self.total_processes is self.total_memory is self.total_cpu is None:
             return self
-        from dataclasses import replace  # slow to import, and not needed by `ww run`
+        return Limits.of({name: value for name, value in self.given.items() if not name.startswith("total_")})
 
-        return replace(self, total_processes=None, total_memory=None, total_cpu=None)
-
-
-_SIZE_FIELDS: Final = ("memory", "output", "total_memory", "files")
-_DURATION_FIELDS: Final = ("deadline", "cpu", "total_cpu")
-_INTEGER_FIELDS: Final = ("memory", "children", "descriptors")
-_OPTIONAL_INTEGER_FIELDS: Final = ("output", "total_processes", "total_memory", "subprocesses", "files")
 
 DEFAULT_LIMITS: Final = Limits()

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict
 from typing import Any, Final, Literal, TypedDict
 
 from wetware.base.keyword_arguments import check_names, to_seconds
+from wetware.base.limit_table import LimitSpec
 from wetware.base.renamed import rename_former_keys
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -51,7 +51,7 @@ class CommonWorkSpec(TypedDict, total=False):
     """
 
     env: Mapping[str, str]
-    limits: Limits | Mapping[str, Any]
+    limits: Limits | LimitSpec
     isolation: Literal["shared", "process"]
     dirs: Mapping[str, str | BlobCid]
     network: bool
@@ -106,17 +106,7 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
             math.inf if stored["patience"] is None else to_seconds("call_timeout", stored["patience"])
         )
     if stored.get("limits") is not None:
-        limits = asdict(Limits.of(stored["limits"]))
-        if zero := [name for name, value in limits.items() if value == 0 and name != "subprocesses"]:
-            raise LocalError(f"invalid limit of 0 on {zero[0]}: use a positive value")
-        stored["limits"] = {name: value for name, value in limits.items() if value is not None}
-    if (serve := stored.get("serve")) is not None:
-        stored["serve"] = asdict(serve if isinstance(serve, Serve) else Serve(str(serve)))
-        if stored["serve"]["key"]:
-            raise LocalError(
-                "a service cannot take a TLS key, which would be stored unencrypted: serve plain HTTP "
-                "behind a proxy that terminates TLS"
-            )
+        stored["limits"] = Limits.of(stored["limits"]).stored()
     if dirs := stored.get("dirs"):
         stored["dirs"] = {
             path: {"blob": str(what)} if _is_blob(what) else what for path, what in dirs.items()

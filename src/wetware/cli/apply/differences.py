@@ -7,6 +7,7 @@ from dataclasses import asdict
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.limit_table import LIMITS, STORED_ZERO
 from wetware.base.units import format_duration, format_size
 from wetware.kv.client import Store
 from wetware.work.core.functions import REGISTERED_FUNCTION_PREFIX, FunctionDefinition
@@ -58,8 +59,8 @@ _KEY_OF_FIELD: Final = {
     "body": "request_size",
     "answer": "answer_time",
 }
-_COUNT_LIMITS: Final = ("children", "descriptors", "files", "subprocesses")
-_SIZES: Final = ("memory", "output", "max_files", "request_size")
+_KEY_OF_LIMIT: Final = {name: limit.flag[2:].replace("-", "_") for name, limit in LIMITS.items()}
+_SIZES: Final = ("request_size", *(_KEY_OF_LIMIT[name] for name in LIMITS if LIMITS[name].unit == "size"))
 
 
 async def differences(
@@ -86,7 +87,9 @@ def _settings(record: Record) -> dict[str, object]:
     fields |= fields.pop("serve", None) or {}
     fields |= fields.pop("health", {})
     limits = fields.pop("limits", None) or {}
-    return fields | {f"max_{name}" if name in _COUNT_LIMITS else name: each for name, each in limits.items()}
+    return fields | {
+        _KEY_OF_LIMIT.get(name, name): 0 if each == STORED_ZERO else each for name, each in limits.items()
+    }
 
 
 def _compare(before: dict[str, object], after: dict[str, object]) -> Iterator[str]:

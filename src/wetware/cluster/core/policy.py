@@ -43,6 +43,7 @@ import re
 from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, Any, Final, Literal
 
+from wetware.base.limit_table import LIMITS
 from wetware.base.renamed import FORMER_LEASH_RULES, rename_former_keys
 from wetware.base.text import parse_toml
 from wetware.base.units import parse_duration, parse_size
@@ -89,18 +90,14 @@ class AccountLimits:
 
     Attributes:
         processes: the maximum number of live processes, including descendants; None for no limit.
-        memory: bytes per process; None for the default (256 MiB).
-        children: live children per process; None for the default.
-        descriptors: open descriptors per process; None for the default.
-        deadline: seconds of wall-clock time per process; None for no limit.
-        cpu: seconds of CPU time per process; None for no limit.
-        output: bytes of output per process; None for no limit.
         blobs: bytes of pinned blobs on this node; None if only the blob store's capacity applies.
         store: bytes written to the key-value store, by key prefix; empty if only the store's capacity
             applies.
         jobs: bytes of the records of jobs, services and functions; None to use the limit of `store`.
         sandboxes: the maximum number of kept sandboxes and named sessions in the cluster.
-        subprocesses: live subprocesses per sandbox; 0 turns them off; None if only `children` applies.
+        memory, children, descriptors, deadline, cpu, output, subprocesses: the limits of each process; None
+            for the default.
+        others: the further limits of each process (`base/limit_table.py`), by name.
     """
 
     processes: int | None = 1000
@@ -115,10 +112,18 @@ class AccountLimits:
     jobs: int | None = None
     sandboxes: int = 10_000
     subprocesses: int | None = None
+    others: Mapping[str, float] = field(default_factory=dict)
+
+    @property
+    def per_process(self) -> dict[str, float]:
+        """All limits of each process that are set, by name."""
+        found = {name: getattr(self, name, self.others.get(name)) for name in LIMITS}
+        return {name: value for name, value in found.items() if value is not None}
 
 
-_DURATION_LIMITS: Final = {"deadline", "cpu"}
-_SIZE_LIMITS: Final = {"memory", "output", "blobs", "store", "jobs"}
+_ACCOUNT_FIELDS: Final = {each.name for each in fields(AccountLimits)} - {"others"}
+_DURATION_LIMITS: Final = {name for name in LIMITS if LIMITS[name].unit == "duration"}
+_SIZE_LIMITS: Final = {name for name in LIMITS if LIMITS[name].unit == "size"} | {"blobs", "store", "jobs"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -327,13 +332,14 @@ def _limits(where: str, value: Any, base: AccountLimits) -> AccountLimits:
         name: name.partition(":")[0] if name.startswith("store:") else name
         for name in _require_table(where, value)
     }
-    _check_keys(where, dict.fromkeys(kinds.values()), {field.name for field in fields(AccountLimits)})
+    _check_keys(where, dict.fromkeys(kinds.values()), {*_ACCOUNT_FIELDS, *LIMITS})
     parsed: dict[str, Any] = {
         name: _parse_limit(f"{where}: {name}", kinds[name], limit) for name, limit in value.items()
     }
     parts = {name: parsed.pop(name) for name, kind in kinds.items() if kind == "store"}
     store = {**base.store, **{name.partition(":")[2]: limit for name, limit in parts.items()}}
-    return replace(base, **parsed, store=store)
+    others = {name: parsed.pop(name) for name in parsed.keys() - _ACCOUNT_FIELDS}
+    return replace(base, **parsed, store=store, others={**base.others, **others})
 
 
 def _parse_isolation(where: str, value: object) -> Isolation:

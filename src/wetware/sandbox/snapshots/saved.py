@@ -6,15 +6,17 @@ async with node.interpreter(start=saved) as other: ...
 
 from __future__ import annotations
 
-from dataclasses import fields
 from typing import TYPE_CHECKING, Any, Protocol
 
+from wetware.base.limit_table import resolve
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
-    from collections.abc import Coroutine, Mapping
+    from collections.abc import Coroutine
+
+    from wetware.base.limit_table import LimitSpec
 
 __all__ = ["SavedSession", "Sessions", "Start", "saved_sessions_of"]
 
@@ -43,18 +45,14 @@ class SavedSession:
     def __str__(self) -> str:
         return str(self.cid)
 
-    def narrowed(self, given: Limits | Mapping[str, Any] | None) -> Limits:
+    def narrowed(self, given: Limits | LimitSpec | None) -> Limits:
         """Return the limits for a resumed session. Raises `LocalError` if `given` exceeds a saved limit."""
-        if given is None:
-            return self.limits
-        limits = Limits.of(given)
-        for field in fields(Limits):
-            ceiling, wanted = getattr(self.limits, field.name), getattr(limits, field.name)
-            if ceiling is not None and (wanted is None or wanted > ceiling):
-                raise LocalError(
-                    f"the saved session has {field.name}={ceiling}, and this limit can only be lowered"
-                )
-        return limits
+        saved = self.limits.as_dict()
+        return Limits.of(resolve(Limits.of(given).given, saved, saved, _above_saved))
+
+
+def _above_saved(name: str, _wanted: float, saved: float) -> LocalError:
+    return LocalError(f"the saved session has {name}={saved}, and this limit can only be lowered")
 
 
 Start = SavedSession | BlobCid | str
@@ -78,12 +76,15 @@ class Sessions(Protocol):
         Raises `LimitError` if the session does not fit within the limits.
         """
 
-    async def capture_when_idle(self, process: Any, request_snapshot: Coroutine[Any, Any, None]) -> Any:
+    async def capture_when_idle(
+        self, process: Any, request_snapshot: Coroutine[Any, Any, None], output: int | None = None, /
+    ) -> Any:
         """Capture an interpreter's process the next time it is idle, for `snapshot_from_capture`.
 
         Args:
             process: The process, which continues afterwards.
             request_snapshot: Asks the interpreter to prepare for the snapshot.
+            output: The session's output limit, which its process does not have.
 
         Raises:
             LocalError: Snapshots are not supported where the process runs.

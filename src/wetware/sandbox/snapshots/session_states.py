@@ -8,18 +8,20 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
+from wetware.base.limit_table import resolve
 from wetware.errors import LimitError
-from wetware.host.spawn_limits import limits_as_fields
 from wetware.schema.core_capnp import State_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.spawn.wire_limits import encode_limits
+from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
 
+    from wetware.base.limit_table import Values
     from wetware.sandbox.snapshots.held_snapshots import HeldSnapshots
     from wetware.sandbox.snapshots.saved import SavedSession
     from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
-    from wetware.wasm.limits import Limits
     from wetware.wasm.program import Program
 
 __all__ = ["SessionStates", "state_of"]
@@ -46,19 +48,19 @@ class SessionStates:
             raise error.with_traceback(None) from None
         return loaded
 
-    async def capture_when_idle(self, process: Any, check: Callable[[], None]) -> State_Server:
+    async def capture_when_idle(self, process: Any, lower: Values, check: Callable[[], None]) -> State_Server:
         """Return a `State` capability for a snapshot that will be taken when the process is next idle.
 
         After this call, the process's spawner must ask the interpreter to prepare for the snapshot.
         """
-        ready = asyncio.Event()
+        ready, limits = asyncio.Event(), Limits.of(resolve({}, process.fiber.limits.given, lower))
 
         async def take() -> LoadedSession:
             async def request_snapshot() -> None:
                 ready.set()
 
             capture = await self._store.capture_when_idle(process, request_snapshot())
-            return await self._store.snapshot_from_capture(capture, process.fiber.limits)
+            return await self._store.snapshot_from_capture(capture, limits)
 
         state = _SnapshotCapability(self._store, self._charged(take()), check)
         await asyncio.wait(
@@ -113,7 +115,7 @@ class _SnapshotCapability(State_Server):
 
     async def info(self, *, context: Any) -> Any:
         saved = await self.wait_for_snapshot()
-        return {"memory": saved.size, "limits": limits_as_fields(saved.limits)}
+        return {"memory": saved.size, "limits": encode_limits(saved.limits.as_dict())}
 
     async def keep(self, *, copies: int, until: int, context: Any) -> Any:
         kept = await self._store.keep(await self.wait_for_snapshot(), copies=copies, expires=until)

@@ -134,7 +134,7 @@ class SessionStore:
 
     # --- saving
     async def capture_when_idle(
-        self, process: Any, request_snapshot: Coroutine[Any, Any, None]
+        self, process: Any, request_snapshot: Coroutine[Any, Any, None], _output: int | None = None
     ) -> IdleProcessCapture | WorkerSnapshot:
         """See `Sessions.capture_when_idle`."""
         guest: Any = process.fiber

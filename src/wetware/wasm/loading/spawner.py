@@ -37,7 +37,10 @@ def helper_limits(
     if spawner is not None:
         allowed = spawner.limits
         left = [budget.cpu - budget.spent / 1e9 for budget in spawner.budgets if budget.cpu is not None]
-        memory = min(memory, allowed.memory, *(budget.memory or memory for budget in spawner.budgets))
-        cpu = max(min(cpu, allowed.cpu or cpu, *left), 0.001)  # a limit must be positive
+        totals = (allowed.total_memory, *(budget.memory for budget in spawner.budgets))
+        memory = min(memory, allowed.memory, *filter(None, totals))
+        cpu = max(
+            min(cpu, allowed.cpu or cpu, allowed.total_cpu or cpu, *left), 0.001
+        )  # a limit must be positive
         deadline = min(deadline, allowed.deadline or deadline)
     return Limits(memory=memory, cpu=cpu, deadline=deadline, output=output, children=0)

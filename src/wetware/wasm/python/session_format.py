@@ -23,9 +23,10 @@ Invariants:
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, dataclass, fields
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.limit_table import LIMITS
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.limits import DEFAULT_LIMITS, Limits
@@ -126,9 +127,7 @@ def encode(description: SessionDescription) -> bytes:
             **({"modes": modes} if modes else {}),
             "clock": description.clock,
             "cpu_ns": description.cpu_ns,
-            "limits": {
-                name: value for name, value in asdict(description.limits).items() if value is not None
-            },
+            "limits": description.limits.as_dict(),
         },
         separators=(",", ":"),
     ).encode()
@@ -247,14 +246,7 @@ def _decode_files(found: Any, modes: Any, content: bytes) -> list[SavedFile]:
 
 
 def _decode_limits(found: Any) -> Limits:
-    known = {field.name for field in fields(Limits)}
-    given = {name: value for name, value in found.items() if name in known}
-    for value in given.values():
-        if isinstance(value, int):
-            float(value)  # raises `OverflowError` here, and not when a timer is set
-    # Limits that are None are omitted. They have no default, so they are restored as None.
-    nothing: dict[str, Any] = {name: None for name in known if getattr(Limits(), name) is None}
     try:
-        return Limits(**{**nothing, **given})
+        return Limits.of({name: value for name, value in found.items() if name in LIMITS})
     except WetwareError as error:
         raise ValueError(str(error)) from None

@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from wetware.base.limit_table import non_default, resolve
 from wetware.errors import LocalError, WetwareError
 from wetware.host.required_isolation import check_kernel_provides
-from wetware.host.spawn_limits import max_limits_for
 from wetware.process.reasons import amount
 from wetware.sandbox.run import with_default_limits
 from wetware.serving.core.addresses import command_that_grants
 from wetware.serving.settings import Serve
 from wetware.spawn.spec import SERVE_GRANT
-from wetware.wasm.limits import DEFAULT_LIMITS, Limits
+from wetware.wasm.limits import Limits
 from wetware.work.core.waiting import RefusedError
 from wetware.work.node.grants import capability_for_grant
 from wetware.work.node.secret_store import SECRETS_GRANT
@@ -26,42 +25,23 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
     from wetware.work.node.names import Accounts, AccountSession
 
-__all__ = ["AdmissionControl", "clamp_limits"]
+__all__ = ["AdmissionControl", "limits_for_work"]
 
 SESSION_REUSE_SECONDS: Final = 1.0
 """How long an account's jobs share one session. Creating a session takes as long as a small job."""
 
-_POLICY_LIMIT_NAMES: Final = (
-    "memory",
-    "children",
-    "descriptors",
-    "deadline",
-    "cpu",
-    "output",
-    "subprocesses",
-)
+
+def limits_for_work(asked: Limits, allowed: Limits) -> Limits:
+    """Return the limits for a run under a policy. Raises `RefusedError` if it asks for too much."""
+    defaults = with_default_limits(asked).as_dict()
+    return Limits.of(resolve(non_default(asked.given), defaults, allowed.as_dict(), _above_policy))
 
 
-def clamp_limits(asked: Limits, allowed: Limits) -> Limits:
-    """Return the limits for a run, lowering any default limit that exceeds the policy's maximum.
-
-    Raises:
-        RefusedError: a limit that was set explicitly is above the allowed one.
-    """
-    limits = with_default_limits(asked)
-    if limits.subprocesses is None:
-        limits = replace(limits, subprocesses=allowed.subprocesses)
-    for name in _POLICY_LIMIT_NAMES:
-        wanted, maximum = getattr(limits, name), getattr(allowed, name)
-        if wanted is None or maximum is None or wanted <= maximum:
-            continue
-        if getattr(asked, name) != getattr(DEFAULT_LIMITS, name):
-            raise RefusedError(
-                f"the {name} limit of {amount(name, wanted)} is above the {amount(name, maximum)} that this "
-                f"node allows: ask for less, or raise `limits = {{ {name} = … }}` in the node's policy"
-            )
-        limits = replace(limits, **{name: maximum})
-    return limits
+def _above_policy(name: str, wanted: float, maximum: float) -> RefusedError:
+    return RefusedError(
+        f"the {name} limit of {amount(name, wanted)} is above the {amount(name, maximum)} that this "
+        f"node allows: ask for less, or raise `limits = {{ {name} = … }}` in the node's policy"
+    )
 
 
 class _RecentSession(NamedTuple):
@@ -167,7 +147,7 @@ class AdmissionControl:
                     f"this node does not grant the address {settings.address}: start it with "
                     f"`{command_that_grants(settings.address)}`"
                 )
-        return clamp_limits(asked, max_limits_for(grant.limits))
+        return limits_for_work(asked, Limits.of(grant.limits.per_process))
 
     async def refusal_reason(self, account: str, spec: Mapping[str, Any]) -> str:
         """Return why this node would refuse work with these arguments, or "" if it would accept it."""

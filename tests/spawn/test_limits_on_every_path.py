@@ -1,0 +1,136 @@
+"""Every limit reaches the executor on every path, or is refused by name. The cells come from `LIMITS`."""
+
+import pytest
+from spawn_paths import PATHS, spawn_paths, toml
+
+from wetware import Limits, WetwareError
+from wetware.base.limit_table import DEFAULTS, LIMITS
+from wetware.sandbox.interpreter import Interpreter
+
+SAMPLES = {"size": (96 << 20, 128 << 20, 512 << 20), "duration": (200, 250, 280), "count": (30, 40, 50)}
+LOWER, CEILING, HIGHER = ({name: SAMPLES[LIMITS[name].unit][at] for name in LIMITS} for at in range(3))
+"""`CEILING` is set in the policy, for a guest's parent, and in saved sessions."""
+WITHOUT_CEILING = ("local", "run", "keep")
+RESUMED = ("start", "keep", "remote_start", "remote_keep")
+WITH_FLAGS = ("command_line", "application_file")
+RUNS = ("run", "pool", "job", "application_file")
+"""The paths whose default deadline is 30 seconds more than the CPU limit."""
+
+
+@pytest.fixture
+async def enforced(path, tmp_path, monkeypatch):
+    """Provide a function that asks for limits on the path, and returns those that are in force."""
+    sessions, start_process = [], Interpreter._start_process
+    monkeypatch.setattr(
+        Interpreter, "_start_process", lambda self: sessions.append(self) or start_process(self)
+    )
+    monkeypatch.setattr("wetware.sandbox.run._with_extra_output_for_reply", lambda limits: limits)
+
+    async def ask(asked):
+        options = {"limits": asked}
+        if path in WITH_FLAGS:
+            options = {
+                LIMITS[name].flag[2:].replace("-", "_"): value
+                for name, value in asked.items()
+                if value is not None
+            }
+        limits = Limits.of((await world.plan(path, **options))["limits"])
+        found = {name: getattr(limits, name) for name in LIMITS}
+        if path in (*RESUMED, "function"):  # a session enforces this one itself
+            found["output"] = min(sessions[-1]._output_limit, limits.output or HIGHER["output"])
+        return found
+
+    async with spawn_paths(tmp_path, f"limits = {toml(CEILING)}", limits=CEILING) as world:
+        yield ask
+
+
+def limits_if_absent(path):
+    if path in RESUMED:
+        return CEILING
+    if path == "guest":
+        # The child counts against its parent's totals, and a session's process has no output limit.
+        return CEILING | {name: None for name in LIMITS if name.startswith("total_") or name == "output"}
+    found = dict(DEFAULTS) if path in WITHOUT_CEILING else CEILING | {"files": None}
+    if path in (*RUNS, "template", "function"):
+        found["output"] = 8 << 20
+    return found | {"deadline": 30} if path in RUNS else found
+
+
+async def check_cells(enforced, path, names):
+    """Give these limits together, in each way. The others must not change."""
+    absent = limits_if_absent(path)
+
+    async def check(values, expected=None):
+        asked = {name: values[name] for name in names}
+        wanted = absent | {name: (expected or values)[name] for name in names}
+        if path in RUNS and asked.get("deadline") is None:
+            wanted["deadline"] += asked.get("cpu") or 0
+        assert await enforced(asked) == wanted, asked
+
+    async def check_refused(values):
+        with pytest.raises(WetwareError, match="|".join(name.replace("_", "[-_]") for name in names)):
+            await enforced({name: values[name] for name in names})
+
+    await check(LOWER)
+    await check(dict.fromkeys(LIMITS, 0) | {"memory": LOWER["memory"] if path in RESUMED else 0})
+    spelt_out = {"files": None}  # which means 16 MiB
+    if path == "keep":
+        spelt_out = DEFAULTS | {"output": 8 << 20}
+    elif path == "remote_keep":
+        spelt_out["output"] = 8 << 20
+    await check(DEFAULTS, absent if path == "guest" else absent | spelt_out)
+    if path in WITHOUT_CEILING:
+        await check(HIGHER)
+    elif path == "guest":
+        await check(HIGHER, {name: absent[name] or HIGHER[name] for name in LIMITS})
+    elif path == "remote_keep" and names == ["output"]:  # the policy bounds all snippets together
+        await check(HIGHER, CEILING)
+    else:
+        await check_refused(HIGHER)
+    for wrong in ("many", -1):
+        await check_refused(dict.fromkeys(LIMITS, wrong))
+
+
+@pytest.mark.parametrize(
+    "path",
+    [pytest.param(each, marks=() if each in ("remote", "guest") else pytest.mark.slow) for each in PATHS],
+)
+async def test_all_limits_together(enforced, path):
+    absent = limits_if_absent(path)
+    assert await enforced({}) == absent
+    assert await enforced({"children": 0}) == absent | {"children": 0}
+    await check_cells(enforced, path, list(LIMITS))
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("path", PATHS)
+async def test_each_limit_alone(enforced, path):
+    for name in LIMITS:
+        await check_cells(enforced, path, [name])
+
+
+@pytest.mark.slow
+async def test_limits_of_zero_take_effect(tmp_path):
+    spin, spawn = "while True: pass", "import subprocess; subprocess.run(['python', '-c', ''])"
+    sources = {"deadline": spin, "cpu": spin, "total_cpu": spin, "output": "print(1)"}
+    denied = {
+        "children": spawn,
+        "subprocesses": spawn,
+        "files": "with open('a', 'w') as file: file.write('a')",
+    }
+    async with spawn_paths(tmp_path) as world:
+        for isolation in ("shared", "process"):
+            for name, source in (sources | denied).items():
+                result = await world.remote.run(source, limits={name: 0}, isolation=isolation)
+                if name in denied:
+                    assert "Errno" in result.stderr, name
+                else:
+                    assert result.reason.which == name.replace("_", "-")
+
+
+@pytest.mark.slow
+async def test_remote_session_keeps_its_output_limit(tmp_path):
+    async with spawn_paths(tmp_path, limits={"output": 10}) as world:
+        await world.plan("remote_keep", limits={"cpu": 60})
+        async with world.remote.interpreter(keep=world.name) as python:
+            assert (await python.run("print('x' * 20)")).reason.which == "output"
