@@ -73,6 +73,8 @@ def write(tmp_path):
         (QUEUE + "max-attempts = 0\nkeep = 'long'", "line 4: .*range.*\n.*line 5: .*long"),
         (QUEUE + "network = 'false'", "line 4: .*true or false"),
         (QUEUE + "memory = [1]", "line 4: .*not a list"),
+        (QUEUE + "isolation = 'none'", "line 4: .*invalid isolation"),
+        (QUEUE + "isolation = 'shared'\nisolated = true", "line 4: .*isolated sets the same"),
         (QUEUE + "peer = 'a:1'", "line 4: .*unknown key"),
         (QUEUE + "[queue.mails.schedule.a]", "line 4: .*exactly one"),
         (QUEUE + "[service.mails]\nprogram = 'web.py'", "line 4: .*same name"),
@@ -303,3 +305,34 @@ def test_rollback_command_names_the_version(cluster, write):
     for program in ("web.py", "send.py"):
         cluster.ww("apply", write(f"{EMPTY}[service.web]\nprogram = '{program}'\nreplicas = 0"), code=0)
     assert b"of version 1" in cluster.ww("service", "rollback", "web", code=0).stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["queue", "service", "function"])
+async def test_keys_of_the_python_api_and_of_the_commands_mean_the_same(client, apply, kind):
+    start = f'{EMPTY}[{kind}.part]\nprogram = "refund.py"\nnetwork = true\n' + "replicas = 0\n" * (
+        kind == "service"
+    )
+    spellings = {
+        "isolated = true": "isolation = 'process'",
+        "memory = '99MiB'\nmax_children = 3": "limits = { children = 3 }\nmemory = '99MiB'",
+        "capability = 'f=functions'": "capabilities = { f = 'functions' }",
+        "volume = 'photos:/data'": "dirs = { '/data' = 'photos' }",
+        "http_secret = 'x-key=key@a.test'": "secret_headers = { 'a.test' = { x-key = 'key' } }",
+    }
+    if kind != "function":
+        spellings |= {
+            "secret = 'KEY=key'": "secrets = { KEY = 'key' }",
+            "no_fetch = true": "fetch_packages = false",
+        }
+    spellings |= (
+        {"grant = 'executor'": "executor = true"}
+        if kind == "service"
+        else {"package = 'a'": "packages = ['a']"}
+    )
+    await client.secrets.set("key", "value")
+    await apply(start + "\n".join(spellings))
+    assert await apply(start + "\n".join(spellings.values())) == {"part": ["unchanged"]}
+    assert 'isolation: "process" ->' in str(await apply(start, dry_run=True))
+    with pytest.raises(CommandError, match="limits sets cpu, which another key"):
+        await apply(start + "cpu = 1\nlimits = { cpu = 2 }")

@@ -32,7 +32,7 @@ def reached(address):
 
 @pytest.mark.parametrize("names", ["json", ["a b"], ["../x"], ["a..b"], ["1"], [""], [1], ["a\nb"]])
 def test_invalid_module_names_are_rejected(names):
-    with pytest.raises(LocalError, match=r"invalid imports|is not a module"):
+    with pytest.raises(LocalError, match=r"imports must be a list|is not a module"):
         encode_imports_file(names)
 
 

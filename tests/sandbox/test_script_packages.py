@@ -82,7 +82,9 @@ def test_script_dependencies_are_installed_only_for_single_file_python_programs(
     assert bundle_script_packages(module, "app.wat") is module
     assert bundle_script_packages(built, "stdin") is built
     script.write_text(HEAD.format('"./first"'))
-    with pytest.raises(CommandError, match=r"^app\.py: its script metadata names '\./first'") as refused:
+    with pytest.raises(
+        CommandError, match=r"^app\.py: the program's script metadata names '\./first'"
+    ) as refused:
         bundle_script_packages(script, "app.py")
     assert refused.value.exit_code == 126
     assert "--no-fetch" in refused.value.hint

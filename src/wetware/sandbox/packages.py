@@ -29,14 +29,13 @@ from wetware.base.locks import directory_lock
 from wetware.base.package_extras import COMPRESSION
 from wetware.base.private_directory import cache_root, private_directory
 from wetware.base.private_paths import scratch_folder
-from wetware.base.text import decode_text
 from wetware.errors import LimitError, LocalError
 from wetware.spawn.arguments import check_values
 from wetware.wasm.limits import Limits
 from wetware.wasm.python import data_package
-from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, create_archive, unbundle
+from wetware.wasm.python.bundle import MAIN_FILE_NAME, create_archive, unbundle
 from wetware.wasm.python.compression import mentions_compression, with_compression
-from wetware.wasm.python.declared import is_index_requirement, script_requirements
+from wetware.wasm.python.declared import header_requirements, is_index_requirement
 from wetware.wasm.python.preloading import IMPORTS_FILE, encode_imports_file
 from wetware.wasm.python.program import SNIPPET_RUNNER_SOURCE
 from wetware.wasm.python.wheels import PYTHON_VERSION
@@ -134,16 +133,7 @@ def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes |
         BundleError: The metadata is invalid, or names something other than packages from an index.
         BrokenError: The package index is unreachable.
     """
-    try:
-        requirements = script_requirements(decode_text(source, "it", python=True))
-    except (ValueError, LocalError) as error:
-        raise BundleError(f"its script metadata is invalid: {error}; correct it") from None
-    for requirement in requirements:
-        if not is_index_requirement(requirement):
-            raise BundleError(
-                f"its script metadata names {requirement[:80]!r}, which is not a package from an index: "
-                "use `ww build` for wheels from other sources"
-            )
+    requirements = header_requirements(source)
     if mentions_compression(source.decode("latin-1")):
         requirements = tuple(with_compression(requirements))
     if not requirements:

@@ -19,8 +19,10 @@ from wetware.sandbox.function_source import ITEM_VARIABLE, source_with_call
 from wetware.sandbox.run import files_as_bytes
 from wetware.sandbox.source_text import reject_file_name
 from wetware.spawn.arguments import check_values
-from wetware.wasm.python.bundle import MAX_FILES, BundleError, check_name
+from wetware.wasm.python.bundle import MAX_FILES, BundleError, check_name, is_bundle
+from wetware.wasm.python.declared import header_requirements
 from wetware.wasm.python.path_conflicts import check_paths_form_tree
+from wetware.work.programs import read_program
 
 __all__ = [
     "MAX_KEY_BYTES",
@@ -159,9 +161,11 @@ def check_types(kind: type, **arguments: object) -> None:
             raise LocalError(f"invalid {name} {value!r:.60}: use a {kind.__name__}")
 
 
-async def source_of(program: object, stored: Mapping[str, Any]) -> tuple[str | bytes, str]:
-    """Return a queue's program as source code, or as the content and the suffix of a program file."""
-    suffix, source = "", program if isinstance(program, str) else b""
+async def source_of(program: object, stored: dict[str, Any], *, fetch: bool) -> tuple[str | bytes, str]:
+    """Return a queue's program as source code, or as the content and the suffix of a program file.
+
+    With `fetch`, the packages in the header of source code are added to those in `stored`.
+    """
     if inspect.isfunction(program):
         source = source_with_call(
             program,
@@ -172,20 +176,26 @@ async def source_of(program: object, stored: Mapping[str, Any]) -> tuple[str | b
                 *(stored.get("grants") or ()),
             ],
         )
-    elif isinstance(program, Path) or _is_program_path(program):
-        path = Path(str(program))
-        suffix, source = path.suffix, await asyncio.to_thread(_read_file, path)
-    elif not isinstance(program, str):
-        raise LocalError("invalid program: pass a function, Python source, or the path of a program file")
-    else:
+        return source, ""
+    if isinstance(program, str) and not _is_program_path(program):
         reject_file_name(program)
-        _warn_about_source(program.removeprefix("\ufeff"))
-    if isinstance(source, bytes) and any(map(stored.get, ("values", "files", "packages", "imports"))):
+        _warn_about_source(source := program.removeprefix("\ufeff"))
+        if fetch and "///" in source and (declared := header_requirements(source)):
+            stored["packages"] = [*dict.fromkeys([*(stored.get("packages") or ()), *declared])]
+        return source, ""
+    if not isinstance(program, str | Path | bytes):
+        raise LocalError("invalid program: pass a function, Python source, or a program's path or bytes")
+    if any(map(stored.get, ("values", "files", "packages", "imports"))):
         raise LocalError(
-            "`values`, `files`, `packages` and `imports` cannot be used with a program file: "
+            "`values`, `files`, `packages` and `imports` cannot be used with a program file or folder: "
             "pass Python source"
         )
-    return source.removeprefix("\ufeff") if isinstance(source, str) else source, suffix
+    if not isinstance(program, bytes) and not await asyncio.to_thread((path := Path(program)).is_dir):
+        content = await asyncio.to_thread(_read_file, path)
+        if path.suffix != ".py" or b"///" not in content:
+            return content, path.suffix
+    content = await read_program(program, fetch=fetch)
+    return content, ".pyz" if is_bundle(content) else ".wasm"
 
 
 def _warn_about_source(source: str) -> None:
@@ -206,7 +216,7 @@ def _is_program_path(program: object) -> bool:
     """Return whether `program` is the path of a program file, as opposed to source code."""
     return (
         isinstance(program, str)
-        and program.endswith((".py", ".wasm", ".wat"))
+        and program.endswith((".py", ".pyz", ".wasm", ".wat"))
         and "\n" not in program
         and Path(program).is_file()
     )

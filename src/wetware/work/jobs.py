@@ -149,7 +149,7 @@ class Jobs(PausableQueue, JobOutputs):
     @renamed_keywords(tries="max_attempts", at_once="concurrency")
     async def use(
         self,
-        program: str | Path | Callable[[Any], Any],
+        program: str | Path | bytes | Callable[[Any], Any],
         *,
         max_attempts: int = 1,
         concurrency: int | None = None,
@@ -159,6 +159,7 @@ class Jobs(PausableQueue, JobOutputs):
         keep: float | str | dt.timedelta | None = None,
         backoff: float | str | dt.timedelta | None = None,
         max_backoff: float | str | dt.timedelta | None = None,
+        fetch_packages: bool = True,
         **spec: Unpack[JobSpec],
     ) -> None:
         """Set the program and the settings of the queue. They also apply to waiting jobs and stored results.
@@ -168,8 +169,8 @@ class Jobs(PausableQueue, JobOutputs):
 
         Args:
             program: Python source, which reads the job's item from `item`; a plain function, which is called
-                with the item; or a program file, which gets the item (a string or a list of strings) as its
-                arguments.
+                with the item; or a program's file, folder or bytes, which gets the item (a string or a list
+                of strings) as its arguments.
             max_attempts: how often a job may start. With 1, execution is at-most-once. With more, a job is
                 retried if it fails or its node is lost, so it must be idempotent.
             concurrency: the maximum number of jobs that run at a time in the whole cluster.
@@ -179,11 +180,12 @@ class Jobs(PausableQueue, JobOutputs):
             keep: how long results are retained, such as "7 days"; by default, until they are removed.
             backoff: the delay before the first retry, by default one second. It doubles with each attempt.
             max_backoff: the longest delay; by default five minutes, or `backoff` if that is longer.
+            fetch_packages: whether to add the packages that a script or a folder declares.
             **spec: the inputs, rights and limits of each job: see `JobSpec`.
 
         Raises:
             LocalError: an argument is invalid or cannot be stored, or the file cannot be read.
-            LimitError: the program is too large.
+            LimitError: the source and the arguments are too large.
         """
         stored = stored_spec(spec, JobSpec, "use")
         check_integer("max_attempts", max_attempts, 1)
@@ -192,7 +194,7 @@ class Jobs(PausableQueue, JobOutputs):
         if group_concurrency is not None:
             check_integer("group_concurrency", group_concurrency, 1)
         files = validate_files(stored.get("files") or {})
-        source, suffix = await source_of(program, stored)
+        source, suffix = await source_of(program, stored, fetch=fetch_packages)
         use = QueueConfig(
             source,
             suffix,
@@ -209,6 +211,11 @@ class Jobs(PausableQueue, JobOutputs):
             group_at_once=group_concurrency or 0,
             group_rate=0.0 if group_rate is None else parse_rate(group_rate),
         )
+        if isinstance(source, bytes) and (
+            len(source) > MAX_PROGRAM_BYTES or len(use.content()) > MAX_PROGRAM_BYTES
+        ):
+            cid = await self._access.blobs(lambda blobs: blobs.put(source, pin=False, name=self.name))
+            use = replace(use, source=b"", blob=str(cid))
         check_size("the program of a queue", use.content(), MAX_PROGRAM_BYTES)
         self._program_just_set = True
         self.warn(await self._access.refusal_reason(stored))

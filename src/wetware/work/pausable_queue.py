@@ -99,7 +99,7 @@ class PausableQueue(QueueRecords):
                 expect={SERVICE_KEY: 0, **versions},
                 put={kind: config.content()},
                 delete=[key for key in versions if key != kind],
-                blobs=referenced_blobs(config.spec),
+                blobs=[*filter(None, [config.blob]), *referenced_blobs(config.spec)],
             )
         )
         if any(item.key == SERVICE_KEY for item in outcome.found):

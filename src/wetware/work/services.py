@@ -25,12 +25,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
 from wetware.base.renamed import renamed_keywords
-from wetware.base.text import strip_bom
 from wetware.errors import LocalError, RemoteError
 from wetware.kv.client import Store
 from wetware.pool.core.placement import Condition
 from wetware.spawn.arguments import is_text
 from wetware.spawn.host_objects import exported
+from wetware.wasm.python.bundle import BundleError
 from wetware.work.access import list_queues_and_services
 from wetware.work.answers import delete_keys_with_prefix
 from wetware.work.core.health import HEALTH_OPTIONS, HealthCheck, drain_seconds
@@ -50,6 +50,7 @@ from wetware.work.core.replicas import (
 from wetware.work.core.replicas import Service as DesiredState
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.guest_objects import ServiceObject
+from wetware.work.programs import read_program
 from wetware.work.service_states import (
     CopyState,
     Records,
@@ -172,7 +173,7 @@ class Service:
             where: the conditions that a node must meet to run a replica, such as "gpu=yes".
             max_surge: 1 to make an update wait until each new replica is ready before it stops the old
                 replica; by default the current setting, or 0 for a new service.
-            fetch_packages: whether to fetch and bundle the packages in a Python file's `# /// script` header.
+            fetch_packages: whether to fetch and bundle the packages that a script or a folder declares.
             **spec: what each replica is given, and how it is checked: see `ServiceOptions`.
 
         Raises:
@@ -418,8 +419,6 @@ class Service:
         fetch: bool,
     ) -> tuple[Version, list[str]]:
         """Validate the arguments. Return the record of a new version, and the blobs that it refers to."""
-        from wetware.wasm.loading.loader import program_bytes  # imported late, since it loads the engine
-
         if max_surge is not None and (type(max_surge) is not int or max_surge not in (0, 1)):
             raise LocalError(f"invalid max_surge {max_surge!r}: use 0 or 1")
         if not isinstance(where, Collection) or isinstance(where, str) or not all(map(is_text, where)):
@@ -433,7 +432,14 @@ class Service:
             )
         for_spawn = {key: value for key, value in spec.items() if key not in (*HEALTH_OPTIONS, "drain")}
         stored = stored_spec(for_spawn, ServiceOptions, "run")
-        source = await program_bytes(await _bundle_script_packages(program) if fetch else program)
+        try:
+            source = await read_program(program, fetch=fetch)
+        except BundleError as error:
+            if not await asyncio.to_thread(Path(str(program)).is_dir):
+                raise
+            # Folders are deployed that list packages only for the host, such as a web server.
+            _log.warning("the service %r gets none of the packages that it declares: %s", self.name, error)
+            source = await read_program(program, fetch=False)
         if refusal := await self._access.refusal_reason(stored):
             _log.warning("the service %r has to wait or run elsewhere: %s", self.name, refusal)
         name = "program" if isinstance(program, bytes) else Path(program).name
@@ -444,21 +450,6 @@ class Service:
             return replace(version, source=source), referenced_blobs(stored)
         cid = str(await self._access.blobs(lambda blobs: blobs.put(source, pin=False, name=name)))
         return replace(version, blob=cid), [cid, *referenced_blobs(stored)]
-
-
-async def _bundle_script_packages(program: str | Path | bytes) -> str | Path | bytes:
-    """Bundle a Python file with the packages in its `# /// script` header; return other programs as is."""
-    if isinstance(program, bytes) or Path(program).suffix != ".py":
-        return program
-    try:
-        source = strip_bom(await asyncio.to_thread(Path(program).read_bytes))
-    except OSError:  # loading the program reports it
-        return program
-    if b"///" not in source:
-        return program
-    from wetware.sandbox.packages import script_with_packages
-
-    return await asyncio.to_thread(script_with_packages, source, _log.debug) or program
 
 
 def _fallback(wished: DesiredState, found: Records) -> int:

@@ -1,4 +1,4 @@
-"""Reads an application file. Its keys and values are those of the options of the existing commands.
+"""Reads an application file. Its keys are the arguments of the Python API, or the commands' options.
 
 Tests: `tests/cli/test_cli_apply.py`.
 """
@@ -19,8 +19,13 @@ from wetware.base.text import NotTextError, decode_text, parse_toml
 from wetware.cli.apply.key_lines import KeyPath, key_lines
 from wetware.cli.work import function, job, service
 from wetware.cli.work.options import read_input
+from wetware.errors import LocalError
+from wetware.spawn.arguments import OPTIONS, check_values
 from wetware.work.core.functions import FUNCTIONS_QUEUE
+from wetware.work.function_definitions import FunctionSpec
+from wetware.work.job_types import JobSpec
 from wetware.work.ownership import KINDS, Part
+from wetware.work.services import ServiceSpec
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
@@ -34,11 +39,18 @@ _COMMANDS: Final = {
     "service": service.run,
 }
 _OTHER_KEYS: Final = {
-    "queue": ("program", "schedule"),
-    "function": ("program",),
+    "queue": ("program", "schedule", "fetch_packages", *OPTIONS.keys() & JobSpec.__optional_keys__),
+    "function": ("program", *OPTIONS.keys() & FunctionSpec.__optional_keys__),
     "schedule": ("item",),
-    "service": ("program", "args"),
+    "service": ("program", "fetch_packages", *OPTIONS.keys() & ServiceSpec.__optional_keys__),
 }
+_OPTION_OF_ARGUMENT: Final = {
+    "isolation": "isolated",
+    "executor": "grant",
+    "fetch_packages": "no_fetch",
+    "capabilities": "capability",
+}
+"""The settings with two spellings, of which a table may use only one. Other lists and tables are merged."""
 _COMMAND_LINE_ONLY: Final = {"name", "remove", "detach", "json", "peer", "ns", "cluster_key", "timeout"}
 _NAME_PATTERN: Final = re.compile(r"\w[\w.-]{0,99}")
 
@@ -59,6 +71,7 @@ class Declaration:
         path: its place in the file.
         words: its values as they would be typed on the command line, by key.
         options: the parsed options, as the command would receive them.
+        arguments: the values that go to the Python API as they are.
         program: the program's path, relative to the file.
         item: the item of a schedule.
     """
@@ -67,6 +80,7 @@ class Declaration:
     path: KeyPath
     words: dict[str, list[str]] = field(default_factory=dict)
     options: dict[str, Any] = field(default_factory=dict)
+    arguments: dict[str, object] = field(default_factory=dict)
     program: str = ""
     item: object = None
 
@@ -176,15 +190,20 @@ class ApplicationFile:
         kind, path = declared.part.kind, declared.path
         options = options_by_key(kind)
         declared.options = _parse(options.values(), [])
-        for key, value in self._entries(table, path, [*options, *_OTHER_KEYS[kind]]):
+        entries = dict(self._entries(table, path, {*options, *_OTHER_KEYS[kind]}))
+        for key, value in entries.items():
             try:
-                if key == "schedule":
+                if (other := _OPTION_OF_ARGUMENT.get(key)) in entries:
+                    self.report((*path, key), f"{other} sets the same thing: remove one")
+                elif key == "schedule":
                     self._read_tables(value, (*path, key), declared.part.name)
                 else:
-                    _set_value(declared, key, value, options.get(key))
+                    _set_value(
+                        declared, key, value, options.get("capability" if key == "capabilities" else key)
+                    )
             except click.ClickException as error:
                 self.report((*path, key), error.message)
-            except (ValueError, OSError) as error:
+            except (ValueError, OSError, LocalError) as error:
                 self.report((*path, key), str(error))
         if kind == "schedule":
             if ("every" in table) == ("cron" in table):
@@ -202,13 +221,18 @@ def _set_value(declared: Declaration, key: str, value: object, option: click.Opt
         declared.words[key] = [declared.program]
         if not declared.program or not Path(declared.program).exists():
             raise ValueError(f"{declared.program!r} does not exist: give a path relative to this file")
-    elif option is None:
+    elif key == "args":
         if not isinstance(value, list):
             raise ValueError('use a list, such as ["--port", "80"]')
         declared.words[key] = [_word(each) for each in value]
+    elif (key == "fetch_packages" or (option and option.is_flag)) and not isinstance(value, bool):
+        raise ValueError(f"invalid value {value!r}: use true or false, without quotes")
+    elif key == "fetch_packages":
+        declared.options["no_fetch"] = not value
+    elif option is None:
+        check_values({key: value})
+        declared.arguments[key], declared.words[key] = value, []
     elif option.is_flag:
-        if not isinstance(value, bool):
-            raise ValueError(f"invalid value {value!r}: use true or false, without quotes")
         declared.words[key] = []
         declared.options |= _parse([option], option.opts[:1] if value else option.secondary_opts[:1])
     else:

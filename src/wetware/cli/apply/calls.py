@@ -25,6 +25,8 @@ from wetware.work.ownership import Part
 from wetware.work.services import Service
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from wetware.cli.apply.application_file import Declaration
     from wetware.cluster_client import ClusterClient
     from wetware.work.access import Access
@@ -46,12 +48,14 @@ class Call:
     arguments: dict[str, Any]
     uploads: dict[str, Path]
 
-    def secrets(self) -> list[tuple[str, str]]:
-        """Return the file's key and the secret's name for each secret that the part uses."""
-        hosts = self.arguments.get("secret_headers", {}).values()
+    def secrets(self, keys: Collection[str]) -> list[tuple[str, str]]:
+        """Return the key and the name of each secret that the part uses. Its table has these `keys`."""
+        variable = "secret" if "secret" in keys else "secrets"
+        header = "http_secret" if "http_secret" in keys else "secret_headers"
+        hosts = (self.arguments.get("secret_headers") or {}).values()
         return [
-            *(("secret", name) for name in self.arguments.get("secrets", {}).values()),
-            *(("http_secret", name) for headers in hosts for name in headers.values()),
+            *((variable, name) for name in (self.arguments.get("secrets") or {}).values()),
+            *((header, name) for headers in hosts for name in headers.values()),
         ]
 
     def granted_parts(self) -> list[Part]:
@@ -67,7 +71,7 @@ class Call:
         (kind, name, queue), arguments = self.part, dict(self.arguments)
         for guest, host in self.uploads.items():
             cid = await access.blobs(partial(Blobs.put, content=host, pin=False))
-            arguments["dirs"] = {**arguments.get("dirs", {}), guest: cid}
+            arguments["dirs"] = {**(arguments.get("dirs") or {}), guest: cid}
         if kind == "service":
             service = Service(access, name)
             await service.run(**arguments)
@@ -99,14 +103,31 @@ async def prepare_call(client: ClusterClient, declared: Declaration, folder: Pat
             arguments = {"replicas": given.pop("replicas")}
             arguments |= await build_service_spec(client, str(path), given)
         else:
+            if kind == "queue":
+                given["fetch_packages"] = not given.pop("no_fetch")
             named = inspect.signature(Jobs.use if kind == "queue" else Functions.register).parameters
             arguments = {name: given.pop(name) for name in named if name in given}
             arguments |= await source_spec(client, given)
+    for name, value in declared.arguments.items():
+        arguments[name] = _merged(name, arguments.get(name), value)
+    uploads = {each.guest: folder / each.host for each in directories}
+    _merged("dirs", arguments.get("dirs"), uploads)
     if kind == "function":
         arguments |= {"function": _read_source(path), "filename": declared.program}
     elif kind == "queue":
         arguments["program"] = _read_source(path) if path.suffix == ".py" else path
-    return Call(declared.part, arguments, {each.guest: folder / each.host for each in directories})
+    return Call(declared.part, arguments, uploads)
+
+
+def _merged(name: str, from_options: object, given: object) -> object:
+    """Combine the two spellings of an argument, such as `memory` and `limits`. Raises `LocalError`."""
+    if isinstance(from_options, dict) and isinstance(given := given or {}, dict):
+        if twice := from_options.keys() & given.keys():
+            raise LocalError(f"{name} sets {min(twice)}, which another key also sets: remove one")
+        return from_options | given
+    if isinstance(from_options, list) and isinstance(given := given or [], list):
+        return from_options + given
+    return given
 
 
 async def _check_program(path: Path) -> None:

@@ -78,7 +78,7 @@ class Deployment:
             try:
                 call = await prepare_call(self._client, declared, application.folder)
                 await self._plan_call(call)
-                secrets += [((*declared.path, key), name) for key, name in call.secrets()]
+                secrets += [((*declared.path, key), name) for key, name in call.secrets(declared.words)]
             except (BrokenError, RemoteError):  # not a fault of the file
                 raise
             except (WetwareError, click.ClickException) as error:

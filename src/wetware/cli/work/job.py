@@ -29,6 +29,7 @@ from wetware.cli.work.job_items import FORMATS, read_items
 from wetware.cli.work.listing import with_node_names
 from wetware.cli.work.options import (
     file_option,
+    no_fetch_option,
     read_file_options,
     read_input,
     secret_option,
@@ -107,6 +108,7 @@ _priority_option = click.option("--priority", type=int, default=0, help="Higher 
 )
 @click.option("--max-backoff", type=DURATION_TYPE, help="The longest retry delay; by default 5m.")
 @click.option("--keep", type=DURATION_TYPE, help="How long results are stored; by default until removed.")
+@no_fetch_option
 @secret_option
 @source_options
 @client_options
@@ -115,8 +117,8 @@ def use(*, queue: str, file: str, **given: Any) -> SilentResult:
     """Set FILE as the program that runs for each job of QUEUE.
 
     Python source reads the job's item from the variable `item`, and its last expression is the job's value. A
-    WebAssembly program gets the item as its arguments. Unlike with `ww run`, the default --deadline is 30
-    seconds.
+    project folder or a built program gets the item as its arguments. Unlike with `ww run`, the default
+    --deadline is 30 seconds.
     """
     options = {name: given.pop(name) for name in _CONNECTION_OPTIONS}
     spec = {
@@ -132,8 +134,12 @@ def use(*, queue: str, file: str, **given: Any) -> SilentResult:
             "max_backoff",
         )
     }
-    content = read_input(file)
-    program = decode_text(content, file, python=True) if file == "-" or file.endswith(".py") else Path(file)
+    spec["fetch_packages"] = not given.pop("no_fetch")
+    program: str | Path = Path(file)
+    if not Path(file).is_dir():
+        content = read_input(file)
+        if file == "-" or file.endswith(".py"):
+            program = decode_text(content, file, python=True)
 
     async def declare() -> None:
         async with cluster_connection(reconnect=True, **options) as client:

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "file_option",
+    "no_fetch_option",
     "pop_resource_options",
     "read_file_options",
     "read_input",
@@ -52,6 +53,9 @@ secret_option = click.option(
     metavar="VARIABLE=NAME",
     multiple=True,
     help="Set an environment variable to the value of a secret (`ww secret`). Repeatable.",
+)
+no_fetch_option = click.option(
+    "--no-fetch", is_flag=True, help="Do not fetch the packages that a script's header or a folder declares."
 )
 _RESOURCE_OPTIONS = (
     environment_options,
@@ -79,6 +83,7 @@ _RESOURCE_OPTIONS = (
         help="With --network: send a secret to HOST as a header that the program never sees. Repeatable.",
     ),
     capability_option,
+    click.option("--isolated", is_flag=True, help="Run the program in its own operating-system process."),
 )
 
 
@@ -145,6 +150,8 @@ async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> 
         "dirs": dirs,
         "network": given.pop("network"),
     }
+    if given.pop("isolated"):
+        spec["isolation"] = "process"
     if secrets := given.pop("secrets", ()):
         if not all("=" in text for text in secrets):
             raise click.UsageError("invalid --secret: use VARIABLE=NAME, such as MAIL_TOKEN=mail")

@@ -28,7 +28,7 @@ from wetware.cli.results import AbbreviatedCell, Block, Result, SilentResult, Ta
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.serving import pop_serving_options, serving_options
 from wetware.cli.work.listing import list_work
-from wetware.cli.work.options import pop_resource_options, resource_options, secret_option
+from wetware.cli.work.options import no_fetch_option, pop_resource_options, resource_options, secret_option
 from wetware.work.core.health import HEALTH_OPTIONS
 
 if TYPE_CHECKING:
@@ -114,7 +114,6 @@ _PROGRAM_OPTIONS = (
     click.option(
         "--drain", type=DURATION_TYPE, help="How long a replica keeps serving after it is taken out."
     ),
-    click.option("--isolated", is_flag=True, help="Run each replica in its own operating-system process."),
     click.option(
         "--grant",
         "granted",
@@ -122,11 +121,7 @@ _PROGRAM_OPTIONS = (
         help="Let each replica spawn children: on its own node, or on any node of the cluster.",
     ),
     limit_options,
-    click.option(
-        "--no-fetch",
-        is_flag=True,
-        help="Do not fetch the packages in a Python file's `# /// script` header.",
-    ),
+    no_fetch_option,
     click.option("--detach", "-d", is_flag=True, help="Do not wait until the replicas are ready."),
     client_options,
     json_option,
@@ -213,20 +208,18 @@ class ServiceResult(SilentResult):
 
 async def build_service_spec(client: ClusterClient, file: str, given: dict[str, Any]) -> dict[str, Any]:
     """Convert the options to the arguments of `Service.run` and `Service.update`."""
-    path = Path(file)
-    program = (
-        path if given.pop("no_fetch") else await asyncio.to_thread(bundle_script_packages, path, path.name)
-    )
+    path, fetch = Path(file), not given.pop("no_fetch")
+    program = await asyncio.to_thread(bundle_script_packages, path, path.name) if fetch else path
     spec: dict[str, Any] = {
         "program": program,
-        "fetch_packages": False,  # done above, with progress messages
+        "fetch_packages": fetch,  # for a script, that was done above, with progress messages
         "where": given.pop("where"),
         "max_surge": given.pop("max_surge"),
         **{name: given.pop(name) for name in (*HEALTH_OPTIONS, "drain")},
         "args": list(given.pop("arguments")),
         **await pop_resource_options(client, given),
-        "isolation": "process" if given.pop("isolated") else "shared",
     }
+    spec.setdefault("isolation", "shared")  # or a deployed service would count as changed
     if granted := given.pop("granted"):
         spec["executor"] = granted == "executor" or granted
     if (serve := pop_serving_options(given)) is not None:

@@ -26,6 +26,7 @@ from wetware.wasm.python.poetry import requirements_of
 __all__ = [
     "WHEELS_FOLDER",
     "DeclaredDependencies",
+    "header_requirements",
     "is_index_requirement",
     "read_dependencies",
     "script_requirements",
@@ -210,3 +211,19 @@ def script_requirements(text: str) -> tuple[str, ...]:
         raise ValueError("it has more than one '# /// script' block")
     lines = (line.removeprefix("# ").removeprefix("#") for line in found["content"].splitlines())
     return _dependency_list(parse_toml("\n".join(lines)))
+
+
+def header_requirements(source: str | bytes) -> tuple[str, ...]:
+    """Return the requirements of a script, which must be packages from an index. Raises `BundleError`."""
+    try:
+        text = source if isinstance(source, str) else decode_text(source, "it", python=True)
+        requirements = script_requirements(text.replace("\r\n", "\n"))
+    except (ValueError, LocalError) as error:
+        raise BundleError(f"the program's script metadata is invalid: {error}; correct it") from None
+    for requirement in requirements:
+        if not is_index_requirement(requirement):
+            raise BundleError(
+                f"the program's script metadata names {requirement[:80]!r}, which is not a package from an "
+                "index: use `ww build` for wheels from other sources"
+            )
+    return requirements

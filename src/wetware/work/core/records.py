@@ -240,6 +240,7 @@ class QueueConfig(Record):
         paused: True if no job may start.
         backoff, max_backoff: the first and the longest delay of a retry, in seconds; None for the default.
         job_api: True if the program uses `base/job_protocol.py`, so that nodes of format 5 skip the queue.
+        blob: the CID of a large program file, in place of `source`. Nodes of format 6 skip such a queue.
     """
 
     source: str | bytes = field(default="", metadata={"types": (str, bytes)})
@@ -257,6 +258,7 @@ class QueueConfig(Record):
     backoff: float | None = None
     max_backoff: float | None = None
     job_api: bool = False
+    blob: str = ""
 
     @property
     def kind(self) -> str:
@@ -264,7 +266,7 @@ class QueueConfig(Record):
 
         A record that uses newer settings is stored under a different key, which older nodes do not read.
         """
-        if self.group_at_once or self.group_rate or self.paused:
+        if self.group_at_once or self.group_rate or self.paused or self.blob:
             return PROGRAM_KEY
         if self.job_api or self.backoff is not None or self.max_backoff is not None:
             return PROGRAM_KEY

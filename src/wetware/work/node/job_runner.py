@@ -118,6 +118,8 @@ class JobRunner(TaskRunner[Job]):
         self._queue_programs: dict[str, dict[str, QueueConfig]] = {}
         self._last_limited: tuple[QueueConfig, Limits, QueueConfig] | None = None
         """The last job's configuration, its admitted limits, and the two combined, for the next job."""
+        self._last_program = "", "", b""
+        """The queue, CID and content of the last program that was read from a blob."""
         self._writing_results: set[RecordKey] = set()
         self._batches = ResultBatches()
         self._runs: dict[RecordKey, AttemptHistory] = {}  # of the jobs that this node claims or runs
@@ -217,6 +219,8 @@ class JobRunner(TaskRunner[Job]):
         else:
             uses = self._queue_programs.setdefault(place.queue, {})
             uses.pop(place.kind, None)
+            if self._last_program[0] == place.queue:
+                self._last_program = "", "", b""
             try:
                 if value is not None:
                     uses[place.kind] = QueueConfig.read(value)
@@ -333,6 +337,12 @@ class JobRunner(TaskRunner[Job]):
                 last = self._last_limited = use, limits, use.replaced(spec={**use.spec, "limits": limits})
             use = last[2]
         node, item = self._session(place.account), task.item
+        if use.blob:
+            # The queue is compared too, because another account may have no right to read this blob.
+            if self._last_program[:2] != (place.queue, use.blob):
+                content = await read_single_file_blob(use.blob, blobs_of(node.session))
+                self._last_program = place.queue, use.blob, content
+            use = replace(use, source=self._last_program[2])
         if task.large:
             item = plain_data.decode(await read_single_file_blob(task.large, blobs_of(node.session)))
         if task.files:

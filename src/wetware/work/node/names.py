@@ -15,9 +15,11 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from wetware.errors import LocalError
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.outbound.grants import HTTP_GRANT
+from wetware.wasm.loading.module import DEFAULT_MAX_MODULE_BYTES
 from wetware.work.node.named_objects import DEFAULT_CALL_TIMEOUT_SECONDS, NamedObject
 from wetware.work.sessions import NodeSession
 from wetware.work.stored_spec import read_stored_spec
@@ -171,4 +173,7 @@ async def _resolve_volume(node: AccountSession, given: Any) -> Any:
 async def read_single_file_blob(blob: str, blobs: Blobs) -> bytes:
     """Return the content of a single-file blob, fetching it from the cluster if needed."""
     await blobs.fetch(blob)
-    return await blobs.read(blob)
+    # The account chooses the blob, so only this bounds the memory that the node spends on it.
+    if len(content := await blobs.read(blob, size=DEFAULT_MAX_MODULE_BYTES + 1)) > DEFAULT_MAX_MODULE_BYTES:
+        raise LocalError(f"the blob {blob} has more than {DEFAULT_MAX_MODULE_BYTES} bytes: use a smaller one")
+    return content

@@ -1,0 +1,42 @@
+"""An older node must leave alone the work that it would run without isolation, or could not load."""
+
+import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+from versions import (
+    LOOPBACK,
+    ROOT,
+    NodeProcess,
+    checkout_or_skip,
+    client_of,
+    environment,
+    formats,
+    ww,
+)
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
+
+EMPTY = '(module (memory (export "memory") 1) (func (export "_start")))'
+
+
+@pytest.mark.parametrize("version", formats(first=4, last=6))
+async def test_old_node_leaves_isolated_functions_and_large_programs_to_a_current_node(version, tmp_path):
+    old, new = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
+    ww(new, "whoami", "--id")
+    (program := tmp_path / "large.wat").write_text(EMPTY + " " * 600_000)
+    with NodeProcess(old, *LOOPBACK, "--data", tmp_path / "data") as old_node:
+        async with client_of(old_node, tmp_path) as client:
+            functions, large, small = client.functions, await client.jobs("large"), await client.jobs("small")
+            await functions.start(
+                "async def f(): await sleep(3); return 7", name="apart", isolation="process"
+            )
+            await large.use(program)
+            await small.use(EMPTY.encode(), isolation="process")
+            for jobs in (large, small):
+                await jobs.add(["a"])
+            assert [done.ok async for done in small.results()] == [True]
+            assert (await large.state("a")).begun == 0
+            assert "apart" in str(ww(old, "function", "ls"))
+            assert not await (await client.reached()).work.get("functions/attempts/apart")
+            with NodeProcess(new, *LOOPBACK, "--blobs", tmp_path / "blobs"):
+                assert [done.ok async for done in large.results()] == [True]
+                assert (await functions.result("apart")).value == 7
