@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fnmatch
+import os
 import re
 import shutil
 import tarfile
@@ -29,6 +30,12 @@ def source_fingerprint(recipe: Recipe) -> str:
     return fingerprint(recipe.source, hashes, *(program.commands for program in recipe.program))
 
 
+def _as_own_file(member: tarfile.TarInfo) -> tarfile.TarInfo:
+    """Make a member writable by this user alone. Root would otherwise give it to the archive's owner."""
+    member.uid, member.gid, member.mode = os.geteuid(), os.getegid(), member.mode & 0o755 | 0o600
+    return member
+
+
 def _unpack(archive: Path, source: Source, scratch: Path) -> Path:
     """Unpack an archive, and return the folder of its contents."""
 
@@ -44,7 +51,11 @@ def _unpack(archive: Path, source: Source, scratch: Path) -> Path:
                 zipped.extractall(scratch, filter(wanted, zipped.namelist()))
         else:
             with tarfile.open(archive) as tar:
-                tar.extractall(scratch, (member for member in tar if wanted(member.name)), filter="data")
+                members = (member for member in tar if wanted(member.name))
+                if hasattr(tarfile, "data_filter"):
+                    tar.extractall(scratch, members, filter="data")
+                else:  # before Python 3.11.4, as on Debian 12
+                    tar.extractall(scratch, map(_as_own_file, members), numeric_owner=True)
     except (tarfile.TarError, zipfile.BadZipFile) as error:
         raise BuildError(f"cannot unpack {archive}: {error}") from error
     top = list(scratch.iterdir())
