@@ -152,3 +152,29 @@ def test_doctor_fails_if_the_gil_is_off(monkeypatch):
     with warnings.catch_warnings(action="ignore"):
         found = run_check("engine")
     assert (found.state, "PYTHON_GIL=1" in found.todo) == ("wrong", True)
+
+
+@pytest.mark.parametrize(
+    ("adapter", "first_import", "requirement"),
+    [
+        ("deepagents", "deepagents.backends.protocol", "deepagents"),
+        ("inspect_ai", "inspect_ai.util", "inspect-ai"),
+        ("langchain", "langchain_core.callbacks", "langchain-core"),
+        ("smolagents", "smolagents.local_python_executor", "smolagents"),
+    ],
+)
+def test_adapter_without_its_framework_names_the_command(monkeypatch, adapter, first_import, requirement):
+    monkeypatch.setitem(sys.modules, first_import, None)
+    with pytest.raises(ModuleNotFoundError, match=f"install .*'{requirement}>="):
+        runpy.run_path(str(ROOT / f"src/wetware/agents/{adapter}.py"))
+
+
+@pytest.mark.slow
+def test_new_project_runs_its_other_tests_without_pytest_asyncio(tmp_path):
+    subprocess.run([sys.executable, "-m", "wetware", "new", "python", "first"], cwd=tmp_path, check=True)
+    (tmp_path / "first/tests/test_own.py").write_text("def test_own(): pass")
+    (tmp_path / "first/conftest.py").write_text("import sys; sys.modules['pytest_asyncio'] = None")
+    command = [sys.executable, "-m", "pytest", "-p", "no:asyncio", "-k", "test_own"]
+    done = subprocess.run(command, cwd=tmp_path / "first", capture_output=True, text=True, check=False)
+    assert "1 passed, 1 skipped" in done.stdout, done.stdout + done.stderr
+    assert "pip install pytest-asyncio" in done.stdout

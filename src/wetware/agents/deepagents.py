@@ -10,14 +10,16 @@ import errno
 import uuid
 from typing import TYPE_CHECKING, Final, Self, Unpack
 
-from deepagents.backends.protocol import ExecuteResponse, FileDownloadResponse, FileUploadResponse
-from deepagents.backends.sandbox import BaseSandbox
-
 from wetware.agents.async_session import DEFAULT_IDLE_SECONDS
+from wetware.agents.frameworks import requires_extra
 from wetware.agents.session import Session
 from wetware.errors import LimitError
 from wetware.process.reasons import Limit
 from wetware.wasm.limits import Limits
+
+with requires_extra("deepagents"):
+    from deepagents.backends.protocol import ExecuteResponse, FileDownloadResponse, FileUploadResponse
+    from deepagents.backends.sandbox import BaseSandbox
 
 if TYPE_CHECKING:
     from wetware.agents.options import SessionSpec

@@ -10,14 +10,16 @@ from __future__ import annotations
 import base64
 from typing import TYPE_CHECKING, Annotated, Final, Unpack
 
-from langchain_core.callbacks import AsyncCallbackManagerForToolRun, CallbackManagerForToolRun
-from langchain_core.messages import AIMessage, ToolMessage
-from langchain_core.runnables import RunnableConfig
-from langchain_core.tools import BaseTool, InjectedToolArg, StructuredTool, ToolException
-from pydantic import create_model
-
 from wetware.agents.answers import attachments_of, format_result
+from wetware.agents.frameworks import requires_extra
 from wetware.agents.session import Session
+
+with requires_extra("langchain"):
+    from langchain_core.callbacks import AsyncCallbackManagerForToolRun, CallbackManagerForToolRun
+    from langchain_core.messages import AIMessage, ToolMessage
+    from langchain_core.runnables import RunnableConfig
+    from langchain_core.tools import BaseTool, InjectedToolArg, StructuredTool, ToolException
+    from pydantic import create_model
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

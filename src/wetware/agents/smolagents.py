@@ -14,12 +14,6 @@ from __future__ import annotations
 from functools import wraps
 from typing import TYPE_CHECKING, Any, Final, Unpack
 
-from smolagents.local_python_executor import (  # type: ignore[import-untyped]  # it has no types
-    CodeOutput,
-    InterpreterError,
-    PythonExecutor,
-)
-
 from wetware.agents.answers import (
     Attachment,
     attachments_of,
@@ -29,7 +23,15 @@ from wetware.agents.answers import (
     format_value,
     printable,
 )
+from wetware.agents.frameworks import requires_extra
 from wetware.agents.session import Session
+
+with requires_extra("smolagents"):
+    from smolagents.local_python_executor import (  # type: ignore[import-untyped]  # it has no types
+        CodeOutput,
+        InterpreterError,
+        PythonExecutor,
+    )
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
