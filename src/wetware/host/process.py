@@ -134,7 +134,7 @@ class Process:
         self.cid = cid = plan["program"].cid
         name = plan.get("name")
         self.name = str(cid) if name is None else name
-        self.args = tuple(plan.get("args", ()))
+        self.args = tuple(plan.get("args") or ())
         self.numbered = plan.get("numbered", False)
         self.stdin = InputWriter(stdin) if type(stdin) is PipeInput else None
         self.logs = output, errors = _log_of(stdout), _log_of(stderr)

@@ -32,7 +32,6 @@ from wetware.sandbox.result import Result
 from wetware.sandbox.run import as_bytes, files_as_bytes
 from wetware.schema import kept_capnp as wire
 from wetware.spawn.process_info import reason_of
-from wetware.work.stored_spec import duration_to_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -109,9 +108,9 @@ class KeptSandboxes:
             template=template,
             env=dict(env or {}),
             metadata=dict(metadata or {}),
-            timeout=_seconds("timeout", timeout),
+            timeout=checked_seconds("timeout", timeout),
             on_timeout=on_timeout,
-            idle=_seconds("idle", idle),
+            idle=checked_seconds("idle", idle),
         )
         call = self.capability.create(options=options.checked().encode(), key=key)
         return SandboxInfo.decode((await self._call(call)).info)
@@ -289,11 +288,7 @@ class _OutputSink(wire.OutputSink_Server):
             await passing
 
 
-def _seconds(what: str, given: float | str | None) -> float | None:
-    return checked_seconds(what, duration_to_seconds(given) if isinstance(given, str) else given)
-
-
 def wire_timeout(given: float | str | None) -> float:
     """Convert a duration or None to a timeout of `kept.capnp`. Raises `LocalError`."""
-    seconds = _seconds("timeout", given)
+    seconds = checked_seconds("timeout", given)
     return NO_TIMEOUT if seconds is None else seconds

@@ -5,10 +5,12 @@ from __future__ import annotations
 import hashlib
 import json
 import secrets
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self
 
+from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import BrokenError, LocalError, RemoteError
+from wetware.spawn.arguments import check_values, is_text
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -33,7 +35,6 @@ ID_LENGTH: Final = 20
 NO_TIMEOUT: Final = -1.0
 MAX_OPTIONS_BYTES: Final = 16 << 10
 MAX_KEY_LENGTH: Final = 256
-MAX_SECONDS: Final = 100 * 365 * 86400.0
 
 
 class NoSandboxError(LocalError, LookupError):
@@ -113,21 +114,16 @@ class SandboxOptions(JsonRecord):
 
     def checked(self) -> Self:
         """Return the options. Raises `LocalError` if one is invalid."""
-        self._check_values()
-        _check_size(len(self.encode()))
-        return self
-
-    def _check_values(self) -> None:
         check_key("template", self.template)
+        check_values({"env": self.env})
         for name, given in ("env", self.env), ("metadata", self.metadata):
-            if not isinstance(given, dict) or not all(map(_is_text, (*given, *given.values()))):
+            if not isinstance(given, dict) or not all(map(is_text, (*given, *given.values()))):
                 raise LocalError(f"invalid {name} {given!r:.60}: map text to text, without NUL")
-        if any(not name or "=" in name for name in self.env):
-            raise LocalError("invalid name in env: use names that are not empty, and have no '='")
         if self.on_timeout not in ("kill", "pause"):
             raise LocalError(f"invalid on_timeout {self.on_timeout!r:.60}: use 'kill' or 'pause'")
-        checked_seconds("timeout", self.timeout)
-        checked_seconds("idle", self.idle)
+        timeout, idle = checked_seconds("timeout", self.timeout), checked_seconds("idle", self.idle)
+        _check_size(len(self.encode()))
+        return replace(self, timeout=timeout, idle=idle)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -179,24 +175,18 @@ def new_id(account: str, purpose: str, key: str) -> str:
 
 def check_key(what: str, given: str) -> None:
     """Raise `LocalError` unless a name or key is short text."""
-    if not _is_text(given) or len(given) > MAX_KEY_LENGTH:
+    if not is_text(given) or len(given) > MAX_KEY_LENGTH:
         raise LocalError(f"invalid {what} {given!r:.60}: use text of at most {MAX_KEY_LENGTH} characters")
 
 
 def checked_seconds(what: str, given: object) -> float | None:
-    """Return a duration or None. Raises `LocalError` for anything else."""
-    if given is None or (isinstance(given, int | float) and 0 <= given <= MAX_SECONDS):
-        return given
-    raise LocalError(f"invalid {what} {given!r:.60}: use a number of seconds, from 0 to 100 years")
+    """Convert a duration to seconds, and pass None on. Raises `LocalError` for anything else."""
+    return None if given is None else to_seconds(what, given)
 
 
 def timeout_from_wire(seconds: float) -> float | None:
     """Convert a timeout of `kept.capnp`. Raises `LocalError`."""
     return None if seconds < 0 else checked_seconds("timeout", seconds)
-
-
-def _is_text(given: object) -> bool:
-    return isinstance(given, str) and "\0" not in given and given.encode(errors="replace").decode() == given
 
 
 def _check_size(size: int) -> None:

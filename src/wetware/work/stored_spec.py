@@ -158,11 +158,6 @@ def check_stored_values(stored: Mapping[str, Any]) -> None:
         raise LocalError(f"invalid `limits` or `serve`: {error!s:.200}") from None
 
 
-def duration_to_seconds(given: object) -> float:
-    """Convert a duration to seconds."""
-    return to_seconds("duration", given)
-
-
 def _check_storable(stored: Mapping[str, Any]) -> None:
     """Refuse the values that are valid for a process, but not for work that outlives its caller."""
     for name in ("dirs", "grants"):

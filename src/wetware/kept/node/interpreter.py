@@ -6,6 +6,7 @@ import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
+from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import BrokenError, LocalError
 from wetware.kept.node.ledger import saving
 from wetware.kept.records import SandboxBusyError
@@ -16,7 +17,6 @@ from wetware.work.job_types import JobSpec
 from wetware.work.node.account_node import AccountSpawner
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS
 from wetware.work.node.names import resolve_spec
-from wetware.work.stored_spec import duration_to_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -207,7 +207,7 @@ class Launcher:
     ) -> KeptInterpreter:
         """Start a process, as the template and the policy allow it now. Raises `WetwareError`."""
         stored = dict(await self._templates(account, record.template))
-        idle = duration_to_seconds(cast("float", stored.pop("idle", DEFAULT_IDLE_SECONDS)))
+        idle = to_seconds("idle", stored.pop("idle", DEFAULT_IDLE_SECONDS))
         own: dict[str, object] = {name: stored.pop(name) for name in _OPERATOR_ARGUMENTS if name in stored}
         self._admission.check_grants(account, stored)
         session = self._admission.recent_session(account)

@@ -1,0 +1,240 @@
+"""Every option takes effect on every path, or is refused by name."""
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+from spawn_paths import PATHS, spawn_paths
+from tenant_cluster import SLEEPER
+
+from wetware import Usage
+from wetware.agents.options import SessionSpec
+from wetware.client.remote import RemoteProcess, RemoteSpawnSpec
+from wetware.errors import WetwareError
+from wetware.guest.session import ChildSpec
+from wetware.host.spawn_plan import NodeSpawnSpec
+from wetware.sandbox import interpreter, packages, run
+from wetware.sandbox.installer import CAPABILITY_NAME
+from wetware.services.blobs import blobs_of
+from wetware.spawn.arguments import OPTIONS, check_values
+from wetware.tokens.templates import TEMPLATE_KEYS
+from wetware.wasm.python.bundle import SHELL_SOURCE_PREFIX
+from wetware.work.functions import FunctionSpec
+from wetware.work.jobs import JobSpec
+from wetware.work.node import names
+from wetware.work.services import ServiceSpec
+
+ROOT = Path(__file__).parents[2]
+KINDS = {
+    "spawn": {*NodeSpawnSpec.__annotations__},
+    "remote spawn": {*RemoteSpawnSpec.__annotations__},
+    "guest spawn": {*ChildSpec.__annotations__},
+    "run": {*run.RunSpec.__annotations__},
+    "interpreter": {*interpreter.InterpreterSpec.__annotations__} - {*interpreter.SINGLE_RUN_ARGUMENTS},
+    "agent": {*SessionSpec.__annotations__} - {*interpreter.SINGLE_RUN_ARGUMENTS},
+    "queue": {*JobSpec.__annotations__},
+    "service": {*ServiceSpec.__annotations__},
+    "function": {*FunctionSpec.__annotations__},
+    "template": {*TEMPLATE_KEYS},
+}
+SESSIONS = ("start", "keep", "remote_start", "remote_keep")
+KIND_OF_PATH = {
+    "local": "spawn",
+    "remote": "remote spawn",
+    "guest": "guest spawn",
+    "pool": "run",
+    "job": "queue",
+    "application_file": "queue",
+    **dict.fromkeys(SESSIONS, "interpreter"),
+}
+NOT_IN_A_PLAN = {"network", "secret_headers", "serve", "detached", "cid", "reported_errors"}
+"""Their effect needs a server or a second party. Here, only their refusals are tested."""
+EXCEPTIONS = {
+    **{(path, name): "refused" for path in ("start", "remote_start") for name in ("packages", "imports")},
+    **{
+        (path, name): "none"
+        for path in ("keep", "remote_keep")
+        for name in ("values", "files", "packages", "imports")
+    },
+    ("template", "installable"): "none",
+}
+"""As documented: a resumed session keeps what it was created with, and a single run installs nothing."""
+TALKER = b"""(module
+  (import "wasi_snapshot_preview1" "fd_read" (func (param i32 i32 i32 i32) (result i32)))
+  (import "wasi_snapshot_preview1" "fd_write" (func (param i32 i32 i32 i32) (result i32)))
+  (memory (export "memory") 1) (func (export "_start")))"""
+"""A program without these imports would be refused all capabilities."""
+REFUSAL = (WetwareError, TypeError)
+
+
+def reference_table():
+    rows = [("option", "value", "accepted by"), ("---",) * 3]
+    for name, option in OPTIONS.items():
+        kinds = [kind for kind in KINDS if name in KINDS[kind]]
+        others = ", ".join(kind for kind in KINDS if kind not in kinds)
+        where = ", ".join(kinds) if len(kinds) < 7 else f"all but {others}" if others else "all"
+        rows.append((f"`{name}`", option.expected, where))
+    return "".join(f"| {' | '.join(row)} |\n" for row in rows)
+
+
+def test_reference_table_matches_the_code():
+    table = reference_table()
+    assert f"\n\n{table}\n" in (ROOT / "docs" / "options.md").read_text(), f"use this table:\n{table}"
+
+
+def test_table_has_exactly_the_options_that_some_path_accepts():
+    assert set().union(*KINDS.values()) - {"patience", "accounts", "idle"} == OPTIONS.keys()
+
+
+@pytest.mark.parametrize("value", [8080, None, b"hidden", "hidden\0", "hidden\udc80"])
+def test_invalid_variable_is_named_without_its_value(value):
+    with pytest.raises(WetwareError, match=r"^invalid env\['PORT'\](?!.*hidden)"):
+        check_values({"env": {"PORT": value}})
+
+
+class Code(str):
+    """An expression that the guest's driver puts into its source."""
+
+    __slots__ = ()
+    __repr__ = str.__str__
+
+
+async def samples(world, path, seen):
+    """Return a valid value of each option, a test for its effect, and the other options that it needs."""
+    kind = KIND_OF_PATH.get(path, path)
+    stored = kind in ("queue", "service", "function", "template")
+    (folder := world.folder / "granted").mkdir()
+    (folder / "a").write_text("a")
+    blob = str(await world.node.blobs.put(folder))
+    await world.client.secrets.set("key", "value")
+    other = await (world.remote if path == "remote" else world.node).spawn(SLEEPER)
+    objects, usage = {"shop": "cluster/shop" if stored else lambda: 1}, Usage()
+    if path == "guest":
+        volume = await blobs_of(world.remote.session).directory(
+            await blobs_of(world.remote.session).put(folder)
+        )
+        world.base.update(cap_store=True, capabilities={"data": volume})
+        objects, folder = Code("{'shop': lambda: 1}"), "data"
+
+    def has(key, entry=None):
+        return lambda plan: bool(plan.get(key)) and (entry is None or entry in plan[key])
+
+    def sent(text):
+        return lambda plan: text in repr((seen, plan.get("stdin")))
+
+    def step_cpu(plan):
+        return plan["limits"].cpu == 7 if stored else world.python._step_limits.cpu == 7
+
+    return {
+        "args": (["word"], has("args", "word")),
+        "name": ("given", has("name", "given")),
+        "env": ({"A": "b"}, has("env", "A")),
+        "stdin": (b"the input" if "spawn" in kind else "the input", sent("the input")),
+        "stdout": ("pipe", lambda plan: "pipe" in repr(plan.get("stdout")).lower()),
+        "stderr": ("pipe", lambda plan: "pipe" in repr(plan.get("stderr")).lower()),
+        "on_output": (seen.append, sent("append")),
+        "values": ({"a": "the value"}, sent("the value")),
+        "files": ({"a": "the file"}, sent("the file")),
+        "packages": (["tiny"], sent("'tiny'")),
+        "imports": (["decimal"], sent("'decimal'")),
+        "installable": (["tiny"], has("capabilities", CAPABILITY_NAME)),
+        "shell": (True, lambda plan: json.dumps(SHELL_SOURCE_PREFIX)[1:-1].encode() in plan["stdin"]),
+        "cwd": ("/the/folder", sent("/the/folder"), ("shell", True)),
+        "pool_processes": (3, lambda plan: "3" in plan["env"].values()),
+        "limits": (
+            {"descriptors": 33},
+            lambda plan: re.search(r"descriptors\W+33", repr(plan.get("limits"))),
+        ),
+        "step_limits": ({"cpu": 7}, step_cpu),
+        "isolation": ("process", has("isolated")),
+        "dirs": ({"/data": blob if stored else folder}, has("dirs")),
+        "capabilities": (objects, has("capabilities", "shop")),
+        "call_timeout": ("77s", sent("77.0)"), ("capabilities", objects)),
+        "http": (["a.test"], has("capabilities", "http")),
+        "tcp": (["a.test:1"], has("capabilities", "tcp")),
+        "secrets": ({"KEY": "key"}, lambda plan: plan["env"].get("KEY") == "value"),
+        "executor": (True, has("executor")),
+        "cap_store": (True, has("cap_store")),
+        "view": (True, has("view")),
+        "parent": (other, lambda plan: getattr(plan.get("parent"), "pid", 0) == other.pid),
+        "link": (
+            True if path == "guest" else other,
+            lambda plan: plan.get("link") or sent(repr(other))(plan),
+        ),
+        "numbered": (True, has("numbered")),
+        "channel": ("none", has("channel", "none")),
+        "raw": (True, lambda plan: not plan.get("connect")),
+        "trace": (print, has("trace")),
+        "usage": (usage, lambda plan: plan.get("usage") or usage.cpu),
+    }
+
+
+@pytest.fixture
+def seen(monkeypatch):
+    """The arguments of the calls that use the options which do not reach the executor."""
+    calls = []
+
+    def spy(module, name):
+        real = getattr(module, name)
+
+        def record(*arguments, **more):
+            calls.append(repr(arguments))
+            return real(*arguments, **more)
+
+        monkeypatch.setattr(module, name, record)
+
+    async def plain_program(*arguments, **_):
+        calls.append(repr(arguments))
+        return run.SNIPPET_RUNNER_PROGRAM
+
+    monkeypatch.setattr(packages, "program_with_packages", plain_program)
+    for module, name in (run, "initial_request"), (interpreter, "initial_request"), (run, "ActiveRun"):
+        spy(module, name)
+    spy(RemoteProcess, "link")
+    spy(names, "NamedObject")
+    return calls
+
+
+async def outcome(world, path, name, options, has_effect=None):
+    try:
+        plan = await world.plan(path, **options)
+    except REFUSAL as error:
+        # The list of valid options, which follows the semicolon, would name nearly anything.
+        return "refused" if name in str(error).partition("; its options")[0] else repr(error)
+    return "effect" if has_effect and has_effect(plan) else "none"
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.parametrize(
+    "path",
+    [
+        pytest.param(path, marks=() if path in ("local", "remote", "job") else pytest.mark.nightly)
+        for path in PATHS
+        if path != "command_line"
+    ],
+)
+async def test_every_option_takes_effect_or_is_refused_by_name(path, tmp_path, seen, monkeypatch):
+    monkeypatch.setattr("spawn_paths.EMPTY", TALKER)
+    accepted, wrong = KINDS[KIND_OF_PATH.get(path, path)], {}
+    async with spawn_paths(tmp_path) as world:
+        valid = await samples(world, path, seen)
+        assert valid.keys() | NOT_IN_A_PLAN == OPTIONS.keys()
+        absent = await world.plan(path)
+        assert not [name for name in accepted & valid.keys() if valid[name][1](absent)]
+        for name in sorted(OPTIONS, key="link".__eq__):  # last, since it ends the linked process
+            cells = [([[1.5]], None, (), {"refused"})]
+            if name not in accepted:
+                cells = [("a", None, (), {"refused"})]
+            elif name in valid:
+                value, has_effect, *more = valid[name]
+                cells.append((0, has_effect, (), {"refused", "none"}))
+                cells.append((value, has_effect, more, {EXCEPTIONS.get((path, name), "effect")}))
+            for value, has_effect, more, expected in cells:
+                seen.clear()
+                found = await outcome(world, path, name, {name: value, **dict(more)}, has_effect)
+                if found not in expected:
+                    wrong[f"{name}={value!r:.30}"] = found
+    assert not wrong, str(wrong)
