@@ -9,7 +9,7 @@ from guests_fixtures import NEEDS_PYTHON_GUESTS
 from spawn_paths import PATHS, spawn_paths
 from tenant_cluster import SLEEPER
 
-from wetware import Usage
+from wetware import Node, Usage
 from wetware.agents.options import SessionSpec
 from wetware.client.remote import RemoteProcess, RemoteSpawnSpec
 from wetware.errors import WetwareError
@@ -238,3 +238,14 @@ async def test_every_option_takes_effect_or_is_refused_by_name(path, tmp_path, s
                 if found not in expected:
                     wrong[f"{name}={value!r:.30}"] = found
     assert not wrong, str(wrong)
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_resumed_session_keeps_its_arguments_unless_it_gets_new_ones(tmp_path):
+    async with Node(data=tmp_path) as node:
+        async with node.interpreter(name="first", args=["a"]) as python:
+            saved = await python.save()
+        for options, expected in ({"name": "second"}, ["second", "a"]), ({"args": ["b"]}, ["first", "b"]):
+            async with node.interpreter(start=saved.cid, **options) as python:
+                assert (await python.run("import sys; sys.argv")).value == expected

@@ -38,6 +38,7 @@ from wetware.client.remote_site import RemoteSite
 from wetware.client.slow_requests import wait_while_alive
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, NodeLostError, NotRunnableError, OutcomeUnknownError, RemoteError
+from wetware.host.host_spec import HostSpec
 from wetware.process.reasons import NodeLost, Shutdown
 from wetware.schema.core_capnp import Executor, Session, Volume
 from wetware.schema.process_capnp import Process as ProcessClient
@@ -71,10 +72,8 @@ if TYPE_CHECKING:
     from wetware.schema.serve_capnp import Site
     from wetware.services.blobs.client import Blobs
     from wetware.services.blobs.program_source import ProgramSource
-    from wetware.services.outbound.grants import HttpGrant, TcpGrant
     from wetware.serving.settings import Serve
     from wetware.spawn.process_info import ProcessInfo
-    from wetware.spawn.usage import Usage
     from wetware.wasm.program import Program
 
     ProgramGiven: TypeAlias = bytes | str | os.PathLike[str] | Cid | Program | ProgramSource | RemoteSession
@@ -90,8 +89,8 @@ DEFAULT_TIMEOUT_SECONDS = 15.0
 """The default request timeout, in seconds."""
 
 
-class RemoteSpawnSpec(SpawnSpec, total=False):
-    """The arguments that `RemoteNode.spawn` accepts in addition to `SpawnSpec`.
+class RemoteSpawnSpec(SpawnSpec, HostSpec, total=False):
+    """The arguments that `RemoteNode.spawn` accepts in addition to `SpawnSpec` and `HostSpec`.
 
     By default, the node retains the end of the output for `ww logs`; "null" discards it.
 
@@ -100,16 +99,10 @@ class RemoteSpawnSpec(SpawnSpec, total=False):
         link: a process on any node of the cluster. If either process exits, the other ends too.
         detached: keep the process running after its last capability is released.
         view: grant the process the node's view of the cluster.
-        http: the hosts to which the process may send HTTP requests, as for `Node.spawn`. Requests are sent
-            from this machine. Pass `capabilities=node.network` to send them from the node, if it grants that.
-        tcp: the hosts and ports to which the process may connect, with the same rules as `http`.
-        usage: accumulates the resources that the process and its descendants use (`Usage`).
         serve: the address on the node, `HOST:PORT`, at which the program serves HTTP, or a `Serve` with
             further settings. The returned process represents all processes that run the program.
         numbered: prepend the pid, the parent's pid and the CID to the arguments, as programs for the Go
             middleware expect. The process's name is then used only for display.
-        isolation: "process" runs it in a separate operating-system process, as for `Node.spawn`. Raises
-            `LocalError` if the node is too old to support that.
     """
 
     parent: RemoteProcess | None
@@ -118,10 +111,6 @@ class RemoteSpawnSpec(SpawnSpec, total=False):
     view: bool
     serve: str | Serve | None
     numbered: bool
-    http: HttpGrant
-    tcp: TcpGrant
-    usage: Usage | None
-    isolation: Literal["shared", "process"]
 
 
 class RemoteNode(RemoteWorkMethods):
@@ -280,6 +269,11 @@ class RemoteNode(RemoteWorkMethods):
         self, program: ProgramGiven, spec: RemoteSpawnSpec, *, soon: bool, sandbox: bool = False
     ) -> RemoteProcess | EndedRun:
         check_arguments(spec, RemoteSpawnSpec)
+        for name in ("parent", "link"):
+            if isinstance(spec.get(name), int):
+                raise LocalError(
+                    f"invalid {name} {spec.get(name)}: on a remote node, pass the process itself"
+                )
         related = spec.get("parent") is not None or spec.get("link") is not None
         try:
             return await self._spawn(program, spec, soon=soon, sandbox=sandbox)

@@ -321,6 +321,8 @@ class SnippetRunner:
         self._detach_stdin()
         self._token = first["token"]
         os.environ.update(first["environment"])
+        program, *arguments = first.get("argv", [None])  # older hosts do not send it
+        sys.argv[:] = ([program] if program else sys.argv[:1]) + (arguments or sys.argv[1:])
         time_zone.refresh()
         if first["renewed"]:
             random.seed(int.from_bytes(os.urandom(32)))

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal, Required, cast
 
 from wetware.base.private_paths import check_grantable
 from wetware.errors import LocalError
+from wetware.host.host_spec import HostSpec
 from wetware.host.process import Process
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
 from wetware.spawn.lineage import Lineage, current_lineage
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
     from wetware.process.entry import Entry
     from wetware.process.owner import Owner
     from wetware.schema.cluster_capnp import View
-    from wetware.services.outbound.grants import HttpGrant, TcpGrant
     from wetware.spawn.usage import Usage
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.posix.process import Launch
@@ -53,31 +53,21 @@ class ProcessSpec(SpawnSpec, total=False):
     channel: Literal["auto", "listener", "stream", "none"]
 
 
-class NodeSpawnSpec(ProcessSpec, total=False):
-    """The arguments of `Node.spawn`. This extends `ProcessSpec` with the attributes below.
+class NodeSpawnSpec(ProcessSpec, HostSpec, total=False):
+    """The arguments of `Node.spawn`. This extends `ProcessSpec` and `HostSpec` with the attributes below.
 
     Attributes:
         raw: give the spawner the raw bytes of the process's channel (`Process.channel`). Otherwise the
             channel carries Cap'n Proto RPC to the guest's session.
         trace: called with one line per RPC message of the process. It shows the caller and the method, but
             never values.
-        http: the hosts that the process may send HTTP requests to (`docs/http.md`), or an `Http`, which also
-            has limits and secrets.
-        tcp: the hosts and ports that the process may connect to (`docs/http.md`), or a `Tcp`.
         serve: the `HOST:PORT` at which the program serves HTTP (`docs/serving.md`), or a `Serve`, which has
             more settings. The returned process then represents all of the application's workers.
-        usage: accumulates the resource usage of the process and its descendants.
-        isolation: "shared", the default, runs the process inside the host's operating-system process;
-            "process" gives it a separate one (`docs/isolation.md`).
     """
 
     raw: bool
     trace: Callable[[str], None] | None
-    http: HttpGrant
-    tcp: TcpGrant
     serve: str | ServeSettings | None
-    usage: Usage | None
-    isolation: Literal["shared", "process"]
 
 
 class SpawnPlan(ProcessSpec, total=False):

@@ -231,6 +231,7 @@ class Interpreter:
             first["persistent"] = True
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
+            first["argv"] = [self._spec.get("name"), *(options.get("args") or ())]
             if self._command_env:
                 options["env"] = self._command_env
         spawn = getattr(self._node, "spawn_sandbox", self._node.spawn)

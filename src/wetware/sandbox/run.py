@@ -13,7 +13,7 @@ import time
 from dataclasses import replace
 from functools import lru_cache
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypedDict, Unpack
+from typing import TYPE_CHECKING, Any, Final, Protocol, Unpack
 
 from wetware.base import snippet_request
 from wetware.base.data_file_names import DATA_FILE_PREFIX
@@ -21,6 +21,7 @@ from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
+from wetware.host.host_spec import HostSpec
 from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
@@ -39,6 +40,7 @@ from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.host_objects import as_capability
+from wetware.spawn.spec import CommonSpec
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.compression import mentions_compression, with_compression
 
@@ -48,12 +50,7 @@ if TYPE_CHECKING:
 
     from wetware.base.limit_table import LimitSpec
     from wetware.process.reasons import ExitReason
-    from wetware.schema.capstore_capnp import CapStore
-    from wetware.schema.core_capnp import Volume
-    from wetware.services.outbound.grants import HttpGrant, TcpGrant
-    from wetware.spawn.usage import Usage
     from wetware.wasm.program import Program
-    from wetware.wasm.wasi.setup import Directory
 
 __all__ = ["DEFAULT_DEADLINE_SECONDS", "DEFAULT_OUTPUT_BYTES", "RunSpec", "Spawner", "run", "run_observed"]
 
@@ -68,33 +65,19 @@ _REQUEST_ARGUMENTS: Final = ("values", "files", "dirs")
 _PROGRAM_NAME: Final = "python"
 
 
-class RunSpec(TypedDict, total=False):
-    """The inputs, grants and limits of a run. The run can access nothing else.
+class RunSpec(CommonSpec, HostSpec, total=False):
+    """The inputs, grants and limits of a run: those of `CommonSpec` and `HostSpec`, and the following.
 
     Attributes:
         stdin: The standard input, as text or bytes.
         values: Variables to define for the snippet, by name, as plain data (`wetware/base/plain_data.py`).
         files: Files to create in the snippet's in-memory current directory, by name. Files that the snippet
             creates or changes are returned in the result.
-        capabilities: The objects that the run may call, by name. Python functions, objects and classes become
-            variables in the snippet, whose calls must be awaited; a class is instantiated for each run. Cap'n
-            Proto clients and servers are added to the process's session.
         packages: The packages that the snippet may import besides the standard library: requirements such as
             "jinja2>=3", and directories of wheels as `Path`. If a directory is given, the package index
             (PyPI) is not used.
         imports: Modules to preload, from the standard library or `packages`. They are imported once, by the
             first run or by `Node.prepare`, in a process without capabilities.
-        limits: The limits on time, memory and output: `Limits`, or a mapping with the same keys.
-        args: The command-line arguments after argument 0.
-        name: Argument 0.
-        env: The complete environment of the process.
-        dirs: The directories that the process may use; see `spawn`.
-        http: The hosts to which the process may send HTTP requests.
-        tcp: The hosts and ports to which the process may connect.
-        executor: Whether the process may spawn others.
-        cap_store: The capability store that the process may use.
-        usage: A `Usage` that accumulates the resources used by the run and its descendants.
-        isolation: "process" to run in a separate operating-system process.
         pool_processes: Gives `multiprocessing.Pool` and `ProcessPoolExecutor` subprocesses instead of
             threads. The number is their default size.
         on_output: Called with text from stdout and stderr as it is printed. It also receives the output of a
@@ -106,20 +89,8 @@ class RunSpec(TypedDict, total=False):
     stdin: str | bytes
     values: Mapping[str, object] | None
     files: Mapping[str, bytes | str] | None
-    capabilities: Mapping[str, object] | None
     packages: Sequence[str | Path]
     imports: Sequence[str]
-    limits: Limits | LimitSpec | None
-    args: Sequence[str]
-    name: str | None
-    env: Mapping[str, str] | None
-    dirs: Sequence[Directory] | Mapping[str, Directory | Path | Volume | str] | None
-    http: HttpGrant
-    tcp: TcpGrant
-    executor: bool
-    cap_store: bool | CapStore
-    usage: Usage | None
-    isolation: Literal["shared", "process"]
     pool_processes: int | None
     on_output: Callable[[str], object] | None
     shell: bool

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
     from wetware.wasm.wasi.setup import Directory
 
-__all__ = ["SERVE_GRANT", "VOLUME_PREFIX", "SpawnSpec", "capability_of", "is_isolated"]
+__all__ = ["SERVE_GRANT", "VOLUME_PREFIX", "CommonSpec", "SpawnSpec", "capability_of", "is_isolated"]
 
 VOLUME_PREFIX: Final = "volume:"
 """The prefix of a volume's name among the capabilities of a session."""
@@ -30,8 +30,8 @@ SERVE_GRANT: Final = "serve"
 """The name of the grant that allows listening on addresses. Sessions and policies both use it."""
 
 
-class SpawnSpec(TypedDict, total=False):
-    """The arguments, grants and limits of a new process. The process can access nothing else.
+class CommonSpec(TypedDict, total=False):
+    """The options of every spawn, run and interpreter. The process can access nothing else.
 
     Attributes:
         args: The command-line arguments after argument 0.
@@ -43,19 +43,14 @@ class SpawnSpec(TypedDict, total=False):
             another node, and for a guest's child, a mapping may also hold a volume or the name of a granted
             volume.
         limits: `Limits`, or a mapping with the same keys. The limits are capped at the spawner's own limits.
-        stdin: "closed", "pipe" (to write to it), "inherit" (local processes only), or the whole input as
-            bytes.
-        stdout: "capture" (retains the last megabyte of unread output), "pipe" (loses nothing: the process
-            waits for the reader), "inherit" (the spawner's), "null", or for a local process the path of a
-            file to write.
-        stderr: The destination of standard error, with the same choices as `stdout`.
         executor: Whether to grant an executor, with which the process can spawn children and see its
             descendants. With "cluster", it can also list the nodes and spawn its children on them. With
             "all", it sees the same processes as the spawner.
         cap_store: The capability store to grant; True grants the spawner's own store.
         capabilities: Further capabilities to grant, by name: Python functions, objects and classes (see
             `exported`), Cap'n Proto clients and servers, and objects that wrap a client, such as a process or
-            a channel.
+            a channel. In a snippet, Python objects become variables, whose calls must be awaited. A class is
+            instantiated for each process.
     """
 
     args: Sequence[str]
@@ -63,12 +58,26 @@ class SpawnSpec(TypedDict, total=False):
     env: Mapping[str, str] | None
     dirs: Sequence[Directory] | Mapping[str, Directory | Path | Volume | str] | None
     limits: Limits | LimitSpec | None
-    stdin: Literal["closed", "inherit", "pipe"] | bytes
-    stdout: Literal["inherit", "capture", "pipe", "null"] | Path
-    stderr: Literal["inherit", "capture", "pipe", "null"] | Path
     executor: bool | Literal["cluster", "all"]
     cap_store: bool | CapStore
     capabilities: Mapping[str, Any] | None
+
+
+class SpawnSpec(CommonSpec, total=False):
+    """The options of every spawn: those of `CommonSpec`, and the following.
+
+    Attributes:
+        stdin: "closed", "pipe" (to write to it), "inherit" (local processes only), or the whole input as
+            bytes.
+        stdout: "capture" (retains the last megabyte of unread output), "pipe" (loses nothing: the process
+            waits for the reader), "inherit" (the spawner's), "null", or for a local process the path of a
+            file to write.
+        stderr: The destination of standard error, with the same choices as `stdout`.
+    """
+
+    stdin: Literal["closed", "inherit", "pipe"] | bytes
+    stdout: Literal["inherit", "capture", "pipe", "null"] | Path
+    stderr: Literal["inherit", "capture", "pipe", "null"] | Path
 
 
 def is_isolated(isolation: str) -> bool:

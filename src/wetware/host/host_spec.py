@@ -1,0 +1,28 @@
+"""The options that a program on the host can give to a process, and a guest cannot."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Literal, TypedDict
+
+if TYPE_CHECKING:
+    from wetware.services.outbound.grants import HttpGrant, TcpGrant
+    from wetware.spawn.usage import Usage
+
+__all__ = ["HostSpec"]
+
+
+class HostSpec(TypedDict, total=False):
+    """The options that spawns, runs and interpreters have on a `Node` and on a `RemoteNode`.
+
+    Attributes:
+        http: The hosts to which the process may send HTTP requests (`docs/http.md`), or an `Http`. They are
+            sent from this machine; with `capabilities=node.network`, a remote node sends them instead.
+        tcp: The hosts and ports to which the process may connect, or a `Tcp`, with the same rules.
+        usage: Accumulates the resources that the process and its descendants use.
+        isolation: "process" for a separate operating-system process (`docs/isolation.md`).
+    """
+
+    http: HttpGrant
+    tcp: TcpGrant
+    usage: Usage | None
+    isolation: Literal["shared", "process"]
