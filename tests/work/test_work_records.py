@@ -103,10 +103,3 @@ def test_approval_request_counts_as_changed_only_if_its_text_or_addressee_differ
         }
         assert Function.read(record.content()).changed_questions(PendingWaitsReport(repeated)) == ["2", "4"]
     assert function.as_suspended(PendingWaitsReport(), 0.0, 4).closed == {}
-
-
-def test_replaced_changes_only_the_named_fields():
-    job = Job(begun=1, holder=7, item=[1], group="g")
-    assert job.replaced(holder=0, item=None) == Job(begun=1, group="g")
-    with pytest.raises(TypeError, match="holders"):
-        job.replaced(holders=0)

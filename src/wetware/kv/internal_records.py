@@ -67,7 +67,7 @@ class InternalRecords(Store):
                 RESERVED_PREFIX + key: v.encode() if isinstance(v, str) else v
                 for key, v in (put or {}).items()
             },
-            tuple(map(RESERVED_PREFIX.__add__, delete)),
+            tuple(RESERVED_PREFIX + key for key in delete),
             0 if lease is None else lease.number,
             self._space,
         )
@@ -78,8 +78,7 @@ class InternalRecords(Store):
     async def changes(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """See `Store.changes`."""
         events, revision = await self._engine().events(RESERVED_PREFIX + prefix, since)
-        new = tuple.__new__  # twice as fast as calling the class
-        return [new(Event, (key[_PREFIX_LENGTH:], value, at)) for key, value, at in events], revision
+        return [Event(key[_PREFIX_LENGTH:], value, version) for key, value, version in events], revision
 
 
 def _without_prefix(items: Iterable[Item]) -> list[Item]:

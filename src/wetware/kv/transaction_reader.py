@@ -71,9 +71,8 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
     deletes: list[str] = []
     if (found := _locate_list_field(m, segment, first + _DELETES_OFFSET, last, depth)) is not None:
         s, o, count, step, size, pointers, _ = found
-        o += size
         for _ in range(count):
-            deletes.append(prefix + _text(m, s, o, o + pointers, depth))
+            deletes.append(prefix + _text(m, s, o + size, o + size + pointers, depth))
             o += step
     blobs: list[bytes] = []
     if (found := _locate_list_field(m, segment, first + _BLOBS_OFFSET, last, depth)) is not None:

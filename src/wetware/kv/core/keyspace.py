@@ -22,7 +22,6 @@ from __future__ import annotations
 import struct
 from bisect import bisect_right
 from itertools import islice
-from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # the package has no types
@@ -67,8 +66,6 @@ ROW_HEADER: Final = struct.Struct("<QQQ")
 Each item is a single bytes object. An `Item` would take 160 more bytes, and slow down garbage collection.
 """
 _ROW_HEADER_BYTES: Final = 24
-_event_value: Final = itemgetter(1)
-_event_version: Final = itemgetter(2)
 
 
 class State(NamedTuple):
@@ -94,6 +91,10 @@ class State(NamedTuple):
 def size_limit(space: int) -> int:
     """Return the size up to which writes with this `Space` may fill a store that has a reserve."""
     return MAX_STORE_BYTES + MAX_STORE_BYTES * _RESERVE_SIXTEENTHS[space] // 16
+
+
+def _event_version(event: tuple[str, bytes | None, int]) -> int:
+    return event[2]
 
 
 def _item_from_row(key: str, row: bytes) -> Item:
@@ -147,7 +148,7 @@ class Keyspace:
         for key, value in puts.items():
             old = rows.get(key)
             growth += len(value) + (key_size(key) if old is None else _ROW_HEADER_BYTES - len(old))
-        gone = [*filter(rows.__contains__, deletes)] if deletes else []
+        gone = [key for key in deletes if key in rows] if deletes else []
         if self.size + growth > MAX_STORE_BYTES:
             self._check_space(growth, gone, space)
         if puts or gone:
@@ -278,16 +279,11 @@ class Keyspace:
                 f"the events after version {since} were compacted, up to {self._compacted}: "
                 "get the store's revision, read the items, then watch since that revision"
             )
-        first = self._count_events_through(since)
-        if len(self._events) - first <= MAX_PAGE_ITEMS:  # the usual case: all events fit in one response
-            recent = [
-                tuple.__new__(Event, each) for each in self._events[first:] if each[0].startswith(prefix)
-            ]
-            if sum(map(len, filter(None, map(_event_value, recent)))) <= MAX_TRANSACTION_BYTES:
-                return recent, self.revision
         found: list[Event] = []
         size = 0
-        for at in range(first, len(self._events)):  # `islice` would iterate from the start
+        for at in range(
+            self._count_events_through(since), len(self._events)
+        ):  # `islice` would iterate from the start
             key, value, version = self._events[at]
             if (
                 found

@@ -27,19 +27,16 @@ Tests: `tests/work/test_work_records.py`.
 from __future__ import annotations
 
 import math
-import operator
-import re
 import sys
 from dataclasses import dataclass, field, fields
 from functools import cache
-from itertools import compress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
 
 from wetware.base import plain_data
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Mapping
 
 __all__ = [
     "DONE_PREFIX",
@@ -73,7 +70,6 @@ ITEM_PREFIX: Final = "item/"
 ATTEMPT_HISTORY_PREFIX: Final = "runs/"
 PAUSED_REASON: Final = "the queue is paused: resume it with `ww job resume`"
 
-_RECORD_KEY: Final = re.compile(rf"({WORK_PREFIX}[^/]*/[^/]*/)([^/]*/?)(.*)", re.DOTALL)
 _ACCEPTED_TYPES: Final[dict[type, tuple[type, ...]]] = {float: (int, float), type(None): (object,)}
 
 
@@ -87,17 +83,9 @@ class Record:
 
     def content(self) -> bytes:
         """Encode the record."""
-        names, defaults, values_of = _layout(type(self))  # type: ignore[arg-type]  # a class is hashable
-        values, changed = values_of(self), {"form": RECORD_FORMAT}
-        for name in compress(names, map(operator.ne, values, defaults)):
-            changed[name] = getattr(self, name)
-        return plain_data.encode(changed, large_numbers=True)
-
-    def replaced(self, **changes: object) -> Self:
-        """Return a copy with changed fields. Faster than `dataclasses.replace`, for paths of every job."""
-        names, _, values_of = _layout(type(self))  # type: ignore[arg-type]  # as above
-        values = [*map(changes.pop, names, values_of(self))]
-        return type(self)(*values, **changes)  # unknown names remain, and raise `TypeError`
+        defaults = _field_defaults(type(self))  # type: ignore[arg-type]  # a class is hashable
+        changed = {name: value for name in defaults if (value := getattr(self, name)) != defaults[name]}
+        return plain_data.encode({"form": RECORD_FORMAT, **changed}, large_numbers=True)
 
     @classmethod
     def read(cls, content: bytes) -> Self:
@@ -134,14 +122,6 @@ def _field_defaults(kind: type) -> dict[str, Any]:
         each.name: each.default_factory() if callable(each.default_factory) else each.default
         for each in fields(kind)
     }
-
-
-@cache
-def _layout(kind: type) -> tuple[tuple[str, ...], tuple[object, ...], Callable[[Record], tuple[object, ...]]]:
-    """Return the names of the fields, their defaults, and a function that returns a record's values."""
-    defaults = _field_defaults(kind)
-    getter = operator.attrgetter(*defaults)
-    return tuple(defaults), tuple(defaults.values()), getter if len(defaults) > 1 else lambda r: (getter(r),)
 
 
 @cache
@@ -303,8 +283,12 @@ class RecordKey(NamedTuple):
     @classmethod
     def parse(cls, key: str) -> RecordKey | None:
         """Parse a key of the store. Return None if it is not the key of a job, service or function record."""
-        match = _RECORD_KEY.match(key)
-        return None if match is None else tuple.__new__(cls, match.groups())  # twice as fast as the class
+        parts = key.split("/", 3)
+        if len(parts) < 4 or f"{parts[0]}/" != WORK_PREFIX:
+            return None
+        rest = parts[3]
+        kind = rest[: rest.find("/") + 1] or rest
+        return cls(key.removesuffix(rest), kind, rest.removeprefix(kind))
 
     def __str__(self) -> str:
         """Return the key in the store."""

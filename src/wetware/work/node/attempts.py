@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
@@ -41,25 +42,23 @@ def read_stored_attempts(item: Item | None) -> AttemptHistory:
 
 def mark_lost_attempts(runs: AttemptHistory) -> AttemptHistory:
     """Mark each unfinished attempt as failed because its node was lost."""
-    return runs.replaced(attempts=[a if a[3] else [*a[:4], str(NodeLost(a[1]))] for a in runs.attempts])
+    return replace(runs, attempts=[a if a[3] else [*a[:4], str(NodeLost(a[1]))] for a in runs.attempts])
 
 
 def start_attempt(runs: AttemptHistory, number: int, node: str, now: float) -> AttemptHistory:
     """Append a new attempt, and drop the oldest ones beyond the limit."""
-    return runs.replaced(attempts=[*runs.attempts, [number, node, now, 0.0, ""]][-MAX_STORED_ATTEMPTS:])
+    return replace(runs, attempts=[*runs.attempts, [number, node, now, 0.0, ""]][-MAX_STORED_ATTEMPTS:])
 
 
 def end_attempt(runs: AttemptHistory, error: str, now: float) -> AttemptHistory:
     """End the last attempt; `error` is empty if it succeeded."""
-    if not runs.attempts:
-        return runs
-    *earlier, last = runs.attempts
-    return runs.replaced(attempts=[*earlier, [*last[:3], now, error[:MAX_ERROR_LENGTH]]])
+    last = [[*attempt[:3], now, error[:MAX_ERROR_LENGTH]] for attempt in runs.attempts[-1:]]
+    return replace(runs, attempts=[*runs.attempts[:-1], *last])
 
 
 def drop_last_attempt(runs: AttemptHistory) -> AttemptHistory:
     """Remove the last attempt from the history, because its program never started."""
-    return runs.replaced(attempts=runs.attempts[:-1])
+    return replace(runs, attempts=runs.attempts[:-1])
 
 
 def current_attempt_node(runs: AttemptHistory) -> str:

@@ -334,7 +334,7 @@ class JobRunner(TaskRunner[Job]):
             limits = self.worker.admission.check_queue(place.queue, use.spec)
             last = self._last_limited
             if last is None or last[0] is not use or last[1] is not limits:
-                last = self._last_limited = use, limits, use.replaced(spec={**use.spec, "limits": limits})
+                last = self._last_limited = use, limits, replace(use, spec={**use.spec, "limits": limits})
             use = last[2]
         node, item = self._session(place.account), task.item
         if use.blob:

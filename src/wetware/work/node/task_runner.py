@@ -18,7 +18,7 @@ import math
 import time
 from abc import ABC, abstractmethod
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar, Final, Generic, NamedTuple, TypeVar, cast
 
 from wetware.base.backoff import exponential_delay
@@ -125,9 +125,7 @@ class TaskRunner(ABC, Generic[T]):
         always use an equal share of the concurrency limit. While the node has idle CPU, each account can use
         the whole limit.
         """
-        active = Counter(
-            [place.account for place, _ in self.running] + [place.account for place in self.claiming]
-        )
+        active = Counter(place.account for place in (*(place for place, _ in self.running), *self.claiming))
         if self.tasks_without_slot:
             active -= Counter(place.account for place in self.tasks_without_slot)
 
@@ -337,7 +335,7 @@ class TaskRunner(ABC, Generic[T]):
 
     def as_claimed(self, task: T) -> T:
         """Return a copy of a task's record that is marked as claimed by this node, with one more attempt."""
-        return task.replaced(begun=task.begun + 1, holder=self.worker.mine, fence=0, due=0.0)
+        return replace(task, begun=task.begun + 1, holder=self.worker.mine, fence=0, due=0.0)
 
     def _launch_task(self, place: RecordKey, task: T, version: int, run: int) -> None:
         execution = asyncio.create_task(self.run_task(place, task, version), name=f"{place.kind}{place.key}")
