@@ -41,13 +41,12 @@ class NoSandboxError(LocalError, LookupError):
     """The account has no sandbox with this id."""
 
     error_code = "no-sandbox"
+    PREFIX: Final = "there is no sandbox "
 
     @classmethod
     def of(cls, sandbox: str) -> Self:
         """Return the error for an id."""
-        return cls(
-            f"there is no sandbox {sandbox[:60]!r}: it may have expired or been killed; create a new one"
-        )
+        return cls(f"{cls.PREFIX}{sandbox[:60]!r}: it may have expired or been killed; create a new one")
 
 
 class SandboxBusyError(RemoteError):
@@ -114,6 +113,13 @@ class SandboxOptions(JsonRecord):
 
     def checked(self) -> Self:
         """Return the options. Raises `LocalError` if one is invalid."""
+        timeout, idle = checked_seconds("timeout", self.timeout), checked_seconds("idle", self.idle)
+        options = replace(self, timeout=timeout, idle=idle)
+        options._check_values()  # noqa: SLF001 - of this class
+        _check_size(len(options.encode()))
+        return options
+
+    def _check_values(self) -> None:
         check_key("template", self.template)
         check_values({"env": self.env})
         for name, given in ("env", self.env), ("metadata", self.metadata):
@@ -121,9 +127,10 @@ class SandboxOptions(JsonRecord):
                 raise LocalError(f"invalid {name} {given!r:.60}: map text to text, without NUL")
         if self.on_timeout not in ("kill", "pause"):
             raise LocalError(f"invalid on_timeout {self.on_timeout!r:.60}: use 'kill' or 'pause'")
-        timeout, idle = checked_seconds("timeout", self.timeout), checked_seconds("idle", self.idle)
-        _check_size(len(self.encode()))
-        return replace(self, timeout=timeout, idle=idle)
+        for name, seconds in ("timeout", self.timeout), ("idle", self.idle):
+            if isinstance(seconds, str):  # a stored record is used without conversion
+                raise LocalError(f"invalid {name} {seconds!r:.60}: use a number of seconds")
+            checked_seconds(name, seconds)
 
 
 @dataclass(frozen=True, kw_only=True)
