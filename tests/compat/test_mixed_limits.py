@@ -24,7 +24,8 @@ async def test_old_node_leaves_limits_of_zero_to_a_current_node(tmp_path):
                 await node.run(EMPTY, limits=ZERO)
 
             jobs, service = await client.jobs("zero"), await client.service("none")
-            await jobs.use(EMPTY, limits=ZERO)
+            (program := tmp_path / "empty.wat").write_bytes(EMPTY)
+            await jobs.use(program, limits=ZERO)
             await jobs.add(["a"])
             await service.run(EMPTY, limits=ZERO)
             await functions.start("async def f(): return 7", name="f", limits=ZERO)

@@ -25,6 +25,7 @@ async def enforced(path, tmp_path, monkeypatch):
         Interpreter, "_start_process", lambda self: sessions.append(self) or start_process(self)
     )
     monkeypatch.setattr("wetware.sandbox.run._with_extra_output_for_reply", lambda limits: limits)
+    monkeypatch.setattr("wetware.pool.core.dispatch.MAX_REJECTIONS_PER_RUN", 0)  # each takes a second
 
     async def ask(asked):
         options = {"limits": asked}
@@ -83,7 +84,7 @@ async def check_cells(enforced, path, names):
         await check(HIGHER)
     elif path == "guest":
         await check(HIGHER, {name: absent[name] or HIGHER[name] for name in LIMITS})
-    elif path == "remote_keep" and names == ["output"]:  # the policy bounds all snippets together
+    elif (path, *names) in (("remote_keep", "output"), ("template", "deadline")):  # see `docs/limits.md`
         await check(HIGHER, CEILING)
     else:
         await check_refused(HIGHER)
