@@ -39,4 +39,4 @@ async def test_old_node_leaves_isolated_functions_and_large_programs_to_a_curren
             assert not await (await client.reached()).work.get("functions/attempts/apart")
             with NodeProcess(new, *LOOPBACK, "--blobs", tmp_path / "blobs"):
                 assert [done.ok async for done in large.results()] == [True]
-                assert (await functions.result("apart")).value == 7
+                assert (await functions.wait("apart")).value == 7

@@ -1,12 +1,13 @@
 """Every option takes effect on every path, or is refused by name."""
 
+import asyncio
 import json
 import re
 from pathlib import Path
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
-from spawn_paths import PATHS, spawn_paths
+from spawn_paths import MARKER, PATHS, spawn_paths
 from tenant_cluster import SLEEPER
 
 from wetware import Node, Usage
@@ -249,3 +250,17 @@ async def test_resumed_session_keeps_its_arguments_unless_it_gets_new_ones(tmp_p
         for options, expected in ({"name": "second"}, ["second", "a"]), ({"args": ["b"]}, ["first", "b"]):
             async with node.interpreter(start=saved.cid, **options) as python:
                 assert (await python.run("import sys; sys.argv")).value == expected
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.parametrize("command", ["job use q", "service run s -d", "function start --name f"])
+async def test_every_kind_of_work_can_be_isolated_from_the_command_line(command, tmp_path):
+    (program := tmp_path / "a.py").write_text("async def f(): await sleep(3600)")
+    async with spawn_paths(tmp_path) as world, asyncio.timeout(120):
+        world.name, world.started = "isolated", asyncio.Future()
+        await world.ww(*command.split(), "--isolated", f"--env={MARKER}=isolated", program)
+        await (await world.client.jobs("q")).add(["a"])
+        assert (await world.started)["isolated"]
+        while "function" in command and not await world.remote.work.get("functions/state/f"):  # noqa: ASYNC110 - no event
+            await asyncio.sleep(0.05)  # until it is suspended

@@ -96,7 +96,7 @@ async def guest(world, options):
     parent = await world.once("parent", lambda: enter(world.node.interpreter(executor=True, **world.base)))
     result = await parent.run(GUEST.format(program=EMPTY, options=options))
     if not result.ok:
-        raise LocalError(result.stderr.splitlines()[-1])
+        raise LocalError((result.stderr or str(result.reason)).splitlines()[-1])
 
 
 async def run(world, options):
