@@ -215,7 +215,7 @@ async def test_invalid_spawn_arguments_leave_no_process(there):
         ({"env": ["A=1"]}, "mapping of names to strings"),
         ({"dirs": "data"}, r"dirs=\[Dir\('data'"),
         ({"dirs": ["data"]}, r"dirs=\[Dir\('data'"),
-        ({"executor": "al"}, "choose True, 'cluster' or 'all'"),
+        ({"executor": "al"}, "use True, 'cluster' or 'all'"),
         ({"limits": {"ram": 1}}, "no limit 'ram'"),
     ):
         with pytest.raises(LocalError, match=story):

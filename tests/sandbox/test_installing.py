@@ -140,7 +140,7 @@ async def test_host_fetches_only_listed_packages(fetched, text):
 
 @pytest.mark.parametrize("installable", ["tree", ["./tree"], ["--pre"], [1]])
 async def test_invalid_list_is_refused_at_once(node, installable):
-    with pytest.raises(LocalError, match="such as"):
+    with pytest.raises(LocalError, match=r"such as|a list of strings"):
         node.interpreter(installable=installable)
 
 

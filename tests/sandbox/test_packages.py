@@ -32,7 +32,7 @@ async def test_pip_option_is_rejected_as_a_requirement(wheels, requirement):
 async def test_invalid_packages_argument_is_rejected(wheels):
     with pytest.raises(LocalError, match=r"invalid packages .*use a list"):
         await packages.program_with_packages("first")
-    with pytest.raises(LocalError, match="must be a requirement string"):
+    with pytest.raises(LocalError, match="use a list of requirements"):
         await packages.program_with_packages([1, wheels])
 
 

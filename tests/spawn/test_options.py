@@ -18,7 +18,7 @@ from wetware.guest.session import ChildSpec
 from wetware.host.spawn_plan import NodeSpawnSpec
 from wetware.sandbox import interpreter, packages, run
 from wetware.sandbox.installer import CAPABILITY_NAME
-from wetware.services.blobs import blobs_of
+from wetware.services.volumes import VolumeServer
 from wetware.spawn.arguments import OPTIONS, check_values
 from wetware.tokens.templates import TEMPLATE_KEYS
 from wetware.wasm.python.bundle import SHELL_SOURCE_PREFIX
@@ -113,10 +113,7 @@ async def samples(world, path, seen):
     other = await (world.remote if path == "remote" else world.node).spawn(SLEEPER)
     objects, usage = {"shop": "cluster/shop" if stored else lambda: 1}, Usage()
     if path == "guest":
-        volume = await blobs_of(world.remote.session).directory(
-            await blobs_of(world.remote.session).put(folder)
-        )
-        world.base.update(cap_store=True, capabilities={"data": volume})
+        world.base.update(cap_store=True, capabilities={"data": VolumeServer(folder, (), writable=False)})
         objects, folder = Code("{'shop': lambda: 1}"), "data"
 
     def has(key, entry=None):

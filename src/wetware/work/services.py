@@ -421,7 +421,8 @@ class Service:
         """Validate the arguments. Return the record of a new version, and the blobs that it refers to."""
         if max_surge is not None and (type(max_surge) is not int or max_surge not in (0, 1)):
             raise LocalError(f"invalid max_surge {max_surge!r}: use 0 or 1")
-        if not isinstance(where, Collection) or isinstance(where, str) or not all(map(is_text, where)):
+        given: object = where
+        if not isinstance(given, Collection) or isinstance(given, str) or not all(map(is_text, given)):
             raise LocalError(f"`where` must be a list of strings, not {where!r}")
         for each in where:
             Condition.parse(each)
