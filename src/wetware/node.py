@@ -37,6 +37,8 @@ from wetware.wasm.wasi.setup import Directory as Dir
 from wetware.work_methods import WorkMethods
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
     from wetware.features import Features
     from wetware.host.executor_capability import ProcessFacade
     from wetware.host.extension import Extension
@@ -342,6 +344,22 @@ class Node(WorkMethods):
             address = await reserve_address(settings, loader)
             return sites.open(address, plan)
         return await runs.start_soon(plan)
+
+    # The rest of `Spawner`, which the core cannot inherit without importing the sandbox.
+    max_output: int | None = None
+    max_deadline: float | None = None
+    name_in_traces = ""
+
+    def spawn_run(self, program: Program | Source, **spec: Unpack[NodeSpawnSpec]) -> Awaitable[Process]:
+        return self.spawn(program, **spec)
+
+    spawn_sandbox = spawn_run
+
+    def check_runs_commands(self) -> None:
+        pass
+
+    async def package_program(self, _requirements: list[str], _imports: bytes) -> None:
+        pass
 
     async def run(self, source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result:
         """Run Python source or a program to completion, and return its value, output and exit reason.

@@ -8,7 +8,10 @@ from wetware import Limits
 from wetware.capnp import CallError
 from wetware.errors import LimitError, LocalError, NotRunnableError
 from wetware.pool.pool import _is_refusal_by_node
+from wetware.process.reasons import Limit
 from wetware.schema.host_object_capnp import HostObject
+from wetware.schema.process_capnp import ExitReason
+from wetware.spawn.process_info import exit_reason_fields, reason_of
 
 FORGER = """
 import asyncio
@@ -43,6 +46,12 @@ async def test_refused_spawn_raises_the_same_error_on_a_local_and_a_remote_node(
             with pytest.raises(NotRunnableError) as invalid:
                 await node.spawn(b"\0asm broken")
             assert str(invalid.value.problems[0]) == str(invalid.value)
+
+
+@pytest.mark.parametrize("allowed", [None, 0, 1])
+def test_exit_reason_tells_a_zero_limit_from_an_unknown_one(allowed):
+    reason = Limit("output", 2, allowed)
+    assert reason_of(ExitReason.new(**exit_reason_fields(reason)), "") == reason
 
 
 @NEEDS_PYTHON_GUESTS

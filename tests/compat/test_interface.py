@@ -28,6 +28,18 @@ FRAMEWORKS = {"wetware.agents.langchain": "langchain_core", "wetware.agents.smol
 UNAVAILABLE = {module for module, package in FRAMEWORKS.items() if importlib.util.find_spec(package) is None}
 
 
+def forget_options_that_always_raised(names):
+    """Format 6 declared the options of a single run for sessions too, but refused them with `LocalError`."""
+    session = names["wetware.agents.async_session"]["AsyncSession"]
+    for option in "stdin", "on_output", "shell", "cwd":
+        del names["wetware.sandbox.interpreter"]["InterpreterSpec"]["members"][option]
+        del names["wetware.agents.options"]["SessionSpec"]["members"][option]
+        session["call"] = session["call"].replace(f" {option}=,", "")
+
+
+forget_options_that_always_raised(BEFORE[6]["names"])
+
+
 @pytest.fixture(scope="module")
 def today():
     """Provide the current description of all names that the files list."""

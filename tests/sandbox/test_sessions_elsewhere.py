@@ -83,7 +83,7 @@ async def test_remote_sessions_can_be_saved_forked_and_resumed(tmp_path):
             async with node.interpreter(start=start) as python:
                 assert (await python.run("next(numbers)")).value == 4
         with pytest.raises(LocalError, match="can only be lowered"):
-            await one.interpreter(start=saved, limits=Limits(memory="256MiB")).__aenter__()
+            await one.interpreter(start=saved, limits=Limits(memory="200MiB")).__aenter__()
         with pytest.raises(LimitError) as refused:
             await one.interpreter(start=saved, limits=Limits(memory="32MiB")).__aenter__()
         assert (refused.value.limit, refused.value.allowed) == ("memory", 32 << 20)

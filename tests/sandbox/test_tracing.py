@@ -38,7 +38,7 @@ def spans(monkeypatch):
 async def test_trace_of_a_run_includes_its_host_calls_and_http_requests(spans):
     async with WebServer({"/secret": "hello"}) as web:
         options = {"capabilities": {"price": lambda item: 2.5}, "http": f"site.test={web.at}"}
-        with traced_run(None, options):
+        with traced_run(Node(), options):
             price, http = options["capabilities"]["price"], Requester(hook_of(options["http"]))
             for arguments in (b'[["tea"],{}]', b"[[],{}]"):
                 await HostObject(hook_of(price)).call(method="", arguments=arguments)
@@ -62,7 +62,7 @@ async def test_trace_of_a_run_includes_its_host_calls_and_http_requests(spans):
 async def test_http_error_status_marks_the_client_span_as_failed(spans):
     async with WebServer({}) as web:
         options = {"http": f"site.test={web.at}"}
-        with traced_run(None, options):
+        with traced_run(Node(), options):
             await Requester(hook_of(options["http"])).get(url="http://site.test/missing")
     request = spans()[0]
     assert (request.kind, request.status.is_ok) == (trace.SpanKind.CLIENT, False)
@@ -78,7 +78,7 @@ async def test_span_started_in_a_host_function_is_a_child_of_the_right_call_when
         raise KeyError("a secret")
 
     options = {"capabilities": {"lookup": lookup}}
-    with traced_run(None, options):
+    with traced_run(Node(), options):
         function = HostObject(hook_of(options["capabilities"]["lookup"]))
         await asyncio.gather(*(function.call(method="", arguments=b"[[],{}]") for _ in range(2)))
     calls = {each.context.span_id for each in spans() if each.name == "lookup"}

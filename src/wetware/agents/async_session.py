@@ -21,8 +21,8 @@ from wetware.agents.options import SessionSpec, describe_sandbox, limits_of_sing
 from wetware.agents.tools import Tools
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, LocalError
+from wetware.sandbox.interpreter import check_session_arguments
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
-from wetware.spawn.arguments import check_arguments
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -95,7 +95,7 @@ class AsyncSession:
         keep: str | None = None,
         **spec: Unpack[SessionSpec],
     ) -> None:
-        check_arguments(spec, SessionSpec, "a session")
+        check_session_arguments(spec, SessionSpec, "a session")
         self._spec = spec.copy()
         self._is_kept = keep is not None
         self._tools = Tools(reported_errors=spec.pop("reported_errors", ()))
@@ -297,7 +297,6 @@ async def run_single_step(
         async with AsyncSession(node, **spec) as session:
             return Step((await session.run(source, stdin=stdin, files=files)).result)
     files = {**(spec.get("files") or {}), **files}
-    given = run_spec_of(
-        {**_with_inline_figures(spec), "limits": limits_of_single_run(spec), "stdin": stdin, "files": files}
-    )
+    given = run_spec_of({**_with_inline_figures(spec), "limits": limits_of_single_run(spec), "files": files})
+    given["stdin"] = stdin
     return Step(await node.run(source, **given))

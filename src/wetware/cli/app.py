@@ -277,11 +277,10 @@ def as_command_error(problem: Exception) -> CommandError:
         name = f"{problem.filename}: " if problem.filename else ""
         return CommandError(f"{name}{problem.strerror or problem}")
     if not _is_unexpected(problem):
-        from wetware.capnp.rpc.exceptions import UnimplementedError
         from wetware.spawn.node_support import UPGRADE_HINT
 
         # A known interface that lacks a method is an older version; a wrong interface is not.
-        if isinstance(problem, UnimplementedError) and "the interface has no method" in str(problem):
+        if isinstance(problem, WetwareError) and problem.error_code == "no-method":
             return CommandError(f"the node is too old for this request: {problem}", hint=UPGRADE_HINT)
         return CommandError(str(problem))
     _print_debug_traceback(problem)

@@ -136,6 +136,7 @@ class RemoteNode(RemoteWorkMethods):
         self.max_deadline = session.local.max_deadline or None
         self.timeout = timeout
         self.through = through
+        self.name_in_traces = self.name
 
     @property
     def name(self) -> str:
@@ -264,6 +265,10 @@ class RemoteNode(RemoteWorkMethods):
             raise LocalError(
                 f"{self.name} is too old to run commands or to access a session's files: upgrade it"
             )
+
+    async def package_program(self, _requirements: list[str], _imports: bytes, /) -> tuple[Path, bool] | None:
+        """Return None: a client builds its programs itself (see `Spawner`)."""
+        return None
 
     async def _spawn_checked(
         self, program: ProgramGiven, spec: RemoteSpawnSpec, *, soon: bool, sandbox: bool = False

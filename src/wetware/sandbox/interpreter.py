@@ -47,8 +47,7 @@ from wetware.sandbox.result import Result
 from wetware.sandbox.run import (
     DEFAULT_DEADLINE_SECONDS,
     DEFAULT_OUTPUT_BYTES,
-    RunSpec,
-    Spawner,
+    SandboxSpec,
     apply_output_limit,
     as_bytes,
     export_capabilities,
@@ -58,7 +57,6 @@ from wetware.sandbox.run import (
     with_default_limits,
 )
 from wetware.sandbox.session_streams import SessionStreams
-from wetware.sandbox.snapshots.saved import saved_sessions_of
 from wetware.sandbox.step_limits import (
     MIN_CPU_BETWEEN_STEPS,
     CpuWatch,
@@ -80,9 +78,16 @@ if TYPE_CHECKING:
     from wetware.sandbox.connection import Connection
     from wetware.sandbox.files import Files
     from wetware.sandbox.snapshots.saved import SavedSession, Start
+    from wetware.sandbox.spawner import Spawner
     from wetware.sandbox.traced_calls import TracedCalls
 
-__all__ = ["NEW_SESSION_ARGUMENTS", "Interpreter", "InterpreterSpec", "expiry_time"]
+__all__ = [
+    "NEW_SESSION_ARGUMENTS",
+    "Interpreter",
+    "InterpreterSpec",
+    "check_session_arguments",
+    "expiry_time",
+]
 
 SINGLE_RUN_ARGUMENTS: Final = {
     "stdin": "each snippet has its own stdin, so pass it to `run`",
@@ -101,14 +106,21 @@ def expiry_time(after: float | str | None) -> float:
     return 0.0 if after is None else time.time() + to_seconds("expires", after, maximum=math.inf)
 
 
+def check_session_arguments(spec: Mapping[str, object], declared: type, function: str) -> None:
+    """Like `check_arguments`, but raise `LocalError` with a remedy for an option of a single run."""
+    for name in SINGLE_RUN_ARGUMENTS.keys() & spec.keys():
+        raise LocalError(f"an interpreter does not support {name}: {SINGLE_RUN_ARGUMENTS[name]}")
+    check_arguments(spec, declared, function)
+
+
 def _snippet_request(source: str, name: str, inputs: dict[str, object]) -> bytes:
     if inputs:
         return encode_request({"source": source, "name": name, **inputs})
     return with_length_prefix(snippet_request.encode_persistent_request(source, name))
 
 
-class InterpreterSpec(RunSpec, total=False):
-    """The inputs, grants and limits of an interpreter: those of `RunSpec`, and the following.
+class InterpreterSpec(SandboxSpec, total=False):
+    """The inputs, grants and limits of an interpreter: those of `SandboxSpec`, and the following.
 
     Attributes:
         step_limits: The `deadline`, `cpu` and `output` of each snippet. A snippet that exceeds one is
@@ -148,10 +160,8 @@ class Interpreter:
         *,
         renewed: bool = False,
     ) -> None:
-        check_arguments(spec, InterpreterSpec, "interpreter")
+        check_session_arguments(spec, InterpreterSpec, "interpreter")
         self._idle = to_seconds("idle", idle, maximum=math.inf)
-        for name in SINGLE_RUN_ARGUMENTS.keys() & spec.keys():
-            raise LocalError(f"an interpreter does not support {name}: {SINGLE_RUN_ARGUMENTS[name]}")
         self._node = node
         self._spec = spec
         options: dict[str, object] = {**spec}
@@ -217,7 +227,7 @@ class Interpreter:
         options.pop("installable", None)
         apply_pool_processes(options)
         if self._start is not None:
-            sessions = saved_sessions_of(self._node)
+            sessions = self._node.sessions
             start = await sessions.find(self._start)
             self._limits = self._limits_for_resumed_session(start)
             program: Any = await sessions.program(start, self._limits)
@@ -234,7 +244,7 @@ class Interpreter:
             first["argv"] = [self._spec.get("name"), *(options.get("args") or ())]
             if self._command_env:
                 options["env"] = self._command_env
-        spawn = getattr(self._node, "spawn_sandbox", self._node.spawn)
+        spawn = self._node.spawn_sandbox
         self._process = await spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
         self._streams = SessionStreams(self._process, self._token, self._output_limit, self._limits.files)
         self._streams.exit.add_done_callback(self._stop_idle_watch)
@@ -456,11 +466,11 @@ class Interpreter:
             BrokenError: Too few nodes could store the session. The replicas that were made remain.
         """
         replicas = positive_count("replicas", replicas)
-        until, sessions = expiry_time(expires), saved_sessions_of(self._node)
+        until, sessions = expiry_time(expires), self._node.sessions
         return await sessions.keep(await self._capture_state(), copies=replicas, expires=until)
 
     async def _capture_state(self) -> SavedSession:
-        sessions = saved_sessions_of(self._node)
+        sessions = self._node.sessions
         async with self._lock:
             await self._check_alive()
             try:
@@ -479,9 +489,7 @@ class Interpreter:
         self._cpu_used = None  # the next snippet must not be charged for the snapshot
         self._watch_cpu_between_steps(DEFAULT_DEADLINE_SECONDS)
         prepare = self._streams.send(encode_request({"rest": True}))
-        return await saved_sessions_of(self._node).capture_when_idle(
-            self._process, prepare, self._limits.output
-        )
+        return await self._node.sessions.capture_when_idle(self._process, prepare, self._limits.output)
 
     async def fork(self, count: int = 1, *, same_random: bool = False) -> list[Interpreter]:
         """Create independent copies of this interpreter, with the same state, grants and limits.

@@ -21,7 +21,6 @@ from typing import TYPE_CHECKING, Any
 from wetware.base.limit_table import resolve
 from wetware.errors import LocalError, WetwareError
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, expiry_time
-from wetware.sandbox.snapshots.saved import saved_sessions_of
 from wetware.sandbox.snapshots.session_index import NoSessionError
 from wetware.wasm.limits import Limits
 
@@ -66,7 +65,7 @@ class NamedInterpreter(Interpreter):
     @property
     def _session_store(self) -> SessionStore:
         # a `RemoteNode` gets a subclass
-        sessions: SessionStore = self._node.sessions  # type: ignore[attr-defined]
+        sessions: SessionStore = self._node.sessions  # type: ignore[assignment]
         return sessions
 
     async def _take_name(self) -> Start | None:
@@ -135,7 +134,7 @@ class NamedInterpreter(Interpreter):
     async def _save_under_name(self) -> None:
         """Save the session. The caller must hold the lock."""
         self._ready.clear()  # or a file that is written after the snapshot would be lost
-        sessions = saved_sessions_of(self._node)
+        sessions = self._node.sessions
         taken = await sessions.snapshot_from_capture(await self._capture_process(), self._limits)
         await self._store_under_name(taken)
 

@@ -21,7 +21,7 @@ import json
 import logging
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, Literal
 
 from blake3 import blake3
 
@@ -43,6 +43,8 @@ from wetware.wasm.python.wheels import PYTHON_VERSION
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
+    from wetware.sandbox.run import RunSpec
+    from wetware.sandbox.spawner import Spawner
     from wetware.wasm.python.wheels import Wheel
 
 __all__ = [
@@ -78,8 +80,8 @@ async def program_with_packages(
     packages: Iterable[str | Path],
     imports: Iterable[str] = (),
     *,
-    node: Any = None,
-    isolation: str = "shared",
+    node: Spawner | None = None,
+    isolation: Literal["shared", "process"] = "shared",
 ) -> Path:
     """Return the path of a program that runs snippets with these packages, building it if needed.
 
@@ -103,13 +105,12 @@ async def program_with_packages(
             raise LocalError(f'invalid requirement {requirement[:80]!r}: name a package, such as "jinja2>=3"')
     modules = encode_imports_file(imports or ())
     key = *requirements, modules
-    of_account = getattr(node, "package_program", None)
+    of_account = None if node is None else await node.package_program(requirements, modules)
     known = None if links or of_account else _program_paths.get(key)
     if known is not None and known.is_file():
         return known
-    path: Path
     if of_account:
-        path, made = await of_account(requirements, modules)
+        path, made = of_account
     else:
         path, made = await asyncio.to_thread(_get_or_build_program, requirements, links, modules)
     uncompiled = made and (bool(links) or data_package.resolve_to_installed_wheels(requirements) is None)
@@ -143,12 +144,15 @@ def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes |
 
 
 async def compile_modules(
-    node: Any, packages: Iterable[str | Path], imports: Iterable[str], isolation: str
+    node: Spawner,
+    packages: Iterable[str | Path],
+    imports: Iterable[str],
+    isolation: Literal["shared", "process"],
 ) -> None:
     """Compile the packages' modules on a `Node` or `RemoteNode`, which caches the code for later runs."""
-    spec = {"packages": list(packages), "imports": list(imports), "isolation": isolation}
+    spec: RunSpec = {"packages": list(packages), "imports": list(imports), "isolation": isolation}
     try:
-        await node.run(_IMPORT_ALL_SOURCE, limits=_PRECOMPILE_LIMITS, **spec)
+        await node.run(_IMPORT_ALL_SOURCE, **(spec | {"limits": _PRECOMPILE_LIMITS}))
     except LimitError:
         # A remote node's policy may allow less. The caller never asked for these limits, so they must not
         # be the reason that its run is refused.

@@ -13,7 +13,7 @@ import time
 from dataclasses import replace
 from functools import lru_cache
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any, Final, Protocol, Unpack
+from typing import TYPE_CHECKING, Any, Final, Unpack
 
 from wetware.base import snippet_request
 from wetware.base.data_file_names import DATA_FILE_PREFIX
@@ -36,6 +36,7 @@ from wetware.sandbox.replies import (
 from wetware.sandbox.result import Result
 from wetware.sandbox.running import ActiveRun
 from wetware.sandbox.source_text import reject_file_name
+from wetware.sandbox.spawner import Spawner
 from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.spawn.arguments import check_arguments
@@ -52,7 +53,15 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.wasm.program import Program
 
-__all__ = ["DEFAULT_DEADLINE_SECONDS", "DEFAULT_OUTPUT_BYTES", "RunSpec", "Spawner", "run", "run_observed"]
+__all__ = [
+    "DEFAULT_DEADLINE_SECONDS",
+    "DEFAULT_OUTPUT_BYTES",
+    "RunSpec",
+    "SandboxSpec",
+    "Spawner",
+    "run",
+    "run_observed",
+]
 
 DEFAULT_DEADLINE_SECONDS: Final = 30.0
 """The default wall-clock time limit. If a CPU time limit is set, it is added to this default."""
@@ -65,11 +74,10 @@ _REQUEST_ARGUMENTS: Final = ("values", "files", "dirs")
 _PROGRAM_NAME: Final = "python"
 
 
-class RunSpec(CommonSpec, HostSpec, total=False):
-    """The inputs, grants and limits of a run: those of `CommonSpec` and `HostSpec`, and the following.
+class SandboxSpec(CommonSpec, HostSpec, total=False):
+    """The options of runs and interpreters: those of `CommonSpec` and `HostSpec`, and the following.
 
     Attributes:
-        stdin: The standard input, as text or bytes.
         values: Variables to define for the snippet, by name, as plain data (`wetware/base/plain_data.py`).
         files: Files to create in the snippet's in-memory current directory, by name. Files that the snippet
             creates or changes are returned in the result.
@@ -80,6 +88,20 @@ class RunSpec(CommonSpec, HostSpec, total=False):
             first run or by `Node.prepare`, in a process without capabilities.
         pool_processes: Gives `multiprocessing.Pool` and `ProcessPoolExecutor` subprocesses instead of
             threads. The number is their default size.
+    """
+
+    values: Mapping[str, object] | None
+    files: Mapping[str, bytes | str] | None
+    packages: Sequence[str | Path]
+    imports: Sequence[str]
+    pool_processes: int | None
+
+
+class RunSpec(SandboxSpec, total=False):
+    """The inputs, grants and limits of a run: those of `SandboxSpec`, and the following.
+
+    Attributes:
+        stdin: The standard input, as text or bytes.
         on_output: Called with text from stdout and stderr as it is printed. It also receives the output of a
             run that is stopped, or whose node is lost.
         shell: Whether the source is a command for `bash -c` instead of Python.
@@ -87,22 +109,9 @@ class RunSpec(CommonSpec, HostSpec, total=False):
     """
 
     stdin: str | bytes
-    values: Mapping[str, object] | None
-    files: Mapping[str, bytes | str] | None
-    packages: Sequence[str | Path]
-    imports: Sequence[str]
-    pool_processes: int | None
     on_output: Callable[[str], object] | None
     shell: bool
     cwd: str | None
-
-
-class Spawner(Protocol):
-    """A `Node` or a `RemoteNode`."""
-
-    @property
-    def spawn(self) -> Any:
-        """The method that starts a process."""
 
 
 async def run(
@@ -140,13 +149,9 @@ async def _run(
     given = Limits.of(options.get("limits"))
     limits = _fill_defaults(given)
     # A node refuses limits above its policy's, so defaults are lowered.
-    if given.output is None and (size := getattr(node, "max_output", None)) and size < DEFAULT_OUTPUT_BYTES:
+    if given.output is None and (size := node.max_output) and size < DEFAULT_OUTPUT_BYTES:
         limits = replace(limits, output=size)
-    if (
-        given.deadline is None
-        and (seconds := getattr(node, "max_deadline", None))
-        and seconds < (limits.deadline or 0)
-    ):
+    if given.deadline is None and (seconds := node.max_deadline) and seconds < (limits.deadline or 0):
         limits = replace(limits, deadline=seconds)
     on_output = options.pop("on_output", None)
     apply_pool_processes(options)
@@ -191,8 +196,7 @@ def _apply_shell_options(
         if cwd is not None:
             raise LocalError("`cwd` needs `shell=True`: in Python source, call `os.chdir`")
         return source
-    if check := getattr(node, "check_runs_commands", None):
-        check()
+    node.check_runs_commands()
     return shell_source(source, cwd)
 
 
@@ -210,7 +214,8 @@ async def _start_program(
             "programs their input through command-line arguments, `stdin` or `dirs`"
         )
     options |= {"limits": limits, "stdin": as_bytes(options.get("stdin", b""))}
-    process = await _spawn_method(node, on_output)(program, stdout="pipe", stderr="pipe", **options)
+    spawn = node.spawn_run if on_output is None else node.spawn
+    process = await spawn(program, stdout="pipe", stderr="pipe", **options)
     return ActiveRun(process, on_output=on_output)
 
 
@@ -224,7 +229,7 @@ async def _start_snippet(
     """Start an interpreter process whose standard input holds the snippet and the snippet's own input."""
     output, allowed = limits.output or 0, _with_extra_output_for_reply(limits)
     # Without this, the space for the reply alone would make a node refuse the run under a policy.
-    if (ceiling := getattr(node, "max_output", None)) and ceiling < (allowed.output or 0):
+    if (ceiling := node.max_output) and ceiling < (allowed.output or 0):
         allowed = replace(allowed, output=max(ceiling, output))
     stdin = as_bytes(options.pop("stdin", b""))
     token = new_token()
@@ -242,9 +247,8 @@ async def _start_snippet(
     content += stdin
     options["limits"] = allowed
     program = await snippet_runner_for(node, options)
-    process = await _spawn_method(node, on_output)(
-        program, stdin=content, stdout="pipe", stderr="pipe", **options
-    )
+    spawn = node.spawn_run if on_output is None else node.spawn
+    process = await spawn(program, stdin=content, stdout="pipe", stderr="pipe", **options)
     return ActiveRun(process, token, output, on_output)
 
 
@@ -255,15 +259,6 @@ def _add_compression(source: str, options: dict[str, Any]) -> None:
     # A single string or path is an error, which `program_with_packages` reports.
     if mentions_compression(text) and not isinstance(packages, str | PurePath):
         options["packages"] = with_compression(packages)
-
-
-def _spawn_method(node: Spawner, on_output: Callable[[str], object] | None) -> Any:
-    """Return the method that starts the process of a run.
-
-    A remote node's `spawn_run` returns the result of a short run in the same round trip, so it cannot be used
-    if the caller wants streamed output.
-    """
-    return node.spawn if on_output is not None else getattr(node, "spawn_run", node.spawn)
 
 
 async def snippet_runner_for(node: Spawner, options: dict[str, Any]) -> bytes | Path:

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
     from opentelemetry.trace import Span, Tracer
 
+    from wetware.sandbox.spawner import Spawner
     from wetware.sandbox.traced_calls import TracedCalls
 
 __all__ = ["TracedSpan", "is_enabled", "set_error", "start_current_span", "trace_calls"]
@@ -90,8 +91,8 @@ def trace_calls(options: dict[str, Any]) -> TracedCalls | None:
 
 
 @contextmanager
-def _code_execution_span(name: str, node: object, calls: TracedCalls, *, last: bool) -> Iterator[TracedSpan]:
-    node_name = str(getattr(node, "name", "") or "")
+def _code_execution_span(name: str, node: Spawner, calls: TracedCalls, *, last: bool) -> Iterator[TracedSpan]:
+    node_name = node.name_in_traces
     with start_current_span(
         calls.tracer, name, attributes={"wetware.node": node_name} if node_name else {}
     ) as span:
@@ -104,7 +105,7 @@ def _code_execution_span(name: str, node: object, calls: TracedCalls, *, last: b
                 calls.end_open_calls()
 
 
-def traced_run(node: object, options: dict[str, Any]) -> AbstractContextManager[TracedSpan | None]:
+def traced_run(node: Spawner, options: dict[str, Any]) -> AbstractContextManager[TracedSpan | None]:
     """Return a context manager that traces a run.
 
     This also replaces the capabilities in `options` with wrappers that trace their calls.
@@ -113,7 +114,7 @@ def traced_run(node: object, options: dict[str, Any]) -> AbstractContextManager[
     return nullcontext() if calls is None else _code_execution_span("run", node, calls, last=True)
 
 
-def traced_snippet(node: object, calls: TracedCalls | None) -> AbstractContextManager[TracedSpan | None]:
+def traced_snippet(node: Spawner, calls: TracedCalls | None) -> AbstractContextManager[TracedSpan | None]:
     """Return a context manager that traces one snippet. `calls` is the result of `trace_calls`."""
     return nullcontext() if calls is None else _code_execution_span("snippet", node, calls, last=False)
 

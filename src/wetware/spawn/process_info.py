@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import TYPE_CHECKING, Final, get_args
 
 from wetware.base.records import record
@@ -92,7 +93,8 @@ def exit_reason_fields(reason: ExitReason) -> ExitReason_Fields:
         case Linked(origin, via, lost):
             return {"linked": {"origin": str(origin), "via": str(via), "lost": lost}}
         case Limit(which, used, allowed, then):
-            return {"limit": {"which_": which, "used": used or 0.0, "allowed": allowed or 0.0, "then": then}}
+            allowed = 0.0 if allowed is None else allowed or -0.0  # a positive zero means "unknown"
+            return {"limit": {"which_": which, "used": used or 0.0, "allowed": allowed, "then": then}}
         case Trapped(message):
             return {"trapped": message}
         case NodeLost(node):
@@ -120,7 +122,7 @@ def reason_of(wire: WireReason, node: str) -> ExitReason:
             return Limit(
                 _sanitize_text(limit.which_),
                 limit.used or None,
-                limit.allowed or None,
+                limit.allowed or (0 if math.copysign(1, limit.allowed) < 0 else None),
                 _sanitize_text(limit.then),
             )
         case "trapped":

@@ -59,6 +59,9 @@ class ReplicaProcess(ProcessHandle, Protocol):
     def pid(self) -> int: ...
 
     @property
+    def capability(self) -> Client: ...
+
+    @property
     def address(self) -> str: ...
 
     @property

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final, Unpack, cast
 
 from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import BrokenError, LocalError
@@ -23,12 +23,13 @@ if TYPE_CHECKING:
     from contextlib import AbstractAsyncContextManager
 
     from wetware.host.executor import Executor
-    from wetware.host.process import Process
     from wetware.kept.node.ledger import Record
+    from wetware.process.handle import ProcessHandle
     from wetware.sandbox.connection import Connection
     from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.saved import SavedSession, Start
     from wetware.sandbox.snapshots.session_store import SessionStore
+    from wetware.sandbox.spawner import Runnable, StartSpec
     from wetware.services.tcp.guest_network import GuestNetwork
     from wetware.work.node.admission import AdmissionControl
     from wetware.work.node.names import Accounts, AccountSession
@@ -45,7 +46,6 @@ _OPERATOR_ARGUMENTS: Final = ("step_limits", "installable")
 class _Spawner(AccountSpawner):
     """Spawns through the account's executor. Unless that is leashed, the process is then used without RPC."""
 
-    process: Process
     env: Mapping[str, str]  # given to `Interpreter`, it would undo changes of `os.environ` at each wake-up
 
     def __init__(
@@ -54,14 +54,13 @@ class _Spawner(AccountSpawner):
         super().__init__(session, store, account)
         self._executor, self._leashed = executor, leashed
 
-    async def spawn(self, program: object, **spec: object) -> object:
-        spawn = getattr(self._session, "spawn_sandbox" if self._leashed else "spawn")
-        self._handle = handle = await spawn(
-            program, env=self.env, **spec
-        )  # releasing it could kill the process
+    async def spawn(self, program: Runnable, **spec: Unpack[StartSpec]) -> ProcessHandle:
+        spawn = self._session.spawn_sandbox if self._leashed else self._session.spawn
+        spec["env"] = self.env
+        self._handle = handle = await spawn(program, **spec)  # releasing it could kill the process
         if (process := self._executor.find(handle.pid)) is None:
             raise BrokenError(f"the sandbox could not start: it {await handle.monitor()}")
-        self.process, handle.fiber = process, process.fiber
+        self.process = process
         return handle if self._leashed else process
 
 

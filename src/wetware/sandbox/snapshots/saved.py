@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from wetware.base.limit_table import LimitSpec
 
-__all__ = ["SavedSession", "Sessions", "Start", "saved_sessions_of"]
+__all__ = ["SavedSession", "Sessions", "Start"]
 
 
 class SavedSession:
@@ -70,7 +70,7 @@ class Sessions(Protocol):
             InvalidSessionError: The blob is corrupt, or is not a session.
         """
 
-    async def program(self, saved: SavedSession, limits: Limits) -> Any:
+    async def program(self, saved: SavedSession, limits: Limits, /) -> Any:
         """Return a program that can be passed to `spawn` to resume a saved session.
 
         Raises `LimitError` if the session does not fit within the limits.
@@ -91,7 +91,7 @@ class Sessions(Protocol):
             BrokenError: The interpreter does not become idle in time.
         """
 
-    async def snapshot_from_capture(self, capture: Any, limits: Limits) -> SavedSession:
+    async def snapshot_from_capture(self, capture: Any, limits: Limits, /) -> SavedSession:
         """Turn the result of `capture_when_idle` into a snapshot, without storing it."""
 
     async def keep(
@@ -103,11 +103,3 @@ class Sessions(Protocol):
             LimitError: The node has no space for it.
             BrokenError: Fewer nodes than requested could store it.
         """
-
-
-def saved_sessions_of(node: object) -> Sessions:
-    """Return a node's saved sessions. Raises `LocalError` if the object does not support them."""
-    sessions: Sessions | None = getattr(node, "sessions", None)
-    if sessions is None:
-        raise LocalError("saving, forking and resuming sessions requires a `Node` or a `RemoteNode`")
-    return sessions

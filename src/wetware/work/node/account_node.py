@@ -6,23 +6,30 @@ The interpreter's session is saved by the node, not by the account.
 from __future__ import annotations
 
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Unpack
 
 from wetware.capnp.rpc.vat import local
 from wetware.sandbox.snapshots.session_states import state_of
+from wetware.sandbox.spawner import Spawner
 
 if TYPE_CHECKING:
+    from collections.abc import Coroutine
     from pathlib import Path
 
+    from wetware.host.process import Process
+    from wetware.process.handle import ProcessHandle
+    from wetware.sandbox.result import Result
+    from wetware.sandbox.run import RunSpec
     from wetware.sandbox.snapshots.saved import SavedSession
     from wetware.sandbox.snapshots.session_store import SessionStore
+    from wetware.sandbox.spawner import Runnable, StartSpec
     from wetware.wasm.limits import Limits
     from wetware.work.node.names import AccountSession
 
 __all__ = ["AccountSpawner"]
 
 
-class AccountSpawner:
+class AccountSpawner(Spawner):
     """Spawns processes and resumes saved sessions on this node, on behalf of one account.
 
     This class implements both `Spawner` and `Sessions`.
@@ -33,37 +40,40 @@ class AccountSpawner:
         account: the account.
     """
 
+    process: Process  # the latest one, as its node sees it
+
     def __init__(self, session: AccountSession, store: SessionStore, account: str) -> None:
         # An account can write any CID into its records: it must resume only its own sessions.
         store = store.for_account(account, None)
         self._session = session
         self._store = store
-        self.find, self.capture_when_idle, self.snapshot_from_capture, self.keep = (
-            store.find,
-            store.capture_when_idle,
-            store.snapshot_from_capture,
-            store.keep,
-        )
+        self.find, self.snapshot_from_capture, self.keep = store.find, store.snapshot_from_capture, store.keep
 
     @property
     def sessions(self) -> AccountSpawner:
         """The interface for saved sessions. This object implements that interface itself."""
         return self
 
-    async def program(self, saved: SavedSession, _limits: Limits) -> Any:
+    async def program(self, saved: SavedSession, _limits: Limits) -> object:
         """Return the program to pass to `spawn` in order to resume a saved session; see `Sessions`."""
         return SimpleNamespace(state=state_of(self._store, saved))
 
-    async def package_program(self, requirements: list[str], imports: bytes) -> tuple[Path, bool]:
-        """See `AccountSession`. Without this, packages would go into the cache of the node's user."""
+    async def package_program(self, requirements: list[str], imports: bytes) -> tuple[Path, bool] | None:
+        """See `Spawner`. Without this, packages would go into the cache of the node's user."""
         return await self._session.package_program(requirements, imports)
 
-    async def run(self, source: str, **spec: object) -> object:
+    async def run(self, source: str, **spec: Unpack[RunSpec]) -> Result:
         """Run a snippet, such as the one that compiles newly fetched packages."""
         return await self._session.run(source, **spec)
 
-    async def spawn(self, program: Any, **spec: Any) -> Any:
+    async def capture_when_idle(
+        self, _handle: object, request: Coroutine[object, None, None], output: int | None = None
+    ) -> object:
+        """See `Sessions`."""
+        return await self._store.capture_when_idle(self.process, request, output)
+
+    async def spawn(self, program: Runnable, **spec: Unpack[StartSpec]) -> ProcessHandle:
         """Start a process, like `RemoteNode.spawn`."""
-        process: Any = await self._session.spawn(program, **spec)
-        process.fiber = local(process.capability).process.fiber
-        return process
+        handle = await self._session.spawn(program, **spec)
+        self.process = local(handle.capability).process
+        return handle

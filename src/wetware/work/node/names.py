@@ -13,9 +13,10 @@ secret_headers={HOST: {HEADER: "mail"}} a header with that value, which the prog
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol, Unpack
 
 from wetware.errors import LocalError
+from wetware.sandbox.spawner import Spawner
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.outbound.grants import HTTP_GRANT
@@ -31,13 +32,20 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.cluster.core.policy import Grant
     from wetware.kv.client import Store as KeyValueStore
+    from wetware.sandbox.spawner import Runnable, StartSpec
     from wetware.schema.core_capnp import Executor, Session_Builder, Volume
     from wetware.services.blobs.client import Blobs
+    from wetware.services.blobs.program_source import ProgramSource
     from wetware.services.capstore.store import Store
     from wetware.serving.settings import Serve
     from wetware.work.core.quota import WorkQuota
     from wetware.work.node.job_waits import JobWaits
     from wetware.work.sessions import ReplicaProcess
+
+    class _ReplicaSpec(StartSpec, total=False):
+        serve: Serve | None
+        detached: bool
+
 
 __all__ = ["AccountSession", "Accounts", "probe_capacity", "read_single_file_blob", "resolve_spec"]
 
@@ -81,7 +89,7 @@ class Accounts(Protocol):
         """Return an account's HTTP capability, with secret headers by host."""
 
 
-class AccountSession(NodeSession, Protocol):
+class AccountSession(NodeSession, Spawner, Protocol):
     """An account's session on the node that runs its work. `accounts/work_session.py` implements it."""
 
     @property
@@ -96,14 +104,11 @@ class AccountSession(NodeSession, Protocol):
     @property
     def network(self) -> dict[str, Client]: ...
 
-    @property
-    def spawn(self) -> Callable[..., Awaitable[ReplicaProcess]]: ...
+    async def spawn(
+        self, program: Runnable | ProgramSource, /, **spec: Unpack[_ReplicaSpec]
+    ) -> ReplicaProcess: ...
 
-    @property
-    def run(self) -> Callable[..., Awaitable[object]]: ...
-
-    async def package_program(self, requirements: list[str], imports: bytes) -> tuple[Path, bool]:
-        """Return the program with these packages, and whether this call built it (`sandbox/packages.py`)."""
+    async def spawn_sandbox(self, program: Runnable, /, **spec: Unpack[StartSpec]) -> ReplicaProcess: ...
 
     def volume(self, name: str) -> Volume: ...
 

@@ -1,0 +1,56 @@
+"""What runs and interpreters need from a local node, a remote node or an account's session."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol, TypeAlias, Unpack
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable
+    from pathlib import Path
+
+    from wetware.host.host_spec import HostSpec
+    from wetware.process.handle import ProcessHandle
+    from wetware.sandbox.result import Result
+    from wetware.sandbox.run import RunSpec
+    from wetware.sandbox.running import EndedRun
+    from wetware.sandbox.snapshots.saved import Sessions
+    from wetware.spawn.spec import SpawnSpec
+    from wetware.wasm.program import Program
+
+    Runnable: TypeAlias = Program | Path | bytes
+
+    class StartSpec(SpawnSpec, HostSpec):
+        """The arguments that every spawner accepts."""
+
+
+class Spawner(Protocol):
+    """Starts processes. The defaults suit a spawner without a policy and without round trips."""
+
+    max_output: int | None = None
+    max_deadline: float | None = None
+    name_in_traces: str = ""
+
+    @property
+    def sessions(self) -> Sessions: ...
+
+    async def run(self, source: str, /, **spec: Unpack[RunSpec]) -> Result: ...
+
+    async def spawn(self, program: Runnable, /, **spec: Unpack[StartSpec]) -> ProcessHandle: ...
+
+    def spawn_run(
+        self, program: Runnable, /, **spec: Unpack[StartSpec]
+    ) -> Awaitable[ProcessHandle | EndedRun]:
+        """Like `spawn`, but a short run may be returned as ended, so its output cannot be streamed."""
+        return self.spawn(program, **spec)
+
+    def spawn_sandbox(self, program: Runnable, /, **spec: Unpack[StartSpec]) -> Awaitable[ProcessHandle]:
+        """Like `spawn`, with access to the process's files and commands."""
+        return self.spawn(program, **spec)
+
+    def check_runs_commands(self) -> None:
+        """Raise `LocalError` if the node is too old to run commands."""
+        return
+
+    async def package_program(self, _requirements: list[str], _imports: bytes, /) -> tuple[Path, bool] | None:
+        """Return an account's program with these packages, and whether it is new; None for a user."""
+        return None

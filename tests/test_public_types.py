@@ -1,0 +1,68 @@
+"""A type checker accepts the documented programs, and finds typical mistakes."""
+
+import os
+import re
+import subprocess
+import sys
+
+import pytest
+
+from test_docs import ROOT, blocks
+
+# Each comment names the error that its line must have: mypy reports a comment that is not needed.
+MISTAKES = """
+from typing import assert_never, assert_type
+
+import wetware
+from wetware.process.reasons import ExitReason
+
+def describe(reason: ExitReason) -> None:
+    reason.which  # type: ignore[union-attr]
+    print(reason.kind == "limits")  # type: ignore[comparison-overlap]
+    match reason.kind:
+        case "limit":
+            assert_type(reason.which, str)
+        case "exited":
+            assert_type(reason.code, int)
+        case "killed" | "shutdown" | "linked" | "trapped" | "node-lost":
+            pass
+        case _:
+            assert_never(reason)
+
+async def main(node: wetware.Node, remote: wetware.RemoteNode) -> None:
+    describe((await node.run("1", limits={"memory": "64MiB", "cpu": 0.5})).reason)
+    describe(await (await remote.spawn("a.wasm", limits={"memory": "64MiB"})).monitor())
+    wetware.run("1", limits={"memroy": 1})  # type: ignore[arg-type]
+    await node.spawn("a.wasm", limits={"memroy": 1})  # type: ignore[arg-type]
+    await remote.run("1", limits={"memroy": 1})  # type: ignore[arg-type]
+    await (await node.jobs("queue")).use("item", limits={"memroy": 1})  # type: ignore[arg-type]
+    node.interpreter(step_limits={"deadlien": 1})  # type: ignore[arg-type]
+    node.interpreter(stdin="")  # type: ignore[call-arg]
+    node.interpreter(on_output=print)  # type: ignore[call-arg]
+    remote.interpreter(shell=True)  # type: ignore[call-arg]
+    remote.interpreter(cwd="/")  # type: ignore[call-arg]
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_runnable_examples_pass_a_type_check_that_finds_typical_mistakes(tmp_path):
+    for document, line, language, is_runnable, code in blocks():
+        if is_runnable and language == "python":
+            name = re.sub(r"\W", "_", f"{document.relative_to(ROOT)}_{line}")
+            (tmp_path / f"{name}.py").write_text(
+                "\n" * line + code
+            )  # errors then have the page's line numbers
+    assert any(tmp_path.glob("*.py"))
+    (tmp_path / "mistakes.py").write_text(MISTAKES)
+    checks = "--check-untyped-defs", "--strict-equality", "--warn-unused-ignores"
+    options = "--config-file=", "--follow-imports=silent", f"--cache-dir={ROOT / 'build' / 'mypy-examples'}"
+    done = subprocess.run(
+        [sys.executable, "-m", "mypy", *checks, *options, "."],
+        cwd=tmp_path,
+        env={**os.environ, "MYPYPATH": str(ROOT / "src")},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
