@@ -12,7 +12,7 @@ from wetware.work.functions import FunctionSpec
 from wetware.work.job_types import JobSpec
 from wetware.work.node.names import resolve_spec
 from wetware.work.services import ServiceSpec
-from wetware.work.stored_spec import read_stored_spec
+from wetware.work.stored_spec import read_stored_spec, stored_spec
 
 pytestmark = PYTHON_GUESTS
 
@@ -46,6 +46,10 @@ async def test_node_accepts_exactly_the_documented_arguments(kind):
     for name in others.keys() - DOCUMENTED[kind].keys():
         with pytest.raises(LocalError, match=f"cannot take `{name}`"):
             await resolve_spec(None, {name: others[name]}, kind)
+
+
+def test_address_of_a_service_is_stored_as_plain_data():
+    assert stored_spec({"serve": "127.0.0.1:0"}, ServiceSpec, "run")["serve"]["address"] == "127.0.0.1:0"
 
 
 def test_service_cannot_have_a_node_wide_executor():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from dataclasses import asdict
 from typing import Any, Final, Literal, TypedDict
 
 from wetware.base.keyword_arguments import check_names, to_seconds
@@ -107,6 +108,13 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
         )
     if stored.get("limits") is not None:
         stored["limits"] = Limits.of(stored["limits"]).stored()
+    if (serve := stored.get("serve")) is not None:
+        stored["serve"] = asdict(serve if isinstance(serve, Serve) else Serve(str(serve)))
+        if stored["serve"]["key"]:
+            raise LocalError(
+                "a service cannot take a TLS key, which would be stored unencrypted: serve plain HTTP "
+                "behind a proxy that terminates TLS"
+            )
     if dirs := stored.get("dirs"):
         stored["dirs"] = {
             path: {"blob": str(what)} if _is_blob(what) else what for path, what in dirs.items()
