@@ -38,13 +38,13 @@ from wetware.client.remote_site import RemoteSite
 from wetware.client.slow_requests import wait_while_alive
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, NodeLostError, NotRunnableError, OutcomeUnknownError, RemoteError
-from wetware.host.host_spec import HostSpec
 from wetware.process.reasons import NodeLost, Shutdown
 from wetware.schema.core_capnp import Executor, Session, Volume
 from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.schema.process_capnp import Process_Server
 from wetware.schema.serve_capnp import Addresses, Serving
 from wetware.services.capstore.store import Store, store_of
+from wetware.services.host_spec import HostSpec
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
 from wetware.spawn.approval_waits import approval_notifier_for
 from wetware.spawn.arguments import check_arguments

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Literal, Required, cast
 
 from wetware.base.private_paths import check_grantable
 from wetware.errors import LocalError
-from wetware.host.host_spec import HostSpec
 from wetware.host.process import Process
+from wetware.services.host_spec import HostSpec
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
 from wetware.spawn.lineage import Lineage, current_lineage
 from wetware.spawn.spec import SpawnSpec

@@ -21,7 +21,6 @@ from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
-from wetware.host.host_spec import HostSpec
 from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
@@ -39,6 +38,7 @@ from wetware.sandbox.source_text import reject_file_name
 from wetware.sandbox.spawner import Spawner
 from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
+from wetware.services.host_spec import HostSpec
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.host_objects import as_capability
 from wetware.spawn.spec import CommonSpec

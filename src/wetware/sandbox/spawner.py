@@ -8,12 +8,12 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable
     from pathlib import Path
 
-    from wetware.host.host_spec import HostSpec
     from wetware.process.handle import ProcessHandle
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
     from wetware.sandbox.running import EndedRun
     from wetware.sandbox.snapshots.saved import Sessions
+    from wetware.services.host_spec import HostSpec
     from wetware.spawn.spec import SpawnSpec
     from wetware.wasm.program import Program
 
