@@ -277,7 +277,7 @@ async def test_timeout_is_checked_and_includes_the_start(node, monkeypatch):
     async with node.interpreter(isolation="shared") as session:
         for run in (session.run, session.commands.run):
             for timeout in (-1, float("nan"), []):
-                with pytest.raises(LocalError, match="timeout: "):
+                with pytest.raises(LocalError, match="invalid timeout"):
                     await run("1", timeout=timeout)
         await session.run("import os; os.chmod('spin', 0o755)", files={"spin": parse_text_format(SPIN)})
         assert (await session.commands.run(["./spin"], timeout=0.02)).reason.which == "deadline"
