@@ -456,7 +456,12 @@ class Executor:
             fiber.wasi.set_pid_arguments(entry.pid, entry.ppid)
         process.begun()
         fiber.program.process_started()
-        reason = self._runner_of(fiber).start(fiber)
+        launch, process.launch, reason = process.launch, None, None
+        if launch is None or launch.process.sandbox.lock_queue.run(launch.started):
+            reason = self._runner_of(fiber).start(fiber)
+        else:  # the fiber must not run before it has joined its sandbox
+            assert isinstance(fiber, Fiber)
+            launch.process.sandbox.lock_queue.run(partial(self._scheduler.prestart, fiber))
         if reason is None:
             self._stimuli.append(Started(entry))
             if process.root is not None and process.root.entry.state == PAUSED:
@@ -471,7 +476,7 @@ class Executor:
         entry.output_bytes = fiber.output_used
         (process := _process_of_entry(entry)).ended()
         if process.root is not None and isinstance(fiber, Fiber) and fiber.posix is not None:
-            fiber.posix.ended(reason)
+            fiber.posix.sandbox.lock_queue.run(partial(fiber.posix.ended, reason))
         fiber.program.process_ended()
         if fiber.wasi is not None:
             fiber.wasi.close()

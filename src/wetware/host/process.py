@@ -212,9 +212,6 @@ class Process:
         for source in (self.direct_calls, cast("GuestNetwork | None", self.fiber.network)):
             if source is not None:
                 source.on_traffic = self.buffers.add_source(source.held_bytes)
-        if self.launch is not None:
-            launch, self.launch = self.launch, None
-            launch.started()
 
     def join_sandbox(self, root: Process) -> None:
         """Make this new process a subprocess of `root`. Raises `LimitError` or `ClosedError`."""

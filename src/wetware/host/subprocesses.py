@@ -6,6 +6,7 @@ Invariants:
    `children`, budgets and account, it outlives the subprocess that started it, and it ends with the root.
 2. A subprocess has no channel to the host, and so no capability. Its sockets use the root's network grants.
 3. A program among the sandbox's files is compiled under the limits for programs from elsewhere.
+4. The event loop takes the sandbox's lock only through its `LockQueue`.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ import contextlib
 import contextvars
 import posixpath
 import time
+from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from wetware.errors import ClosedError, LocalError, WetwareError
@@ -71,9 +73,18 @@ class NodeLauncher:
         self._timers: dict[int, asyncio.TimerHandle] = {}
         self._new_timers: dict[int, tuple[int | None, Callable[[], None]]] = {}
 
+    def _run_locked(self, callback: Callable[[], None]) -> None:
+        fiber = self._root.fiber
+        assert isinstance(fiber, Fiber)
+        assert fiber.posix is not None
+        fiber.posix.sandbox.lock_queue.run(callback)
+
     def load(self, executable: Executable, done: Callable[[Program | WetwareError], None]) -> None:
+        def finish(result: Program | WetwareError) -> None:
+            self._run_locked(partial(done, result))
+
         def begin() -> None:
-            self._loads.add(task := self._loop.create_task(self._load(executable, done)))
+            self._loads.add(task := self._loop.create_task(self._load(executable, finish)))
             task.add_done_callback(self._loads.discard)
 
         program = self._python if executable.kind == "python" else None
@@ -128,7 +139,7 @@ class NodeLauncher:
                 }
             )
         except WetwareError as error:
-            launch.fail(error)
+            self._run_locked(partial(launch.fail, error))
         else:
             begun += child.fiber.cpu_ns  # its first slice may have run here
         # Otherwise a loop of refused forks would use the event loop for free.
@@ -151,7 +162,7 @@ class NodeLauncher:
 
         def fire() -> None:
             del self._timers[key]
-            callback()
+            self._run_locked(callback)
 
         if deadline is not None:
             self._timers[key] = self._loop.call_later((deadline - time.monotonic_ns()) / 1e9, fire)
@@ -163,9 +174,8 @@ class NodeLauncher:
 class RunningCommand:
     """A command that the host has started in a sandbox. `pid` is its number within the sandbox."""
 
-    def __init__(self, process: SandboxProcess) -> None:
-        self._process, self.pid = process, process.pid
-        code = self._code = asyncio.Future[int]()
+    def __init__(self, process: SandboxProcess, code: asyncio.Future[int]) -> None:
+        self._process, self.pid, self._code = process, process.pid, code
         process.on_exit = lambda status: _resolve(code, shell_code(status))
 
     @property
@@ -177,7 +187,8 @@ class RunningCommand:
         """Signal the command and everything that it has started. Raises `LocalError`."""
         if not 0 <= number <= MAX_SIGNAL:
             raise LocalError(f"there is no signal {number}; use a number up to {MAX_SIGNAL}")
-        self._process.sandbox.signal_job(self.pid, number)
+        sandbox = self._process.sandbox
+        sandbox.lock_queue.run(partial(sandbox.signal_job, self.pid, number))
 
     async def wait(self) -> int:
         """Wait for the command's first process. Return its exit code, or 128 plus the fatal signal."""
@@ -222,16 +233,31 @@ async def start_command(
         OSError: The command or the folder is missing, or subprocesses are turned off.
         WetwareError: The sandbox has ended, a limit refuses the process, or the program is invalid.
     """
-    sandbox, done = await sandbox_of(process), asyncio.Future[None]()
-    with sandbox.lock:
-        launch = sandbox.start_command(argv, env or {}, cwd or "", (stdin, stdout, stderr))
-        launch.on_done = lambda: _resolve(done, None)
-        command = RunningCommand(launch.process)
+    sandbox = await sandbox_of(process)
+    done, code = asyncio.Future[Exception | None](), asyncio.Future[int]()
+    command: RunningCommand | None = None
+
+    def begin() -> None:
+        nonlocal command
+        if done.cancelled():  # or abandoned starts could arrive faster than the queue empties
+            return
+        try:
+            launch = sandbox.start_command(argv, env or {}, cwd or "", (stdin, stdout, stderr))
+        except Exception as error:  # noqa: BLE001 - the caller raises it
+            _resolve(done, error)
+        else:
+            launch.on_done = lambda: _resolve(done, launch.error)
+            command = RunningCommand(launch.process, code)
+
+    if sandbox.root_fiber.may_wait_for_disk:  # it searches PATH, and reads the program
+        sandbox.lock_queue.defer(begin)
+    else:
+        sandbox.lock_queue.run(begin)
     try:
-        await done
+        if (failure := await done) is not None:
+            raise failure
     except asyncio.CancelledError:
-        command.signal(SIGKILL)
+        sandbox.lock_queue.run(lambda: sandbox.signal_job(command.pid, SIGKILL) if command else None)
         raise
-    if launch.error is not None:
-        raise launch.error
+    assert command is not None
     return command

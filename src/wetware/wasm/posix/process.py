@@ -143,11 +143,10 @@ class Launch:
     # --- for the launcher ---
     def attach(self, fiber: Fiber) -> None:
         """Reserve the new fiber's memory. Raises `LimitError` or `ClosedError`."""
-        with self._sandbox.lock:
-            if not self.process.is_live:
-                raise ClosedError("the subprocess has ended before it started")
-            self._sandbox.usage.add(fiber, with_code=self.is_own_file)
-            self._fiber = fiber
+        if not self.process.is_live:  # `started` checks again, under the lock
+            raise ClosedError("the subprocess has ended before it started")
+        self._sandbox.usage.add(fiber, with_code=self.is_own_file)
+        self._fiber = fiber
 
     def started(self) -> None:
         """Give the process its new fiber, which is about to run."""

@@ -2,7 +2,8 @@
 
 Invariants:
 
-1. One re-entrant lock guards the files and the processes. Nothing blocks under it.
+1. One re-entrant lock guards the files and the processes. Only calls to the disk block under it, so the
+   event loop takes it through `lock_queue`.
 2. The root's `memory`, `cpu` and `output` limits cover all processes. Running out of CPU time or output ends
    the root.
 3. When the root's fiber closes, every subprocess is told to end, and no further one can start.
@@ -22,6 +23,7 @@ from wetware.process.reasons import Exited, ExitReason, Killed, Limit
 from wetware.wasm.posix.commands import DEFAULT_PATH, ENOEXEC
 from wetware.wasm.posix.core.process_tree import ROOT_PID, ProcessTree
 from wetware.wasm.posix.core.signals import SIGKILL, SIGPIPE, shell_code, signal_set
+from wetware.wasm.posix.lock_queue import LockQueue
 from wetware.wasm.posix.process import Launch, SandboxProcess
 from wetware.wasm.posix.process_files import ProcessFiles
 from wetware.wasm.posix.sandbox_files import SandboxFiles
@@ -91,6 +93,7 @@ class Sandbox:
         self.launcher = root_fiber.new_launcher()
         self.files = SandboxFiles(root_fiber)
         self.lock = self.files.lock
+        self.lock_queue = LockQueue(self.lock)
         self.usage = TreeUsage(root_fiber)
         self.files.tree.limit_growth(self.usage.has_room_for_files)
         self.child_limits = replace(root_fiber.limits.own, deadline=None, cpu=None, output=None)
