@@ -143,3 +143,17 @@ def test_command_fails_if_stdin_cannot_be_read(env, words):
 @pytest.mark.parametrize("words", [[], ["--isolated"]], ids=["shared", "isolated"])
 def test_guest_gets_the_error_of_an_unreadable_stdin(env, words):
     assert with_unreadable_input(env, "run", *words, "--stdin", CAT)[0] == WASI_EIO
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("answer", "is_purged"), [(b"y\n", True), (b"\n", False)])
+def test_prompt_waits_for_a_non_blocking_terminal(env, answer, is_purged):
+    keyboard, terminal = os.openpty()
+    with os.fdopen(keyboard, "wb", 0) as keys, os.fdopen(terminal):
+        os.set_blocking(terminal, False)
+        words = [*WW, "account", "purge", "12D3KooWSzd1CNWihN6LQhzrzSd3WSjtuagHiXpjMATdZhKS5L7o"]
+        with started(env, words, stdin=terminal, stdout=terminal) as process:
+            assert process.stderr.read(6) == b"Delete"
+            time.sleep(PAUSE_SECONDS)
+            keys.write(answer)
+            assert (process.wait(WAIT_SECONDS) == 0) == is_purged

@@ -228,5 +228,8 @@ def purge(*, who: str, yes: bool, **options: Any) -> Report:
     if not yes:
         if sys.stdin is None or not sys.stdin.isatty():
             raise CommandError(f"purging {who} cannot be undone", hint="confirm it with --yes")
-        click.confirm(f"Delete all work and data of {who} ({target})?", abort=True, err=True)
+        # `click.confirm` bypasses `sys.stdin`, and takes an idle non-blocking terminal for the end of input.
+        click.echo(f"Delete all work and data of {who} ({target})? [y/N]: ", nl=False, err=True)
+        if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+            raise click.Abort
     return asyncio.run(delete(target))
