@@ -20,16 +20,19 @@ import asyncio, wetware, wetware.sandbox.interpreter
 wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS = 30
 async def main():
     async with wetware.Node() as node:
+        async with node.interpreter(keep="ada", args=["it's"]):
+            pass
         for limits in (None, {"cpu": None, "deadline": None}):
-            spec = {"limits": limits, "step_limits": {"cpu": 0.2}, "installable": ["tree"]}
+            spec = {"limits": limits, "step_limits": {"cpu": 0.2}, "installable": ["tree"], "name": "n"}
             async with node.interpreter(keep="ada", **spec) as py:
+                assert (await py.run("import sys; sys.argv")).value == ["n", "it's"]
                 reason = (await py.run("while True: pass")).reason
                 print(reason.allowed, (await py.run("x")).value, (await py.save()).limits.cpu == 20)
 asyncio.run(main())
 """
 
 
-def test_session_of_format_5_keeps_its_budget_until_limits_replace_it(tmp_path):
+def test_session_of_format_5_keeps_its_budget_and_arguments_until_options_replace_them(tmp_path):
     def run(tree, source):
         env = versions.environment(tree, tmp_path)
         return subprocess.check_output([sys.executable, "-P", "-c", source], env=env, text=True, timeout=600)

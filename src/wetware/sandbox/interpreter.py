@@ -119,6 +119,14 @@ def _snippet_request(source: str, name: str, inputs: dict[str, object]) -> bytes
     return with_length_prefix(snippet_request.encode_persistent_request(source, name))
 
 
+def _argv_source(name: str | None, *args: str) -> str:
+    """Return code that sets `sys.argv`: a session of format 6 or earlier ignores `argv` in a request."""
+    parts = {":1": [name] if name else [], "1:": args}
+    return "".join(
+        f"__import__('sys').argv[{part}] = {[*map(str, words)]!a}\n" for part, words in parts.items() if words
+    )
+
+
 class InterpreterSpec(SandboxSpec, total=False):
     """The inputs, grants and limits of an interpreter: those of `SandboxSpec`, and the following.
 
@@ -150,6 +158,7 @@ class Interpreter:
 
     notice = ""
     _start_up_source = "None"
+    _argv_source = ""
 
     def __init__(
         self,
@@ -241,7 +250,8 @@ class Interpreter:
             first["persistent"] = True
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
-            first["argv"] = [self._spec.get("name"), *(options.get("args") or ())]
+            argv = first["argv"] = [self._spec.get("name"), *(options.get("args") or ())]
+            self._argv_source = _argv_source(*argv)
             if self._command_env:
                 options["env"] = self._command_env
         spawn = self._node.spawn_sandbox
@@ -432,7 +442,7 @@ class Interpreter:
     async def _start_up(self, seconds: float) -> Result:
         if self._startup is None:
             self._startup = await self._run(
-                _snippet_request(self._start_up_source, "<start>", {}), seconds, None
+                _snippet_request(self._argv_source + self._start_up_source, "<start>", {}), seconds, None
             )
         self._ready.set()
         return self._startup
@@ -486,6 +496,10 @@ class Interpreter:
 
         The caller must hold the lock.
         """
+        if self._argv_source and self._is_starting and self._startup is None:
+            await self._run(
+                _snippet_request(self._argv_source, "<start>", {}), DEFAULT_DEADLINE_SECONDS, None
+            )
         self._cpu_used = None  # the next snippet must not be charged for the snapshot
         self._watch_cpu_between_steps(DEFAULT_DEADLINE_SECONDS)
         prepare = self._streams.send(encode_request({"rest": True}))

@@ -164,6 +164,10 @@ def interpreter(
 ) -> Interpreter:
     """Create the interpreter for `Node.interpreter`. Raises `LocalError` for conflicting arguments."""
     if keep is None:
+        if expires is not None:  # applying it to `save` would delete sessions that their owners rely on
+            _log.warning(
+                "expires=%r has no effect without `keep`: pass `keep`, or pass it to `save`", expires
+            )
         return Interpreter(node, idle, spec, start)
     if start is not None:
         raise LocalError("cannot use both `keep` and `start`: `keep` already names the session to resume")

@@ -1,0 +1,11 @@
+"""An interpreter's `expires` applies only to a named session."""
+
+import pytest
+
+from wetware.sandbox.named_interpreter import interpreter
+
+
+@pytest.mark.parametrize("keep", [None, "ada"])
+def test_expires_without_keep_is_reported(keep, caplog):
+    interpreter(None, "1m", {}, None, keep, "1d")
+    assert ("expires='1d' has no effect" in caplog.text) == (keep is None)
