@@ -333,6 +333,11 @@ async def test_keys_of_the_python_api_and_of_the_commands_mean_the_same(client, 
     await client.secrets.set("key", "value")
     await apply(start + "\n".join(spellings))
     assert await apply(start + "\n".join(spellings.values())) == {"part": ["unchanged"]}
-    assert 'isolation: "process" ->' in str(await apply(start, dry_run=True))
+    assert "stays isolated" in str(await apply(start))
+    assert (await apply(start))["part"][0] == "unchanged"
+    for line in ("isolated = false", "isolation = 'shared'"):
+        assert 'isolation: "process" -> "shared"' in str(await apply(start + line, dry_run=True))
+    await apply(start + "isolation = 'shared'")
+    assert await apply(start) == {"part": ["unchanged"]}
     with pytest.raises(CommandError, match="limits sets cpu, which another key"):
         await apply(start + "cpu = 1\nlimits = { cpu = 2 }")

@@ -21,7 +21,7 @@ import click
 
 from wetware.admin.command_error import CommandError
 from wetware.cli.apply.calls import Call, prepare_call
-from wetware.cli.apply.differences import differences
+from wetware.cli.apply.differences import differences, is_isolated
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.work.access import ClientAccess
 from wetware.work.answers import delete_keys_with_prefix
@@ -77,7 +77,12 @@ class Deployment:
         for declared in application.declarations:
             try:
                 call = await prepare_call(self._client, declared, application.folder)
+                is_omitted = declared.words.keys().isdisjoint(("isolation", "isolated"))
+                if stays_isolated := is_omitted and await is_isolated(self._access, call.part):
+                    call.arguments["isolation"] = "process"
                 await self._plan_call(call)
+                if stays_isolated:
+                    self.changes[call.part].details.append('stays isolated; isolation = "shared" ends that')
                 secrets += [((*declared.path, key), name) for key, name in call.secrets(declared.words)]
             except (BrokenError, RemoteError):  # not a fault of the file
                 raise

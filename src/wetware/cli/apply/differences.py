@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from wetware.work.access import Access
     from wetware.work.ownership import Part
 
-__all__ = ["differences"]
+__all__ = ["differences", "is_isolated"]
 
 _RECORD_TYPES: Final[dict[str, type[Record]]] = {
     QUEUE_CONFIG_KEY: QueueConfig,
@@ -67,19 +67,34 @@ async def differences(
     for key, value in writes:
         kind, before = _RECORD_TYPES.get(key[: key.find("/") + 1] or key), current
         if kind is Version:
-            running = f"{part.name}/{VERSION_PREFIX}{Service.read(current).version}"
-            item = await access.call_with_record_store(partial(Store.get, key=running))
-            before = item.value if item else Version().content()
+            before = await _running_version(access, part, current)
         if kind is not None:
             found += _compare(_settings(kind.read(before)), _settings(kind.read(value)))
     return sorted(set(found))
+
+
+async def is_isolated(access: Access, part: Part) -> bool:
+    """Return whether a part exists, and has asked for process isolation."""
+    if part.kind == "schedule" or (current := await part.read(access)) is None:
+        return False
+    if part.kind == "service":
+        spec = Version.read(await _running_version(access, part, current.value)).spec
+    else:
+        spec = (QueueConfig if part.kind == "queue" else FunctionDefinition).read(current.value).spec
+    return spec.get("isolation") == "process"
+
+
+async def _running_version(access: Access, part: Part, service: bytes) -> bytes:
+    key = f"{part.name}/{VERSION_PREFIX}{Service.read(service).version}"
+    item = await access.call_with_record_store(partial(Store.get, key=key))
+    return item.value if item else Version().content()
 
 
 def _settings(record: Record) -> dict[str, object]:
     if isinstance(record, Service):
         return {"replicas": record.copies}
     fields = {name: value for name, value in asdict(record).items() if name not in _DERIVED_FIELDS}
-    fields |= fields.pop("spec", {})
+    fields |= {"isolation": "shared"} | fields.pop("spec", {})
     fields |= fields.pop("serve", None) or {}
     fields |= fields.pop("health", {})
     limits = fields.pop("limits", None) or {}
