@@ -12,6 +12,7 @@ from wetware.errors import LocalError
 from wetware.sandbox import packages
 from wetware.wasm.python.build import build
 from wetware.work.job_checks import source_of
+from wetware.work.programs import packages_with_header
 
 pytestmark = PYTHON_GUESTS
 
@@ -19,18 +20,69 @@ HEADER = '# /// script\n# dependencies = ["tiny"]\n# ///\n'
 MAIN = "import sys, tiny\nprint(tiny.WORD, sys.argv[1])\n"
 
 
-@pytest.mark.parametrize("start", [HEADER, "\ufeff" + HEADER.replace("\n", "\r\n")])
-@pytest.mark.parametrize(("fetch", "expected"), [(True, ["other", "tiny"]), (False, ["other"])])
-async def test_header_of_source_adds_to_its_packages(start, fetch, expected):
-    stored = {"packages": ["other"]}
-    source, _ = await source_of(start + "item", stored, fetch=fetch)
-    assert (source[-4:], stored["packages"]) == ("item", expected)
+UNUSABLE_HEADERS = [HEADER.replace("tiny", "./tiny"), HEADER.removesuffix("# ///\n")]
 
 
-@pytest.mark.parametrize("header", [HEADER.replace("tiny", "./tiny"), HEADER.removesuffix("# ///\n")])
-async def test_invalid_header_is_refused(header):
-    with pytest.raises(LocalError, match="script metadata"):
-        await source_of(header + "item", {}, fetch=True)
+@pytest.fixture
+def index(tmp_path, monkeypatch):
+    """Make `tiny` the only available package."""
+    wheel = make_wheel(tmp_path / "index", "tiny", files={"tiny.py": "WORD = 'hello'"})
+    monkeypatch.setenv("PIP_NO_INDEX", "1")
+    monkeypatch.setenv("PIP_FIND_LINKS", str(wheel.parent))
+    monkeypatch.setattr(packages, "cache_root", lambda: tmp_path / "cache")
+    monkeypatch.setattr(packages, "_program_paths", {})
+
+
+@pytest.mark.parametrize("name", ["Tiny>=2", "wetware"])
+async def test_header_adds_no_package_that_the_program_has(name):
+    assert await packages_with_header(HEADER.replace("tiny", name), ["tiny==1"], None) is None
+
+
+@pytest.mark.parametrize("header", UNUSABLE_HEADERS)
+async def test_script_with_an_invalid_header_is_kept_with_a_warning(header, tmp_path, caplog):
+    (script := tmp_path / "script.py").write_text(header)
+    assert await source_of(script, {}, fetch=True) == (header.encode(), ".py")
+    assert await packages_with_header(header, [], None) is None
+    assert caplog.text.count("script metadata") == 2
+
+
+async def test_header_in_a_folder_is_reported(tmp_path, caplog):
+    (tmp_path / "__main__.py").write_text(HEADER)
+    await source_of(tmp_path, {}, fetch=True)
+    assert "header of __main__.py is not read" in caplog.text
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("index")
+async def test_header_adds_to_the_packages_of_queues_and_functions(tmp_path):
+    source = "\ufeff" + (HEADER + "def word():\n    import tiny\n    return tiny.WORD\n").replace(
+        "\n", "\r\n"
+    )
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        client = (await cluster.login("ada")).client
+        functions, jobs = client.functions, await client.jobs("queue")
+        for fetch in (True, False):
+            await jobs.use(source + "word()", fetch_packages=fetch)
+            await jobs.add([str(fetch)])
+            values = [done.value async for done in jobs.results()][-1:]
+            for name in (
+                await functions.start(source, name=str(fetch), fetch_packages=fetch),
+                await functions.start(source, name=str(fetch)),  # only repeats the start
+                await functions.start(await functions.register(source, fetch_packages=fetch)),
+            ):
+                values.append((await functions.wait(name)).value)
+            assert values == ["hello" if fetch else None] * 4
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("index")
+@pytest.mark.parametrize("package", ["absent", "tiny"])
+async def test_source_runs_without_an_unavailable_or_forbidden_package(package, tmp_path, caplog):
+    async with tenant_cluster(tmp_path, ada=TENANT + '\npackages = ["absent"]\n') as cluster:
+        functions = (await cluster.login("ada")).client.functions
+        name = await functions.start(HEADER.replace("tiny", package) + "def one(): return 1")
+        assert (await functions.wait(name)).value == 1
+    assert "gets none of the packages" in caplog.text
 
 
 async def first_output(service, program):

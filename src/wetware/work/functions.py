@@ -74,6 +74,7 @@ from wetware.work.function_records import (
 )
 from wetware.work.guest_objects import FunctionsObject
 from wetware.work.jobs import JobResult
+from wetware.work.programs import packages_with_header
 from wetware.work.queue_records import QueueRecords
 from wetware.work.results import pack, unpack
 from wetware.work.stored_spec import referenced_blobs
@@ -169,6 +170,7 @@ class Functions:
         name: str = "",
         execution_timeout: float | str | timedelta | None = None,
         filename: str = "",
+        fetch_packages: bool = True,
         **spec: Unpack[FunctionSpec],
     ) -> str:
         """Start a function, and return its name. With a `name`, this call is idempotent.
@@ -180,6 +182,7 @@ class Functions:
             name: the name of the new instance; by default, a generated unique name.
             execution_timeout: the maximum time from now until it ends, including all suspensions.
             filename: the file name that tracebacks show for source code.
+            fetch_packages: whether to add the packages in the header of source code to `packages`.
             **spec: its inputs, rights and limits: see `FunctionSpec`.
 
         Raises:
@@ -187,14 +190,17 @@ class Functions:
             LimitError: the arguments are too large.
         """
         if isinstance(function, str) and function.isidentifier():
-            if spec or execution_timeout is not None:
+            if spec or execution_timeout is not None or not fetch_packages:
+                other = "execution_timeout" if fetch_packages else "fetch_packages"
                 raise LocalError(
-                    f"{min(spec, default='execution_timeout')!r} cannot be set when starting the registered "
+                    f"{min(spec, default=other)!r} cannot be set when starting the registered "
                     f"function {function!r}: pass it to `register`"
                 )
             return await self.start_registered(function, *arguments, name=name)
         given, origin = build_definition(function, spec, "start", execution_timeout, filename)
-        return await self._start(replace(given, arguments=list(arguments)), origin, name)
+        return await self._start(
+            replace(given, arguments=list(arguments)), origin, name, fetch=fetch_packages
+        )
 
     async def start_registered(self, function: str, *arguments: Any, name: str = "") -> str:
         """Start a registered function. Unlike `start`, this never treats `function` as source code."""
@@ -204,7 +210,20 @@ class Functions:
             )
         return await self._start(replace(found[0], arguments=list(arguments)), found[1], name)
 
-    async def _start(self, given: FunctionDefinition, origin: Origin, name: str) -> str:
+    async def _with_header(
+        self, given: FunctionDefinition, origin: Origin
+    ) -> tuple[FunctionDefinition, Origin]:
+        if packages := await packages_with_header(
+            given.source, given.spec.get("packages") or (), self._access
+        ):
+            given = replace(given, spec={**given.spec, "packages": packages})
+            origin = replace(origin, code=given.code_version)
+        return given, origin
+
+    async def _start(
+        self, written: FunctionDefinition, origin: Origin, name: str, *, fetch: bool = False
+    ) -> str:
+        given, origin = await self._with_header(written, origin) if fetch else (written, origin)
         may_be_reused = bool(name)
         name = name or f"{given.name[: MAX_NAME_LENGTH - 9]}-{secrets.token_hex(4)}"
         _check_name(name)
@@ -231,7 +250,9 @@ class Functions:
                 if await self._with_function_records(write):
                     return name
             stored = await self._with_function_records(read)
-        if not stored.is_repeated_by(given, origin):
+        # The first start may have left out the header's packages, as older clients always do.
+        as_written = replace(origin, digest=blake2b(written.content(), digest_size=32).digest())
+        if not (stored.is_repeated_by(given, origin) or stored.is_repeated_by(written, as_written)):
             raise LocalError(
                 f"function {name!r} was already started with different code, arguments or settings: "
                 "use another name, or remove the existing function"
@@ -245,6 +266,7 @@ class Functions:
         name: str = "",
         execution_timeout: float | str | timedelta | None = None,
         filename: str = "",
+        fetch_packages: bool = True,
         **spec: Unpack[FunctionSpec],
     ) -> str:
         """Register a function so that guests with this capability can start it, and return its name.
@@ -256,9 +278,12 @@ class Functions:
             name: an identifier; by default, the function's own name.
             execution_timeout: as for `start`, counted from each start.
             filename: as for `start`.
+            fetch_packages: as for `start`.
             **spec: the inputs, rights and limits of each start: see `FunctionSpec`.
         """
         given, origin = build_definition(function, spec, "register", execution_timeout, filename)
+        if fetch_packages:
+            given, origin = await self._with_header(given, origin)
         name = name or given.name
         if not (str(name).isidentifier() and len(name) <= MAX_NAME_LENGTH):
             raise LocalError(

@@ -20,9 +20,8 @@ from wetware.sandbox.run import files_as_bytes
 from wetware.sandbox.source_text import reject_file_name
 from wetware.spawn.arguments import check_values
 from wetware.wasm.python.bundle import MAX_FILES, BundleError, check_name, is_bundle
-from wetware.wasm.python.declared import header_requirements
 from wetware.wasm.python.path_conflicts import check_paths_form_tree
-from wetware.work.programs import read_program
+from wetware.work.programs import read_program, warn_about_packages
 
 __all__ = [
     "MAX_KEY_BYTES",
@@ -161,11 +160,8 @@ def check_types(kind: type, **arguments: object) -> None:
             raise LocalError(f"invalid {name} {value!r:.60}: use a {kind.__name__}")
 
 
-async def source_of(program: object, stored: dict[str, Any], *, fetch: bool) -> tuple[str | bytes, str]:
-    """Return a queue's program as source code, or as the content and the suffix of a program file.
-
-    With `fetch`, the packages in the header of source code are added to those in `stored`.
-    """
+async def source_of(program: object, stored: Mapping[str, Any], *, fetch: bool) -> tuple[str | bytes, str]:
+    """Return a queue's program as source code, or as the content and the suffix of a program file."""
     if inspect.isfunction(program):
         source = source_with_call(
             program,
@@ -180,8 +176,6 @@ async def source_of(program: object, stored: dict[str, Any], *, fetch: bool) -> 
     if isinstance(program, str) and not _is_program_path(program):
         reject_file_name(program)
         _warn_about_source(source := program.removeprefix("\ufeff"))
-        if fetch and "///" in source and (declared := header_requirements(source)):
-            stored["packages"] = [*dict.fromkeys([*(stored.get("packages") or ()), *declared])]
         return source, ""
     if not isinstance(program, str | Path | bytes):
         raise LocalError("invalid program: pass a function, Python source, or a program's path or bytes")
@@ -194,7 +188,13 @@ async def source_of(program: object, stored: dict[str, Any], *, fetch: bool) -> 
         content = await asyncio.to_thread(_read_file, path)
         if path.suffix != ".py" or b"///" not in content:
             return content, path.suffix
-    content = await read_program(program, fetch=fetch)
+        try:
+            content = await read_program(program, fetch=fetch)
+        except BundleError as error:
+            warn_about_packages(path.name, error)
+            return content, path.suffix
+    else:
+        content = await read_program(program, fetch=fetch)
     return content, ".pyz" if is_bundle(content) else ".wasm"
 
 

@@ -82,6 +82,7 @@ from wetware.work.job_records import (
 )
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
 from wetware.work.pausable_queue import PausableQueue, is_paused
+from wetware.work.programs import packages_with_header
 from wetware.work.results import pack
 from wetware.work.stored_spec import stored_spec
 from wetware.work.trace_links import trace_submission
@@ -195,6 +196,9 @@ class Jobs(PausableQueue, JobOutputs):
             check_integer("group_concurrency", group_concurrency, 1)
         files = validate_files(stored.get("files") or {})
         source, suffix = await source_of(program, stored, fetch=fetch_packages)
+        header = source if fetch_packages and isinstance(source, str) else ""
+        if packages := await packages_with_header(header, stored.get("packages") or (), self._access):
+            stored["packages"] = packages
         use = QueueConfig(
             source,
             suffix,

@@ -1,15 +1,22 @@
-"""Reads the program of a queue or a service, with the packages that it declares. Only clients do this."""
+"""Reads the program of durable work, with the packages that it declares. Only clients do this."""
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from wetware.base.text import strip_bom
+from wetware.errors import BrokenError, LimitError, LocalError
 
-__all__ = ["read_program"]
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from wetware.work.access import Access
+
+__all__ = ["packages_with_header", "read_program", "warn_about_packages"]
 
 _log: Final = logging.getLogger("wetware.jobs")
 
@@ -22,6 +29,38 @@ async def read_program(program: str | Path | bytes, *, fetch: bool) -> bytes:
     if isinstance(program, bytes) or not fetch:
         return content
     return await asyncio.to_thread(_with_packages, Path(program)) or content
+
+
+async def packages_with_header(source: str, given: Sequence[str], access: Access) -> list[str] | None:
+    """Return `given` and the other packages in the header of source code, or None if it adds none."""
+    if "///" not in source:
+        return None
+    from wetware.sandbox.packages import program_with_packages
+    from wetware.wasm.python.data_package import package_name_of
+    from wetware.wasm.python.declared import header_requirements
+
+    present = {"wetware", *map(package_name_of, given)}  # two versions of one package would conflict
+    try:
+        added = [each for each in header_requirements(source) if package_name_of(each) not in present]
+        if not added:
+            return None
+        packages = [*given, *added]
+        refusal = await access.refusal_reason({"packages": packages})
+        if refusal and not await access.refusal_reason({"packages": [*given]}):
+            warn_about_packages("the program", refusal)
+            return None
+        # A node that cannot build the list would fail all the work, even if it imports none of them.
+        with contextlib.suppress(BrokenError):  # the nodes may still reach the index
+            await program_with_packages(packages)
+    except (LocalError, LimitError) as error:
+        warn_about_packages("the program", error)
+        return None
+    return packages
+
+
+def warn_about_packages(what: str, reason: object) -> None:
+    """Report unusable packages. This is not an error: working programs list packages for the host."""
+    _log.warning("%s gets none of the packages that it declares: %s", what, reason)
 
 
 def _with_packages(path: Path) -> bytes | None:

@@ -40,7 +40,7 @@ _COMMANDS: Final = {
 }
 _OTHER_KEYS: Final = {
     "queue": ("program", "schedule", "fetch_packages", *OPTIONS.keys() & JobSpec.__optional_keys__),
-    "function": ("program", *OPTIONS.keys() & FunctionSpec.__optional_keys__),
+    "function": ("program", "fetch_packages", *OPTIONS.keys() & FunctionSpec.__optional_keys__),
     "schedule": ("item",),
     "service": ("program", "fetch_packages", *OPTIONS.keys() & ServiceSpec.__optional_keys__),
 }

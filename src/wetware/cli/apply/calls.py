@@ -103,8 +103,7 @@ async def prepare_call(client: ClusterClient, declared: Declaration, folder: Pat
             arguments = {"replicas": given.pop("replicas")}
             arguments |= await build_service_spec(client, str(path), given)
         else:
-            if kind == "queue":
-                given["fetch_packages"] = not given.pop("no_fetch")
+            given["fetch_packages"] = not given.pop("no_fetch")
             named = inspect.signature(Jobs.use if kind == "queue" else Functions.register).parameters
             arguments = {name: given.pop(name) for name in named if name in given}
             arguments |= await source_spec(client, given)
@@ -115,7 +114,7 @@ async def prepare_call(client: ClusterClient, declared: Declaration, folder: Pat
     if kind == "function":
         arguments |= {"function": _read_source(path), "filename": declared.program}
     elif kind == "queue":
-        arguments["program"] = _read_source(path) if path.suffix == ".py" else path
+        arguments["program"] = _read_source(path) if _is_script(path) else path
     return Call(declared.part, arguments, uploads)
 
 
@@ -132,13 +131,17 @@ def _merged(name: str, from_options: object, given: object) -> object:
 
 async def _check_program(path: Path) -> None:
     """Find the faults that `run` and `use` leave to the node, which would be too late."""
-    if path.suffix == ".py":
+    if _is_script(path):
         try:
             ast.parse(_read_source(path))
         except (SyntaxError, ValueError, RecursionError) as error:  # guests may run a newer Python
             note(f"{path.name} may not run: {str(error).replace('<unknown>, ', '')}")
     elif not is_bundle(content := await program_bytes(path)) and kind_of(content) is ModuleKind.OTHER:
         raise LocalError(f"the program {path.name} is not WebAssembly: use a .wasm, .wat or .py file")
+
+
+def _is_script(path: Path) -> bool:
+    return path.suffix == ".py" and not path.is_dir()
 
 
 def _read_source(path: Path) -> str:

@@ -24,7 +24,7 @@ from wetware.cli.work.function_reruns import RerunFunctions, rerun_functions, re
 from wetware.cli.work.function_table import FunctionTable
 from wetware.cli.work.job import attempt_tables
 from wetware.cli.work.listing import list_work, with_node_names
-from wetware.cli.work.options import read_input, source_options, source_spec
+from wetware.cli.work.options import no_fetch_option, read_input, source_options, source_spec
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -134,11 +134,18 @@ def _read_source(file: str) -> str:
 @click.argument("arguments", nargs=-1)
 @click.option("--name", default="", help="The instance name. With it, repeating the command is harmless.")
 @_execution_timeout_option
+@no_fetch_option
 @source_options
 @client_options
 @json_option
 def start(
-    *, file: str, arguments: tuple[str, ...], name: str, execution_timeout: float | None, **given: Any
+    *,
+    file: str,
+    arguments: tuple[str, ...],
+    name: str,
+    execution_timeout: float | None,
+    no_fetch: bool,
+    **given: Any,
 ) -> Outcome:
     """Start the last function defined in FILE, or a registered function, and print the instance name.
 
@@ -155,6 +162,7 @@ def start(
             *map(_parse_json_or_text, arguments),
             name=name,
             execution_timeout=execution_timeout,
+            fetch_packages=not no_fetch,
             filename=file,
             **spec,
         )
@@ -170,10 +178,13 @@ def start(
 @click.option("--name", default="", help="The name to register; by default the function's own.")
 @click.option("--remove", is_flag=True, help="Unregister a function; give its name in place of FILE.")
 @_execution_timeout_option
+@no_fetch_option
 @source_options
 @client_options
 @json_option
-def register(*, file: str, name: str, remove: bool, execution_timeout: float | None, **given: Any) -> Outcome:
+def register(
+    *, file: str, name: str, remove: bool, execution_timeout: float | None, no_fetch: bool, **given: Any
+) -> Outcome:
     """Register the last function in FILE, and print its name.
 
     `ww function start NAME` and programs with the capability `functions` can then start it.
@@ -189,6 +200,7 @@ def register(*, file: str, name: str, remove: bool, execution_timeout: float | N
                 source,
                 name=name,
                 execution_timeout=execution_timeout,
+                fetch_packages=not no_fetch,
                 filename="" if file == "-" else file,
                 **await source_spec(client, given),
             )

@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from wetware.base.text import decode_text, parse_toml
 from wetware.errors import LocalError
-from wetware.wasm.python.bundle import BundleError
+from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError
 from wetware.wasm.python.poetry import requirements_of
 
 __all__ = [
@@ -116,6 +116,8 @@ def read_dependencies(path: Path) -> DeclaredDependencies:
                 for name in _UNSUPPORTED_FILES
                 if (path / name).is_file()
             )
+            if (main := path / MAIN_FILE_NAME).is_file() and b"/// script" in main.read_bytes():
+                ignored += (f"the header of {main.name} is not read: name packages in {_REQUIREMENTS_FILE}",)
     except OSError as error:
         raise BundleError(f"{error.filename or source} cannot be read: {error.strerror}") from None
     except (ValueError, TypeError, LocalError) as error:  # not text, not TOML, or malformed
