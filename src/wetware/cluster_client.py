@@ -15,7 +15,7 @@ Invariants:
    (test_pending_call_raises_outcome_unknown_error_when_its_node_is_lost). The client stops sending requests
    to a node that is shutting down, but receives its pending responses.
 3. Failover candidates are the members that the node has reported: at login, at each `nodes()`, and every
-   `REFRESH_INTERVAL_SECONDS`.
+   `REFRESH_INTERVAL_SECONDS`. A node reports only those that its policy accepts (`client/node_trust.py`).
 4. `at` connects directly to the other node. If that fails within `DIRECT_CONNECT_TIMEOUT_SECONDS`, it is
    dialled through the connected node from then on (test_client_connects_directly_and_falls_back_to_relaying).
 
@@ -35,11 +35,18 @@ from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
 from wetware.client.frozen_nodes import KEEP_ALIVE_SECONDS, disconnect_frozen_nodes
 from wetware.client.node_search import MAX_MEMBERS, NodeSearch
-from wetware.cluster.environment import DEFAULT_TIMEOUT, default_namespace, default_peers, default_timeout
+from wetware.client.node_trust import NodeTrust, lists_only_accepted_nodes, warn_if_members_are_unchecked
+from wetware.cluster.environment import (
+    DEFAULT_TIMEOUT,
+    default_namespace,
+    default_peers,
+    default_timeout,
+    default_trusted_nodes,
+)
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.addresses import Address, addresses_of
 from wetware.cluster.net.dial_pacer import DialPacer
-from wetware.errors import BrokenError, ClosedError, NodeLostError, WetwareError
+from wetware.errors import BrokenError, ClosedError, NodeLostError, RemoteError, WetwareError
 from wetware.schema.cluster_capnp import View_Handler_Server
 from wetware.work_methods import RemoteWorkMethods
 
@@ -101,12 +108,15 @@ class ClusterClient(RemoteWorkMethods):
         connection: Connection,
         *,
         timeout: float = DEFAULT_TIMEOUT,
+        trust: NodeTrust | None = None,
     ) -> None:
         self.session = session
         self.node = node
         self.address = address
         self.key = key
         self.connection = connection
+        self._trust = trust or NodeTrust()
+        self._trust.record_login(node, session)
         self._search: NodeSearch | None = None
         self._others: dict[PeerId, NodeLogin | None] = {}
         self._connect_locks: defaultdict[PeerId, asyncio.Lock] = defaultdict(asyncio.Lock)
@@ -117,17 +127,37 @@ class ClusterClient(RemoteWorkMethods):
         self._abandoned_connection: Connection | None = None  # to a node that is shutting down
 
     async def nodes(self, **query: Any) -> list[View_Record]:
-        """Return the cluster's nodes, ordered by peer id, or as selected by a `View.iter` query."""
+        """Return the cluster's nodes, ordered by peer id, or as selected by a `View.iter` query.
+
+        Members that the connected node's policy does not accept as nodes are omitted.
+        """
         return await self._retry_with_failover(lambda: self._nodes(query))
 
     async def _nodes(self, query: dict[str, Any]) -> list[View_Record]:
-        collected, address = _RecordCollector(), self.address
-        await self.session.view.iter(
+        collected, address, session, trust = _RecordCollector(), self.address, self.session, self._trust
+        listed = await session.view.iter(
             handler=collected, selector=query.get("selector"), constraints=query.get("constraints", ())
         )
+        records = collected.records
+        if not lists_only_accepted_nodes(session):
+            warn_if_members_are_unchecked(session, len(records), restricted=trust.is_restricted)
+            records = [record for record in records if trust.allows(record.peer)]
+        elif not query:
+            trust.record_accepted((record.peer for record in records), only=listed.restricts_nodes)
         if self._search is not None and not query:
-            self._search.update_members(collected.records, address)
-        return collected.records
+            self._search.update_members(records, address)
+        return records
+
+    async def unaccepted_members(self) -> list[View_Record]:
+        """Return the members that get no work, because the connected node's policy does not accept them."""
+
+        async def ask() -> list[View_Record]:
+            collected = _RecordCollector()
+            if lists_only_accepted_nodes(self.session):
+                await self.session.view.unaccepted().view.iter(handler=collected)
+            return collected.records
+
+        return await self._retry_with_failover(ask)
 
     async def reached(self) -> RemoteNode:
         """Return the connected node. After a lost connection, wait until another node is found.
@@ -166,7 +196,15 @@ class ClusterClient(RemoteWorkMethods):
         here = await self.reached()
         if str(peer) == here.peer:
             return here
-        return await self._connect_directly(PeerId.parse(str(peer))) or await here.dial(peer) or here
+        peer = PeerId.parse(str(peer))
+        if not self._trust.allows(peer):
+            self._others.pop(peer, None)  # it may have been accepted when this connection was made
+            if not lists_only_accepted_nodes(here.session):
+                raise RemoteError(
+                    f"{here.name} is too old to say whether it accepts {peer} as a node: "
+                    "upgrade it, or add that id to WW_TRUSTED_NODES or trusted_nodes"
+                )
+        return await self._connect_directly(peer) or await here.dial(peer) or here
 
     async def _connect_directly(self, peer: PeerId) -> RemoteNode | None:
         search = self._search
@@ -270,6 +308,10 @@ class ClusterClient(RemoteWorkMethods):
     async def _enable_failover(self, search: NodeSearch) -> AsyncIterator[None]:
         """Enable failover for the duration of the block."""
         self._search = search
+        if self._trust.is_restricted:  # without a list, an early loss would leave no node to fail over to
+            with contextlib.suppress(WetwareError, TimeoutError):
+                async with asyncio.timeout(FAILOVER_TIMEOUT_SECONDS):
+                    await self._nodes({})
         self._watching = asyncio.create_task(self._watch(), name="watch the node that is reached")
         cutting = asyncio.create_task(disconnect_frozen_nodes(self), name="cut off frozen nodes")
         try:
@@ -299,6 +341,7 @@ class ClusterClient(RemoteWorkMethods):
     async def _find(self, search: NodeSearch) -> None:
         found = await search.find(self._timeout, lost=self.node)
         self.session, self.node, self.address, self.connection = found
+        self._trust.record_login(found.node, found.session)
         if self._watching is not None:
             self._watching.cancel()  # it may still be watching a node that is shutting down
         self._watching = asyncio.create_task(self._watch(), name="watch the node that is reached")
@@ -342,6 +385,7 @@ async def connect(
     runtime: RuntimeDirectory | None = None,
     timeout: float | None = None,  # noqa: ASYNC109 - the error lists the attempts
     reconnect: bool = True,
+    trusted_nodes: PeerId | str | Iterable[PeerId | str] = (),
 ) -> AsyncIterator[ClusterClient]:
     """Connect to a node and log in.
 
@@ -356,6 +400,8 @@ async def connect(
         timeout: the connection timeout in seconds. The default is `WW_TIMEOUT`, or 15. A value above 15
             is also the timeout of each request.
         reconnect: fail over to another node if the connection is lost. If false, all later calls fail.
+        trusted_nodes: the peer ids of the nodes to trust. The client logs in to one of them, and then also
+            uses the nodes that it accepts. The default is `WW_TRUSTED_NODES`, or else the first node found.
 
     Raises:
         UnreachableError: no node was reached; the message lists the attempts.
@@ -363,10 +409,11 @@ async def connect(
     """
     found = addresses_of(peers) or (addresses_of(default_peers()) if runtime is None else ())
     ns, timeout = default_namespace() if ns is None else ns, default_timeout() if timeout is None else timeout
+    trust = NodeTrust(trusted_nodes or (default_trusted_nodes() if runtime is None else ()))
     async with Vat(options=_CONNECTION_OPTIONS) as vat:
-        search = NodeSearch(vat, found, ns, key, ring, runtime)
+        search = NodeSearch(vat, found, ns, key, ring, runtime, trust)
         session, node, address, connection = await search.find(timeout)
-        client = ClusterClient(session, node, address, search.key, connection, timeout=timeout)
+        client = ClusterClient(session, node, address, search.key, connection, timeout=timeout, trust=trust)
         if not reconnect:
             yield client
             return

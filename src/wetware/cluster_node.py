@@ -265,7 +265,7 @@ class Cluster:
             )
             relays = Relays(self.pubsub, self.key, cluster_peers)
             stack.push_async_callback(relays.close)
-            self._parts = _Components(membership, vat, peers, listener, relays)
+            self._parts = _Components(membership, vat, peers, listener, relays, cluster_peers)
             stack.callback(self._clear_components)
             remote_nodes = self.node.guests.remote_nodes
             remote_nodes.join(cluster_peers)
@@ -379,6 +379,17 @@ class Cluster:
         if policy.requires_more_isolation_than(self.policy):
             check_nodes_enforce_isolation(policy, self.members())
         self._sessions.use_policy(policy, self.peers.abort_connections)
+        for member in self.members():
+            if member.beat.peer != self.me:
+                self._update_relay(member.beat.peer)
+
+    def _update_relay(self, peer: PeerId) -> None:
+        """Exchange topics with a member only while it is accepted. It could otherwise publish to them."""
+        relays = self._running_components.relays
+        if self.policy.accepts_node(peer):
+            relays.on_peer_joined(peer)
+        else:
+            relays.on_peer_left(peer)
 
     def _clear_components(self) -> None:
         self._parts = None
@@ -452,8 +463,8 @@ class Cluster:
 
     @property
     def view(self) -> ViewServer:
-        """The routing table, as a capability."""
-        return ViewServer(self.membership.core.table.snapshot)
+        """The nodes that the policy accepts, as a capability."""
+        return ViewServer(self.membership.core.table.snapshot, self._running_components.cluster_peers)
 
     def members(self) -> list[Record]:
         """Return all nodes, including this one, ordered by peer id."""
@@ -513,7 +524,7 @@ class Cluster:
 
     def _on_membership_event(self, event: Event) -> None:
         if isinstance(event, Joined):
-            self._running_components.relays.on_peer_joined(event.peer)
+            self._update_relay(event.peer)
             self._warn_unless_node_enforces_isolation(event.peer)
         elif isinstance(event, Left):
             self._running_components.relays.on_peer_left(event.peer)
@@ -529,16 +540,23 @@ class Cluster:
 
 
 class _Components:
-    __slots__ = ("listener", "membership", "peers", "relays", "vat")
+    __slots__ = ("cluster_peers", "listener", "membership", "peers", "relays", "vat")
 
     def __init__(
-        self, membership: Membership, vat: Vat, peers: Peers, listener: Listener, relays: Relays
+        self,
+        membership: Membership,
+        vat: Vat,
+        peers: Peers,
+        listener: Listener,
+        relays: Relays,
+        cluster_peers: ClusterPeers,
     ) -> None:
         self.membership = membership
         self.vat = vat
         self.peers = peers
         self.listener = listener
         self.relays = relays
+        self.cluster_peers = cluster_peers
 
 
 def _constant_factory(server: Server) -> Callable[[PeerId], Server]:

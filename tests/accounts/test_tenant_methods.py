@@ -183,6 +183,7 @@ def probes(bob, ada):
     add("View.lookup", BLIND, bob.view.lookup)
     add("View.iter", BLIND, lambda: bob.view.iter(handler=RecordChecker()))
     add("View.snapshot", BLIND, bob.view.snapshot)
+    add("View.unaccepted", BLIND, bob.view.unaccepted)
     add("View.reverse", BLIND, bob.view.reverse)
 
     for name in (MARK, f"cluster/{MARK}", f"tenants/{ada.id}/{MARK}", f"../{ada.id}/{MARK}"):

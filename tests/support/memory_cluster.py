@@ -92,6 +92,9 @@ class Member:
     def peer_ids(self):
         return [member.me for member in self.cluster.members if member is not self]
 
+    def check_accepted(self, peer):
+        """Accept every member."""
+
     async def peering(self, peer):
         if peer in self.unreachable or peer not in self.peer_ids():
             raise UnreachableError(f"cannot reach {peer}: no address of it is known")

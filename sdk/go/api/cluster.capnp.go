@@ -565,6 +565,26 @@ func (c View) Snapshot(ctx context.Context, params func(View_snapshot_Params) er
 
 }
 
+func (c View) Unaccepted(ctx context.Context, params func(View_unaccepted_Params) error) (View_unaccepted_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0x8a1df0335afc249a,
+			MethodID:      4,
+			InterfaceName: "cluster.capnp:View",
+			MethodName:    "unaccepted",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 0}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(View_unaccepted_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return View_unaccepted_Results_Future{Future: ans.Future()}, release
+
+}
+
 func (c View) WaitStreaming() error {
 	return capnp.Client(c).WaitStreaming()
 }
@@ -645,6 +665,8 @@ type View_Server interface {
 	Reverse(context.Context, View_reverse) error
 
 	Snapshot(context.Context, View_snapshot) error
+
+	Unaccepted(context.Context, View_unaccepted) error
 }
 
 // View_NewServer creates a new Server from an implementation of View_Server.
@@ -663,7 +685,7 @@ func View_ServerToClient(s View_Server) View {
 // This can be used to create a more complicated Server.
 func View_Methods(methods []server.Method, s View_Server) []server.Method {
 	if cap(methods) == 0 {
-		methods = make([]server.Method, 0, 4)
+		methods = make([]server.Method, 0, 5)
 	}
 
 	methods = append(methods, server.Method{
@@ -714,6 +736,18 @@ func View_Methods(methods []server.Method, s View_Server) []server.Method {
 		},
 	})
 
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0x8a1df0335afc249a,
+			MethodID:      4,
+			InterfaceName: "cluster.capnp:View",
+			MethodName:    "unaccepted",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Unaccepted(ctx, View_unaccepted{call})
+		},
+	})
+
 	return methods
 }
 
@@ -747,7 +781,7 @@ func (c View_iter) Args() View_iter_Params {
 
 // AllocResults allocates the results struct.
 func (c View_iter) AllocResults() (View_iter_Results, error) {
-	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 0})
 	return View_iter_Results(r), err
 }
 
@@ -783,6 +817,23 @@ func (c View_snapshot) Args() View_snapshot_Params {
 func (c View_snapshot) AllocResults() (View_snapshot_Results, error) {
 	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
 	return View_snapshot_Results(r), err
+}
+
+// View_unaccepted holds the state for a server call to View.unaccepted.
+// See server.Call for documentation.
+type View_unaccepted struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c View_unaccepted) Args() View_unaccepted_Params {
+	return View_unaccepted_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c View_unaccepted) AllocResults() (View_unaccepted_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return View_unaccepted_Results(r), err
 }
 
 // View_List is a list of View.
@@ -2136,12 +2187,12 @@ type View_iter_Results capnp.Struct
 const View_iter_Results_TypeID = 0xe54acc44b61fd7ef
 
 func NewView_iter_Results(s *capnp.Segment) (View_iter_Results, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 0})
 	return View_iter_Results(st), err
 }
 
 func NewRootView_iter_Results(s *capnp.Segment) (View_iter_Results, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 0})
 	return View_iter_Results(st), err
 }
 
@@ -2177,13 +2228,20 @@ func (s View_iter_Results) Message() *capnp.Message {
 func (s View_iter_Results) Segment() *capnp.Segment {
 	return capnp.Struct(s).Segment()
 }
+func (s View_iter_Results) RestrictsNodes() bool {
+	return capnp.Struct(s).Bit(0)
+}
+
+func (s View_iter_Results) SetRestrictsNodes(v bool) {
+	capnp.Struct(s).SetBit(0, v)
+}
 
 // View_iter_Results_List is a list of View_iter_Results.
 type View_iter_Results_List = capnp.StructList[View_iter_Results]
 
 // NewView_iter_Results creates a new list of View_iter_Results.
 func NewView_iter_Results_List(s *capnp.Segment, sz int32) (View_iter_Results_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 0}, sz)
 	return capnp.StructList[View_iter_Results](l), err
 }
 
@@ -2492,6 +2550,156 @@ func (f View_snapshot_Results_Future) Struct() (View_snapshot_Results, error) {
 	return View_snapshot_Results(p.Struct()), err
 }
 func (p View_snapshot_Results_Future) View() View {
+	return View(p.Future.Field(0, nil).Client())
+}
+
+type View_unaccepted_Params capnp.Struct
+
+// View_unaccepted_Params_TypeID is the unique identifier for the type View_unaccepted_Params.
+const View_unaccepted_Params_TypeID = 0xb72823774761cd1b
+
+func NewView_unaccepted_Params(s *capnp.Segment) (View_unaccepted_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return View_unaccepted_Params(st), err
+}
+
+func NewRootView_unaccepted_Params(s *capnp.Segment) (View_unaccepted_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return View_unaccepted_Params(st), err
+}
+
+func ReadRootView_unaccepted_Params(msg *capnp.Message) (View_unaccepted_Params, error) {
+	root, err := msg.Root()
+	return View_unaccepted_Params(root.Struct()), err
+}
+
+func (s View_unaccepted_Params) String() string {
+	str, _ := text.Marshal(0xb72823774761cd1b, capnp.Struct(s))
+	return str
+}
+
+func (s View_unaccepted_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (View_unaccepted_Params) DecodeFromPtr(p capnp.Ptr) View_unaccepted_Params {
+	return View_unaccepted_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s View_unaccepted_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s View_unaccepted_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s View_unaccepted_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s View_unaccepted_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+
+// View_unaccepted_Params_List is a list of View_unaccepted_Params.
+type View_unaccepted_Params_List = capnp.StructList[View_unaccepted_Params]
+
+// NewView_unaccepted_Params creates a new list of View_unaccepted_Params.
+func NewView_unaccepted_Params_List(s *capnp.Segment, sz int32) (View_unaccepted_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	return capnp.StructList[View_unaccepted_Params](l), err
+}
+
+// View_unaccepted_Params_Future is a wrapper for a View_unaccepted_Params promised by a client call.
+type View_unaccepted_Params_Future struct{ *capnp.Future }
+
+func (f View_unaccepted_Params_Future) Struct() (View_unaccepted_Params, error) {
+	p, err := f.Future.Ptr()
+	return View_unaccepted_Params(p.Struct()), err
+}
+
+type View_unaccepted_Results capnp.Struct
+
+// View_unaccepted_Results_TypeID is the unique identifier for the type View_unaccepted_Results.
+const View_unaccepted_Results_TypeID = 0xccedc640b679a858
+
+func NewView_unaccepted_Results(s *capnp.Segment) (View_unaccepted_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return View_unaccepted_Results(st), err
+}
+
+func NewRootView_unaccepted_Results(s *capnp.Segment) (View_unaccepted_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return View_unaccepted_Results(st), err
+}
+
+func ReadRootView_unaccepted_Results(msg *capnp.Message) (View_unaccepted_Results, error) {
+	root, err := msg.Root()
+	return View_unaccepted_Results(root.Struct()), err
+}
+
+func (s View_unaccepted_Results) String() string {
+	str, _ := text.Marshal(0xccedc640b679a858, capnp.Struct(s))
+	return str
+}
+
+func (s View_unaccepted_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (View_unaccepted_Results) DecodeFromPtr(p capnp.Ptr) View_unaccepted_Results {
+	return View_unaccepted_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s View_unaccepted_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s View_unaccepted_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s View_unaccepted_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s View_unaccepted_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s View_unaccepted_Results) View() View {
+	p, _ := capnp.Struct(s).Ptr(0)
+	return View(p.Interface().Client())
+}
+
+func (s View_unaccepted_Results) HasView() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s View_unaccepted_Results) SetView(v View) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(0, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(0, in.ToPtr())
+}
+
+// View_unaccepted_Results_List is a list of View_unaccepted_Results.
+type View_unaccepted_Results_List = capnp.StructList[View_unaccepted_Results]
+
+// NewView_unaccepted_Results creates a new list of View_unaccepted_Results.
+func NewView_unaccepted_Results_List(s *capnp.Segment, sz int32) (View_unaccepted_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	return capnp.StructList[View_unaccepted_Results](l), err
+}
+
+// View_unaccepted_Results_Future is a wrapper for a View_unaccepted_Results promised by a client call.
+type View_unaccepted_Results_Future struct{ *capnp.Future }
+
+func (f View_unaccepted_Results_Future) Struct() (View_unaccepted_Results, error) {
+	p, err := f.Future.Ptr()
+	return View_unaccepted_Results(p.Struct()), err
+}
+func (p View_unaccepted_Results_Future) View() View {
 	return View(p.Future.Field(0, nil).Client())
 }
 

@@ -803,6 +803,14 @@ func (s Session_local) SetMaxDeadline(v float64) {
 	capnp.Struct(s).SetUint64(24, math.Float64bits(v))
 }
 
+func (s Session_local) RestrictsNodes() bool {
+	return capnp.Struct(s).Bit(81)
+}
+
+func (s Session_local) SetRestrictsNodes(v bool) {
+	capnp.Struct(s).SetBit(81, v)
+}
+
 func (s Session) View() View {
 	p, _ := capnp.Struct(s).Ptr(2)
 	return View(p.Interface().Client())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -13,9 +14,10 @@ from wetware.cli.app import json_option
 from wetware.cli.connection_options import client_options, cluster_connection, where_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import AbbreviatedCell, Block, Table
+from wetware.errors import RemoteError, WetwareError
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
     from pathlib import Path
 
 
@@ -29,6 +31,7 @@ class Nodes:
     rows: Sequence[NodeRow]
     short: Mapping[str, str]
     output_stream: Literal["stdout", "stderr"] = "stdout"
+    unaccepted: Collection[str] = ()
 
     @property
     def exit_code(self) -> int:
@@ -52,7 +55,7 @@ class Nodes:
 
     def to_json(self) -> dict[str, object]:
         """Return the list of nodes as JSON."""
-        return {"nodes": [row.to_json() for row in self.rows]}
+        return {"nodes": [row.to_json() | {"accepted": row.peer not in self.unaccepted} for row in self.rows]}
 
 
 @click.command(short_help="List the nodes of the cluster.", epilog="Example: ww ls --where gpu=yes")
@@ -66,16 +69,21 @@ def ls(
 
     The version "older" means that the node is too old to report its version.
     """
+    from wetware.cli.render import note
+
     wanted = [parse_condition(text) for text in where]
-    rows = asyncio.run(_fetch_nodes(peers=peers, ns=ns, cluster_key=cluster_key, timeout=timeout))
-    _warn_if_stores_differ(rows)
-    return Nodes([row for row in rows if matches_conditions(row, wanted)], short_names(rows))
+    accepted, others = asyncio.run(_fetch_nodes(peers=peers, ns=ns, cluster_key=cluster_key, timeout=timeout))
+    _warn_if_stores_differ(accepted)
+    rows = sorted(accepted + others, key=lambda row: row.peer)
+    for row in others:
+        note(f"{row.peer} gets no work, and other commands ignore it: the policy does not grant it 'peering'")
+    shown = [row for row in rows if matches_conditions(row, wanted)]
+    return Nodes(shown, short_names(rows), unaccepted={row.peer for row in others})
 
 
 def _warn_if_stores_differ(rows: Sequence[NodeRow]) -> None:
     """Print a warning if nodes of this cluster have different key-value stores."""
     from wetware.cli.render import note
-    from wetware.errors import WetwareError
     from wetware.kv.core.group import ReplicaState, TwoStoresError, choose_route
 
     copies = {row.peer: copy for row in rows if (copy := ReplicaState.from_meta(row.own)) is not None}
@@ -87,6 +95,10 @@ def _warn_if_stores_differ(rows: Sequence[NodeRow]) -> None:
         pass  # a cluster without a store is normal
 
 
-async def _fetch_nodes(**options: Any) -> list[NodeRow]:
+async def _fetch_nodes(**options: Any) -> tuple[list[NodeRow], list[NodeRow]]:
+    """Return the members that the policy accepts as nodes, and the others."""
     async with cluster_connection(reconnect=True, **options) as client:
-        return [NodeRow.of(record) for record in await client.nodes()]
+        accepted, others = await client.nodes(), []
+        with contextlib.suppress(RemoteError):  # a leash on the view may allow only `iter`
+            others = await client.unaccepted_members()
+        return [*map(NodeRow.of, accepted)], [*map(NodeRow.of, others)]

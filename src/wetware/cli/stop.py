@@ -180,7 +180,7 @@ def _list_cluster_nodes(ns: str) -> list[NodeRow]:
     async def query() -> list[NodeRow]:
         options: dict[str, Any] = {"peers": (), "ns": ns, "cluster_key": None, "timeout": 5.0}
         async with fleet(**options) as cluster:
-            return cluster.rows
+            return [*cluster.rows, *map(NodeRow.of, await cluster.client.unaccepted_members())]
 
     try:
         return asyncio.run(query())

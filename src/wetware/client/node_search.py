@@ -10,6 +10,7 @@ Invariants:
 3. At most `MAX_MEMBERS` members are remembered. They are sampled at random, so that the clients of a lost
    node do not all fail over to the same one.
 4. A node without the built-in features is chosen only if no candidate that has them responds in time.
+5. The client logs in only to nodes that its `NodeTrust` allows.
 """
 
 from __future__ import annotations
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from wetware.capnp.rpc.vat import Connection, Vat
+    from wetware.client.node_trust import NodeTrust
     from wetware.cluster.keys.identity import NodeKey
     from wetware.schema.cluster_capnp import View_Record
     from wetware.schema.core_capnp import Session
@@ -71,6 +73,7 @@ class NodeSearch:
         key: the account; by default this user's.
         ring: the cluster key; by default this user's cluster key and the key in the run-time directory.
         runtime: the run-time directory, if it is not this user's usual one.
+        trust: the nodes that may be chosen.
 
     Attributes:
         key: the account.
@@ -84,9 +87,11 @@ class NodeSearch:
         key: NodeKey | None,
         ring: KeyRing | None,
         runtime: RuntimeDirectory | None,
+        trust: NodeTrust,
     ) -> None:
         self.key = account_key() if key is None else key
         self._vat = vat
+        self._trust = trust
         self._peers = peers
         self._ns = ns
         self._tls = Tls(self.key)
@@ -153,6 +158,11 @@ class NodeSearch:
         backoff = ExponentialBackoff(0.05, 1.0)
         while True:
             tries = self._candidate_addresses(lost)
+            if not tries and self._trust.is_restricted and self._directory.entries(self._ns):
+                raise UnreachableError(
+                    f"no node of the namespace {self._ns!r} on this machine is pinned (WW_TRUSTED_NODES) or "
+                    "accepted by a trusted node: start a trusted node, or specify one with --peer"
+                )
             if not tries:
                 raise UnreachableError(
                     f"no node of the namespace {self._ns!r} is running on this machine (searched "
@@ -209,7 +219,11 @@ class NodeSearch:
                 (address, None, ring) for address in self._peers for ring in self._key_rings(address, own)
             ]
         else:
-            tries = [(entry.address, entry.peer, own) for entry in self._directory.entries(self._ns)]
+            tries = [
+                (entry.address, entry.peer, own)
+                for entry in self._directory.entries(self._ns)
+                if self._trust.allows(entry.peer)
+            ]
         known = {address for address, _, _ in tries}
         return tries + [
             (address, peer, ring)
@@ -241,6 +255,7 @@ class NodeSearch:
             connection = self._vat.connect_transport(secured.transport)
             self._handoffs.attach(connection, secured.peer.peer.binary, peer_accepts=True)
             try:
+                self._check_pins(address, secured.peer.peer)
                 session = await log_in(connection, self.key)
             except BaseException:
                 connection.kill()
@@ -249,6 +264,13 @@ class NodeSearch:
             self._attempt_errors[str(address)] = str(error)
             raise
         return NodeLogin(session, secured.peer.peer, address, connection)
+
+    def _check_pins(self, address: Address, peer: PeerId) -> None:
+        if self._trust.pinned and not self._trust.allows(peer):
+            raise WrongPeerError(
+                f"the node at {address} is {peer}, which is not trusted: "
+                "use another address, or add this id to WW_TRUSTED_NODES or trusted_nodes"
+            )
 
 
 def member_addresses(meta: Sequence[str], *, local: bool) -> list[Address]:

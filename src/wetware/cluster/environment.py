@@ -11,7 +11,14 @@ from typing import Final
 from wetware.base.units import parse_duration
 from wetware.errors import LocalError
 
-__all__ = ["DEFAULT_NAMESPACE", "DEFAULT_TIMEOUT", "default_namespace", "default_peers", "default_timeout"]
+__all__ = [
+    "DEFAULT_NAMESPACE",
+    "DEFAULT_TIMEOUT",
+    "default_namespace",
+    "default_peers",
+    "default_timeout",
+    "default_trusted_nodes",
+]
 
 DEFAULT_NAMESPACE: Final = "ww"
 DEFAULT_TIMEOUT: Final = 15.0
@@ -25,6 +32,11 @@ def default_namespace() -> str:
 def default_peers() -> list[str]:
     """Return the node addresses from `WW_PEERS`, which is a space-separated list."""
     return os.environ.get("WW_PEERS", "").split()
+
+
+def default_trusted_nodes() -> list[str]:
+    """Return the peer ids from `WW_TRUSTED_NODES`, which is a space-separated list."""
+    return os.environ.get("WW_TRUSTED_NODES", "").split()
 
 
 def default_timeout() -> float:

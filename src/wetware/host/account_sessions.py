@@ -92,6 +92,7 @@ class AccountSessions:
         builder.local.max_output = min(grant.limits.output or 0, (1 << 64) - 1)
         builder.local.max_deadline = grant.limits.deadline or 0.0
         builder.local.core_only = guests.core_only
+        builder.local.restricts_nodes = self._policy.restricts_nodes
         if not for_program:
             builder.dial_key = guests.remote_nodes.dial_key(account)
         self._active.pop(account, None)

@@ -44,8 +44,21 @@ class ClusterPeers:
         self._policy = policy
 
     def is_accepted(self, peer: PeerId) -> bool:
-        """Return whether the policy lets `peer` act as a node. Any holder of the cluster key can join."""
-        return PEERING_GRANT in (self._policy.grant_of(peer) or ())
+        """Return whether work and requests may go to `peer`. Any holder of the cluster key can join."""
+        return peer == self.me or self._policy.accepts_node(peer)
+
+    def check_accepted(self, peer: PeerId) -> None:
+        """Raise `RemoteError` unless work and requests may go to `peer`."""
+        if not self.is_accepted(peer):
+            raise RemoteError(
+                f"{peer} is not accepted as a node, because the policy of {self.me} does not grant it "
+                f"{PEERING_GRANT!r}: choose another node, or ask the operator to add this one"
+            )
+
+    @property
+    def restricts_nodes(self) -> bool:
+        """See `Policy.restricts_nodes`."""
+        return self._policy.restricts_nodes
 
     @property
     def liveness(self) -> Liveness:
@@ -53,8 +66,8 @@ class ClusterPeers:
         return self._peers.liveness
 
     def peer_ids(self) -> list[PeerId]:
-        """Return the ids of the other nodes."""
-        return [peer for peer in self._members() if peer != self.me]
+        """Return the ids of the other nodes that the policy accepts."""
+        return [peer for peer in self._members() if peer != self.me and self.is_accepted(peer)]
 
     async def peering(self, peer: PeerId) -> Peering:
         """Return the node-to-node `Peering` capability that the node `peer` grants to this node.

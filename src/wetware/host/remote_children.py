@@ -158,8 +158,6 @@ async def _executors_at(
 
     Every refusal is `disconnected`, so that callers fail over.
     """
-    if not view.remote_nodes.cluster.is_accepted(peer):
-        raise DisconnectedError(f"cannot spawn on {peer}: this node's policy does not grant it 'peering'")
     try:
         session = await view.remote_nodes.session_at(peer, view.account)
         if not session.exec:

@@ -114,9 +114,10 @@ class RemoteNodes:
 
         Raises:
             BrokenError: the node cannot be reached; the message says what was tried.
-            RemoteError: the node denies the account, or does not accept introductions from this node.
+            RemoteError: the node denies the account, or one of the two nodes does not accept the other.
         """
         cluster = self.cluster
+        cluster.check_accepted(peer)
         # Before the first await, so that a revocation while connecting also reaches this session.
         membrane = None if account is None else self._dialled.membrane(account, peer)
         peering = await cluster.peering(peer)

@@ -131,7 +131,8 @@ class KeptExtension(Extension):
 
         if (peers := self._cluster.peers()) is None:
             raise BrokenError("this node has left its cluster")
-        peering = await peers.peering(PeerId.parse(node))
+        peers.check_accepted(peer := PeerId.parse(node))
+        peering = await peers.peering(peer)
         sandboxes = peering.sandboxes(account=PeerId.parse(address.account).binary).sandboxes
         # Awaited, so that a request is sent only to a node that has just answered.
         return (await sandboxes.open(id=address.id)).sandbox

@@ -101,19 +101,12 @@ class KvExtension(Extension):
                 cluster.start,
                 cluster.namespace,
                 cluster.announce,
-                self._has_peering_grant,
+                cluster.policy.accepts_node,
             )
             yield
         finally:
             await self.store.leave()  # while the connections are still open: a leader hands over
             self.store.own.is_stopped = self._is_node_stopping  # a node can go on alone with its replica
-
-    def _has_peering_grant(self, peer: PeerId) -> bool:
-        """Return whether the policy grants `peering` to a peer, and so treats it as a node of the cluster."""
-        from wetware.host.cluster_peers import PEERING_GRANT
-
-        grant = self._cluster.policy.grant_of(peer)
-        return grant is not None and PEERING_GRANT in grant
 
     def metadata(self) -> Sequence[str]:
         from wetware.kv.core.group import REPLICA_META_KEY, VOTER_META_ENTRY

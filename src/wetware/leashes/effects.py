@@ -59,7 +59,7 @@ EFFECTS: Final = {
     "channel:Delivery": "accept reject",
     "channel:Receiving": "next>settle settle",
     "cluster:Signer": "sign",
-    "cluster:View": "lookup iter>lookup reverse* snapshot*",
+    "cluster:View": "lookup iter>lookup reverse* snapshot* unaccepted*",
     "cluster:View_Handler": "recv",
     "core:Executor inheritance:Inheritable,Inheritance": (
         "spawn=exec=execCached ps ended find bytecodeCache prepare introduce rest saved "

@@ -31,13 +31,18 @@ struct Heartbeat {
 
 interface View {
   # One node's routing table. Each call sees a consistent state.
+  #
+  # From revision 5 on, it lists only the node itself and the members to which its policy grants `peering`.
 
   lookup @0 (selector :Selector, constraints :List(Constraint)) -> (result :MaybeRecord);
-  iter @1 (handler :Handler, selector :Selector, constraints :List(Constraint)) -> ();
+  iter @1 (handler :Handler, selector :Selector, constraints :List(Constraint)) -> (restrictsNodes :Bool);
+  # The result is the current value of `Session.local.restrictsNodes`.
   reverse @2 () -> (view :View);
   # Return a view in descending order.
   snapshot @3 () -> (view :View);
   # Return an immutable view of the table's current state.
+  unaccepted @4 () -> (view :View);
+  # Return a view of the members that the policy does not accept as nodes. Never send work to them.
 
   interface Handler {
     recv @0 (record :Record) -> stream;

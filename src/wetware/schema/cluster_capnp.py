@@ -217,6 +217,16 @@ class View_IterParams_Builder(View_IterParams, _rt.StructBuilder):
     init_selector: _rt.InitStruct[View_Selector_Builder] = _rt.init("selector")
     init_constraints: _rt.InitList[View_Constraint_Builder] = _rt.init("constraints")
 
+class View_IterResults(_rt.StructReader, size=(1, 0), id=0xe54acc44b61fd7ef):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "View_IterResults_Builder"
+    restricts_nodes: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[View_IterResults_Fields]) -> View_IterResults_Builder:
+        return _rt.new_message(View_IterResults_Builder, fields)
+class View_IterResults_Builder(View_IterResults, _rt.StructBuilder): __slots__ = ()
+class View_IterResults_Promise(_rt.PendingCall[View_IterResults]): __slots__ = ()
+
 class View_ReverseResults(_rt.StructReader, size=(0, 1), id=0xcc7efefbb528cd6c):
     __slots__ = ()
     Builder: _rt.TypeAlias = "View_ReverseResults_Builder"
@@ -243,8 +253,24 @@ class View_SnapshotResults_Pipeline(_rt.Pipeline):
     view: _rt.Pipelined[View] = _rt.pipelined(0)
 class View_SnapshotResults_Promise(View_SnapshotResults_Pipeline, _rt.PendingCall[View_SnapshotResults]): __slots__ = ()
 
+class View_UnacceptedResults(_rt.StructReader, size=(0, 1), id=0xccedc640b679a858):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "View_UnacceptedResults_Builder"
+    view: _rt.Interface[View, View_Server] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[View_UnacceptedResults_Fields]) -> View_UnacceptedResults_Builder:
+        return _rt.new_message(View_UnacceptedResults_Builder, fields)
+class View_UnacceptedResults_Builder(View_UnacceptedResults, _rt.StructBuilder): __slots__ = ()
+class View_UnacceptedResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    view: _rt.Pipelined[View] = _rt.pipelined(0)
+class View_UnacceptedResults_Promise(View_UnacceptedResults_Pipeline, _rt.PendingCall[View_UnacceptedResults]): __slots__ = ()
+
 class View(_rt.Client, id=0x8a1df0335afc249a):
-    """One node's routing table. Each call sees a consistent state."""
+    """One node's routing table. Each call sees a consistent state.
+
+    From revision 5 on, it lists only the node itself and the members to which its policy grants `peering`.
+    """
     __slots__ = ()
     Handler: _rt.TypeAlias = "View_Handler"
     Selector: _rt.TypeAlias = "View_Selector"
@@ -255,16 +281,20 @@ class View(_rt.Client, id=0x8a1df0335afc249a):
     LookupParams: _rt.TypeAlias = "View_LookupParams"
     LookupResults: _rt.TypeAlias = "View_LookupResults"
     IterParams: _rt.TypeAlias = "View_IterParams"
-    IterResults: _rt.TypeAlias = "_rt.Empty"
+    IterResults: _rt.TypeAlias = "View_IterResults"
     ReverseParams: _rt.TypeAlias = "_rt.Empty"
     ReverseResults: _rt.TypeAlias = "View_ReverseResults"
     SnapshotParams: _rt.TypeAlias = "_rt.Empty"
     SnapshotResults: _rt.TypeAlias = "View_SnapshotResults"
+    UnacceptedParams: _rt.TypeAlias = "_rt.Empty"
+    UnacceptedResults: _rt.TypeAlias = "View_UnacceptedResults"
     Server: _rt.TypeAlias = "View_Server"
     @_rt.method(0)
     def lookup(self, **params: _rt.Unpack[View_LookupParams_Fields]) -> View_LookupResults_Promise: ...
     @_rt.method(1)
-    def iter(self, **params: _rt.Unpack[View_IterParams_Fields]) -> _rt.Empty_Promise: ...
+    def iter(self, **params: _rt.Unpack[View_IterParams_Fields]) -> View_IterResults_Promise:
+        """The result is the current value of `Session.local.restrictsNodes`."""
+        ...
     @_rt.method(2)
     def reverse(self) -> View_ReverseResults_Promise:
         """Return a view in descending order."""
@@ -272,6 +302,10 @@ class View(_rt.Client, id=0x8a1df0335afc249a):
     @_rt.method(3)
     def snapshot(self) -> View_SnapshotResults_Promise:
         """Return an immutable view of the table's current state."""
+        ...
+    @_rt.method(4)
+    def unaccepted(self) -> View_UnacceptedResults_Promise:
+        """Return a view of the members that the policy does not accept as nodes. Never send work to them."""
         ...
 class View_Server(_rt.Server, client=View):
     __slots__ = ()
@@ -284,7 +318,7 @@ class View_Server(_rt.Server, client=View):
     async def iter(
         self, *, handler: View_Handler, selector: View_Selector, constraints: _rt.ListReader[View_Constraint],
         context: _rt.CallContext,
-    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    ) -> _rt.Returns[View_IterResults, View_IterResults_Fields]: ...
     @_rt.abstractmethod
     async def reverse(
         self, *, context: _rt.CallContext,
@@ -293,6 +327,10 @@ class View_Server(_rt.Server, client=View):
     async def snapshot(
         self, *, context: _rt.CallContext,
     ) -> _rt.Returns[View_SnapshotResults, View_SnapshotResults_Fields]: ...
+    @_rt.abstractmethod
+    async def unaccepted(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[View_UnacceptedResults, View_UnacceptedResults_Fields]: ...
 
 class Challenge(_rt.StructReader, size=(0, 5), id=0xde8dab6bc3e08ed4):
     """The data that an account signs to log in. It is bound to the secure channel and to both endpoints."""
@@ -475,10 +513,16 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "selector": "View_Selector | View_Selector_Fields | None",
         "constraints": "_rt.Iterable[View_Constraint | View_Constraint_Fields] | None",
     }, total=False)
+    View_IterResults_Fields = _rt.TypedDict("View_IterResults_Fields", {
+        "restricts_nodes": "bool",
+    }, total=False)
     View_ReverseResults_Fields = _rt.TypedDict("View_ReverseResults_Fields", {
         "view": "View | View_Server | None",
     }, total=False)
     View_SnapshotResults_Fields = _rt.TypedDict("View_SnapshotResults_Fields", {
+        "view": "View | View_Server | None",
+    }, total=False)
+    View_UnacceptedResults_Fields = _rt.TypedDict("View_UnacceptedResults_Fields", {
         "view": "View | View_Server | None",
     }, total=False)
     Challenge_Fields = _rt.TypedDict("Challenge_Fields", {

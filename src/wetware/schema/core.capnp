@@ -30,12 +30,14 @@ struct Session {
     revision @7 :UInt16;
     # The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
     # `wetware.guest.granted` in Python programs; 2 adds subprocesses; 3 adds children on other nodes;
-    # 4 adds `Limits.named`.
+    # 4 adds `Limits.named`; 5 lists and dials only the members that the policy accepts as nodes.
     coreOnly @9 :Bool;
     # True if the node runs without the built-in features, such as the key-value store and jobs.
     maxOutput @10 :UInt64;
     maxDeadline @11 :Float64;
     # The policy's limits for each process of the logged-in account. 0 for none, and from older nodes.
+    restrictsNodes @13 :Bool;
+    # True if the policy accepts only the nodes that it lists. A client then fails over only to those.
   }
 
   view @3 :Cluster.View;

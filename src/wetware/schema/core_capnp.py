@@ -129,11 +129,12 @@ class Session_Local(_rt.StructReader, size=(4, 8), id=0xbce33359b4dd6c02):
     host: _rt.Text = _rt.at(1, doc="""The host name, as reported by the operating system.""")
     revision: _rt.UInt16 = _rt.at(4, doc="""The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
     `wetware.guest.granted` in Python programs; 2 adds subprocesses; 3 adds children on other nodes;
-    4 adds `Limits.named`.
+    4 adds `Limits.named`; 5 lists and dials only the members that the policy accepts as nodes.
     """)
     core_only: _rt.Bool = _rt.at(80, doc="""True if the node runs without the built-in features, such as the key-value store and jobs.""")
     max_output: _rt.UInt64 = _rt.at(2)
     max_deadline: _rt.Float64 = _rt.at(3, doc="""The policy's limits for each process of the logged-in account. 0 for none, and from older nodes.""")
+    restricts_nodes: _rt.Bool = _rt.at(81, doc="""True if the policy accepts only the nodes that it lists. A client then fails over only to those.""")
 class Session_Local_Builder(Session_Local, _rt.StructBuilder): __slots__ = ()
 
 class Session(_rt.StructReader, size=(4, 8), id=0xc65521f186b6e059):
@@ -1094,7 +1095,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Session_Local_Fields = _rt.TypedDict("Session_Local_Fields", {
         "peer": "str", "server": "int", "host": "str", "revision": "int", "core_only": "bool",
-        "max_output": "int", "max_deadline": "float",
+        "max_output": "int", "max_deadline": "float", "restricts_nodes": "bool",
     }, total=False)
     Session_Fields = _rt.TypedDict("Session_Fields", {
         "local": "Session_Local_Fields", "view": "cluster_capnp.View | cluster_capnp.View_Server | None",

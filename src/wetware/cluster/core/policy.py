@@ -207,6 +207,15 @@ class Policy:
             return None
         return self.accounts.get(account, self.default if self.rule == "allow" else None)
 
+    def accepts_node(self, peer: PeerId) -> bool:
+        """Return whether a member may act as a node. Any holder of the cluster key can become a member."""
+        return "peering" in (self.grant_of(peer) or ())
+
+    @property
+    def restricts_nodes(self) -> bool:
+        """Whether a member must be listed in order to act as a node."""
+        return self.rule != "allow" or "peering" not in self.default
+
     def requires_more_isolation_than(self, other: Policy) -> bool:
         """Return whether any account, listed or not, must have more isolation than under `other`."""
         pairs = [(self.grant_of(each), other.grant_of(each)) for each in {*self.accounts, *other.accounts}]

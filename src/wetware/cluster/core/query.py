@@ -24,12 +24,13 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from dataclasses import dataclass
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from wetware.cluster.core.routing_table import IndexKind, Record, Snapshot
 
@@ -124,9 +125,14 @@ Constraint = Limit | UpToKey
 
 
 def query(
-    snapshot: Snapshot, selector: Selector, constraints: Sequence[Constraint] = (), *, reverse: bool = False
+    snapshot: Snapshot,
+    selector: Selector,
+    constraints: Sequence[Constraint] = (),
+    *,
+    reverse: bool = False,
+    visible: Callable[[Record], bool] | None = None,
 ) -> Iterator[Record]:
-    """Return an iterator over the records that a query selects, in order.
+    """Return an iterator over the records that a query selects, in order, and only among the `visible` ones.
 
     Raises:
         LocalError: a limit is not positive, or an `UpToKey` constraint uses a different index than the
@@ -147,14 +153,20 @@ def query(
             )
         else:
             ends.append(constraint.index)
-    return _iter_matching_records(snapshot, kind, selector, ends, limit, reverse=reverse)
+    found = filter(visible, _iter_matching_records(snapshot, kind, selector, ends, reverse=reverse))
+    return found if limit is None else islice(found, min(limit, len(snapshot.records)))
 
 
 def first(
-    snapshot: Snapshot, selector: Selector, constraints: Sequence[Constraint] = (), *, reverse: bool = False
+    snapshot: Snapshot,
+    selector: Selector,
+    constraints: Sequence[Constraint] = (),
+    *,
+    reverse: bool = False,
+    visible: Callable[[Record], bool] | None = None,
 ) -> Record | None:
     """Return the first record that a query selects, or None."""
-    return next(query(snapshot, selector, constraints, reverse=reverse), None)
+    return next(query(snapshot, selector, constraints, reverse=reverse, visible=visible), None)
 
 
 def _iter_matching_records(
@@ -162,7 +174,6 @@ def _iter_matching_records(
     kind: IndexKind,
     selector: Selector,
     ends: list[Index],
-    limit: int | None,
     *,
     reverse: bool,
 ) -> Iterator[Record]:
@@ -185,8 +196,6 @@ def _iter_matching_records(
             continue
         given.add(peer)
         yield snapshot.records[peer]
-        if len(given) == limit:
-            return
 
 
 def _is_past_end(key: str | bytes, end: Index, *, reverse: bool) -> bool:

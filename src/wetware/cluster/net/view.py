@@ -9,6 +9,8 @@ Invariants:
    that failure (test_iterating_over_a_view_fails_if_the_handler_raises_an_error).
 4. Reversing twice restores the order (test_reversed_view_inverts_the_order).
 5. A `to` or a selector without its index, or with one that is unknown, is an error: nothing is guessed.
+6. Only `unaccepted` lists the members that the policy does not accept as nodes. Clients and guests of every
+   version choose nodes from a view, so none of them can place work on such a member.
 
 The named tests are in `tests/cluster/test_view.py`.
 """
@@ -17,7 +19,7 @@ The named tests are in `tests/cluster/test_view.py`.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.stream import drained
@@ -30,11 +32,13 @@ if TYPE_CHECKING:
 
     from wetware.cluster.core.query import Constraint, Selector
     from wetware.cluster.core.routing_table import Record, Snapshot
+    from wetware.cluster.keys.identity import PeerId
     from wetware.schema.cluster_capnp import (
         View_Constraint,
         View_Handler,
         View_Index,
         View_Selector,
+        View_UnacceptedResults_Fields,
     )
 
 __all__ = ["DeniedViewServer", "ViewServer", "record_fields"]
@@ -42,20 +46,41 @@ __all__ = ["DeniedViewServer", "ViewServer", "record_fields"]
 MAX_CONSTRAINTS: Final = 16
 
 
+class _Acceptance(Protocol):
+    @property
+    def restricts_nodes(self) -> bool: ...
+
+    def is_accepted(self, peer: PeerId) -> bool: ...
+
+
 class ViewServer(View_Server):
     """Serves a node's live routing table, or a snapshot of it."""
 
-    __slots__ = ("_get_snapshot", "_reversed")
+    __slots__ = ("_acceptance", "_accepted", "_get_snapshot", "_reversed")
 
-    def __init__(self, take: Callable[[], Snapshot], *, reverse: bool = False) -> None:
+    def __init__(
+        self,
+        take: Callable[[], Snapshot],
+        acceptance: _Acceptance | None = None,
+        *,
+        reverse: bool = False,
+        accepted: bool = True,
+    ) -> None:
         """Create a server for a routing table.
 
         Args:
             take: returns the state of the table that a call should see. An example is `Table.snapshot`.
+            acceptance: decides which members count as nodes; by default, all do.
             reverse: whether to list the records in descending order.
+            accepted: whether to list the members that count as nodes, or the others.
         """
         self._get_snapshot = take
+        self._acceptance = acceptance
         self._reversed = reverse
+        self._accepted = accepted
+
+    def _is_visible(self, record: Record) -> bool:
+        return self._accepted == (self._acceptance is None or self._acceptance.is_accepted(record.beat.peer))
 
     async def lookup(
         self, *, selector: View_Selector, constraints: Iterable[View_Constraint], context: Any
@@ -66,6 +91,7 @@ class ViewServer(View_Server):
             _selector(selector),
             _decode_constraints(constraints),
             reverse=self._reversed,
+            visible=self._is_visible,
         )
         return {"result": {"nothing": True} if found is None else {"just": record_fields(found)}}
 
@@ -85,19 +111,30 @@ class ViewServer(View_Server):
             _selector(selector),
             _decode_constraints(constraints),
             reverse=self._reversed,
+            visible=self._is_visible,
         )
         for record in records:
             await handler.recv(record=record_fields(record))
         await drained(handler)
+        return {"restricts_nodes": self._acceptance is not None and self._acceptance.restricts_nodes}
 
     async def reverse(self, *, context: Any) -> Any:
         """Return this view in the opposite order."""
-        return {"view": ViewServer(self._get_snapshot, reverse=not self._reversed)}
+        return self._derive(self._get_snapshot, reverse=not self._reversed, accepted=self._accepted)
 
     async def snapshot(self, *, context: Any) -> Any:
         """Return an immutable view of the table's current state."""
         state = self._get_snapshot()
-        return {"view": ViewServer(lambda: state, reverse=self._reversed)}
+        return self._derive(lambda: state, reverse=self._reversed, accepted=self._accepted)
+
+    async def unaccepted(self, *, context: object) -> View_UnacceptedResults_Fields:
+        """Return a view of the members that the policy does not accept as nodes."""
+        return self._derive(self._get_snapshot, reverse=self._reversed, accepted=False)
+
+    def _derive(
+        self, take: Callable[[], Snapshot], *, reverse: bool, accepted: bool
+    ) -> View_UnacceptedResults_Fields:
+        return {"view": ViewServer(take, self._acceptance, reverse=reverse, accepted=accepted)}
 
 
 class DeniedViewServer(View_Server):
@@ -113,6 +150,9 @@ class DeniedViewServer(View_Server):
         raise _not_granted_error()
 
     async def snapshot(self, *, context: Any) -> Any:
+        raise _not_granted_error()
+
+    async def unaccepted(self, *, context: object) -> View_UnacceptedResults_Fields:
         raise _not_granted_error()
 
 

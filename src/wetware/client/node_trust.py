@@ -1,0 +1,87 @@
+"""Decides which nodes a client may log in to. Any holder of the cluster key can start a node.
+
+Invariants:
+
+1. If the user has pinned nodes, the first node is one of them, however it was found.
+2. After that, a node must be pinned, or accepted by the node that the client last used. Without pins, an
+   address that the user gave is also allowed.
+3. A node that is too old to say whom it accepts adds only itself to the allowed nodes.
+
+Tests: `tests/accounts/test_accepted_nodes.py`.
+"""
+
+from __future__ import annotations
+
+import functools
+import logging
+from typing import TYPE_CHECKING, Final
+
+from wetware.cluster.keys.identity import PeerId
+from wetware.errors import LocalError, WetwareError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from wetware.schema.core_capnp import Session
+
+__all__ = ["NodeTrust", "lists_only_accepted_nodes", "warn_if_members_are_unchecked"]
+
+ACCEPTED_NODES_REVISION: Final = 5
+
+_log: Final = logging.getLogger("wetware.client")
+
+
+class NodeTrust:
+    """The nodes that one client trusts. Raises `LocalError` if an entry of `pinned` is not a peer id."""
+
+    def __init__(self, pinned: PeerId | str | Iterable[PeerId | str] = ()) -> None:
+        several = (pinned,) if isinstance(pinned, PeerId | str) else pinned
+        self.pinned = frozenset(_parse_pin(str(each)) for each in several)
+        self._allowed = self.pinned or None
+
+    @property
+    def is_restricted(self) -> bool:
+        """Whether any node is excluded."""
+        return self._allowed is not None
+
+    def allows(self, peer: PeerId | str) -> bool:
+        """Return whether the client may choose this node."""
+        return self._allowed is None or str(peer) in self._allowed
+
+    def record_login(self, node: PeerId, session: Session) -> None:
+        """Record that the client now uses this node. The previous list holds until the node sends its own."""
+        if self._allowed is not None or session.local.restricts_nodes:
+            self._allowed = frozenset({node.text, *(self._allowed or ())})
+
+    def record_accepted(self, peers: Iterable[str], *, only: bool) -> None:
+        """Record the members that the client's node accepts, and whether it refuses unknown ones."""
+        self._allowed = self.pinned.union(peers) if only or self.pinned else None
+
+
+def _parse_pin(text: str) -> str:
+    try:
+        return PeerId.parse(text).text
+    except WetwareError:
+        raise LocalError(
+            f"invalid trusted node {text[:80]!r}: WW_TRUSTED_NODES and trusted_nodes take full peer ids, "
+            "as `ww whoami --data DIR` prints them"
+        ) from None
+
+
+def lists_only_accepted_nodes(session: Session) -> bool:
+    """Return whether a node's view omits the members that its policy does not accept."""
+    return session.local.revision >= ACCEPTED_NODES_REVISION
+
+
+def warn_if_members_are_unchecked(session: Session, members: int, *, restricted: bool = False) -> None:
+    """Warn, once for each node, if it has listed other members without saying whether it accepts them."""
+    if members > 1 and not lists_only_accepted_nodes(session):
+        effect = "only nodes that are already trusted are used" if restricted else "work can go to any member"
+        _warn_once(session.local.peer, effect)
+
+
+@functools.lru_cache(maxsize=256)
+def _warn_once(peer: str, effect: str) -> None:
+    _log.warning(
+        "the node %r is too old to say which nodes its policy accepts, so %s: upgrade it", peer, effect
+    )
