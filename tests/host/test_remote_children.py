@@ -177,6 +177,8 @@ async def test_child_is_not_placed_on_a_member_that_the_policy_does_not_accept_a
     children = [await host.spawn(SLEEPER, where=[]) for _ in range(4)]
     assert {child.peer for child in children} == {here.me.text}
     with pytest.raises(BrokenError, match="does not grant it 'peering'"):
+        await (await host.cluster.at(there.me.text)).spawn(SLEEPER)
+    with pytest.raises(NoNodeError):
         await host.spawn(SLEEPER, node=there.me.text)
 
 
