@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+from types import SimpleNamespace
 
 from wetware import Node
 from wetware.host.subprocesses import sandbox_of
@@ -34,7 +35,8 @@ class BusyLock:
 
 async def test_event_loop_never_waits_for_the_lock_of_a_sandbox(tmp_path, monkeypatch):
     lock = BusyLock()
-    monkeypatch.setattr("wetware.wasm.wasi2.file_store.threading", type("Fake", (), {"RLock": lambda: lock}))
+    module = SimpleNamespace(RLock=lambda: lock, get_ident=threading.get_ident)
+    monkeypatch.setattr("wetware.wasm.wasi2.file_store.threading", module)
     for name, nanoseconds in ("alarm", 1000), ("spin", 0):
         (tmp_path / name).write_bytes(parse_text_format(ALARM.format(nanoseconds).encode()))
         (tmp_path / name).chmod(0o755)

@@ -125,10 +125,13 @@ def compare(seed, files, top, *, absolute_links):
 
 
 @pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 40), marks=pytest.mark.slow)])
-@pytest.mark.parametrize("mount", ["/tmp", "/some/grant"])
-def test_random_operations_match_linux(tmp_path, mount, seeds):
-    (tmp_path / "granted").mkdir()
-    with sandbox_process(Directory(tmp_path / "granted", "/some/grant", writable=True)) as files:
+@pytest.mark.parametrize(
+    ("mount", "nested"), [("/tmp", False), ("/some/grant", False), ("/some/grant", True)]
+)
+def test_random_operations_match_linux(tmp_path, mount, nested, seeds):
+    (tmp_path / "granted/inner").mkdir(parents=True)
+    inner = [Directory(tmp_path / "granted/inner", "/inner")] * nested
+    with sandbox_process(Directory(tmp_path / "granted", "/some/grant", writable=True), *inner) as files:
         for seed in seeds:
             (top := tmp_path / str(seed)).mkdir()
             files.mkdir(f"{mount}/{seed}")

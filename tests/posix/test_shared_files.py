@@ -188,14 +188,15 @@ def test_range_locks_exclude_other_processes_only(files, path):
         each.open(path, CREATE, write=True).descriptor for each in (files, files, files.fork())
     )
     store = own.files
-    store.lock_range(own.number, WRITE_LOCK, 0, 10)
-    store.lock_range(again.number, UNLOCKED, 4, 2)
-    store.lock_range(other.number, WRITE_LOCK, 4, 2)
-    for start in (3, 6):
-        with fails(abi.EAGAIN):
-            store.lock_range(other.number, READ_LOCK, start, 1)
-    again.drop()
-    assert store.conflicting_lock(other.number, WRITE_LOCK, 0, 0) == UNLOCKED
+    with store.lock:
+        store.lock_range(own.number, WRITE_LOCK, 0, 10)
+        store.lock_range(again.number, UNLOCKED, 4, 2)
+        store.lock_range(other.number, WRITE_LOCK, 4, 2)
+        for start in (3, 6):
+            with fails(abi.EAGAIN):
+                store.lock_range(other.number, READ_LOCK, start, 1)
+        again.drop()
+        assert store.conflicting_lock(other.number, WRITE_LOCK, 0, 0) == UNLOCKED
 
 
 @pytest.mark.parametrize(

@@ -81,6 +81,7 @@ def test_directory_listing_for_a_component_returns_every_file(tmp_path, monkeypa
     fiber = SimpleNamespace(limits=SimpleNamespace(descriptors=64))
     directories = [Directory(tmp_path, "/", writable=True)]
     files = FileStores(engine).open(fiber, WasiSetup(["a"], directories=directories))
+    files.lock.acquire()
     found = Entries(Descriptor(files, files.roots[0], frozenset()), HostMemory())
     seen = set()
     while (entry := found.next()) is not None:

@@ -69,6 +69,7 @@ from wetware.wasm.streams.inputs import Input
 from wetware.wasm.streams.outputs import FileOutput, Output
 from wetware.wasm.streams.shared_output import SharedOutput
 from wetware.wasm.wasi.setup import WasiSetup, normalize_granted_directories
+from wetware.wasm.wasi2.nested_grants import warn_of_nested_grants
 
 if TYPE_CHECKING:
     from wetware.capnp.runtime import Server
@@ -205,6 +206,8 @@ class Executor:
                 cid = str(process.cid)
                 words = ("", "", cid, *process.args) if process.numbered else (process.name, *process.args)
                 wasi = WasiSetup(words, plan.get("env"), dirs)
+                if len(dirs) > 1 and not program.is_component:
+                    warn_of_nested_grants(process.name, wasi.directories)
             fiber = self._create_fiber(process, plan, limits, (stdin, outputs[0], outputs[1]), wasi)
             fiber.committed, fiber.counted = committed, counted
             capabilities = plan.get("capabilities")

@@ -75,6 +75,7 @@ class Caller(Waker, Protocol):
         image_memory: The memory of a Python process, which starts from an image; otherwise None.
         program: The program that the process runs.
         cpu_ns: The CPU time charged to the process, in nanoseconds.
+        host_ns: The time to subtract from the thread's CPU time in this slice.
         inputs, outputs: The process's streams, by descriptor.
         streams: The number of descriptors, counted from 0, that refer to streams when the process starts.
         deferred_channel: The channel that `open_channel` connects, and whether the guest must accept that
@@ -108,6 +109,7 @@ class Caller(Waker, Protocol):
     image_memory: ImageMemory | None
     program: Program
     cpu_ns: int
+    host_ns: int
     inputs: dict[int, Input]
     outputs: dict[int, Output]
     streams: int

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm.buffered_output import BufferedGuestOutput, OutputWatcher
 from wetware.wasm.fiber_streams import FiberStreams
+from wetware.wasm.file_threads import FILE_THREADS
 from wetware.wasm.hostcall import CURRENT_FIBERS
 from wetware.wasm.limits import Limits
 from wetware.wasm.slices import BLOCKED, ENDED, SLICE_EXPIRED
@@ -175,7 +176,7 @@ class Fiber(FiberStreams):
         self.woken = False
         self.short_slices = 0  # consecutive short slices
         self.ns_per_response = 0  # CPU time per host response, in the last slice
-        self.host_ns = 0  # CPU time in this slice that was spent in host callbacks
+        self.host_ns = 0  # this slice's CPU time in host callbacks, minus its time on `FILE_THREADS`
         self.called_from_runner = False  # the last event loop callback came from a runner
         self.moving_to_loop = False  # waiting for the event loop's thread to take it over
         self.yield_now = False
@@ -366,6 +367,8 @@ class Fiber(FiberStreams):
         thread = get_ident()
         self._slice_start = time.pthread_getcpuclockid(thread), begun
         CURRENT_FIBERS[thread] = self  # the engine's callbacks have no other way to find their process
+        if calls_engine := self.program.uses_descriptor_router(self):
+            FILE_THREADS.enter()
         try:
             store = self.store
             if store is None:
@@ -418,6 +421,8 @@ class Fiber(FiberStreams):
             self.reason = end.reason
             return ENDED
         finally:
+            if calls_engine:
+                self.host_ns -= FILE_THREADS.leave()
             if self.gathered is not None:
                 self.gathered.forward_buffered_bytes()
             if self.refused_memory:  # the process may have exited, or may never call the host again

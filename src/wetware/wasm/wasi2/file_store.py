@@ -5,24 +5,30 @@ through a small module of wrappers in that store.
 
 Invariants:
 
-1. No guest code runs in this store. Subprocesses share it, so every caller holds `lock`.
+1. No guest code runs in this store. Subprocesses share it, so every caller holds `lock`. Each use of the
+   store checks that, because two threads in one store would corrupt the host's memory.
 2. Only regular files and directories are opened, because a FIFO or device could block the thread. The type is
    checked first.
 3. At most `limits.descriptors` are open at a time, including streams. Further opens are refused and counted,
    and are then reported as the cause of an abnormal exit.
 4. One call transfers at most `MAX_TRANSFER_BYTES`, which the store converts to or from text, or reads at most
    `MAX_LISTING_BYTES` bytes of directory entries. Unused memory costs only address space.
+5. Every change by path passes `_changing`, and every change of metadata by descriptor `_check_unprotected`.
 """
 
 from __future__ import annotations
 
 import contextlib
+import os
 import struct
 import threading
 import time
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.errors import InternalError
 from wetware.wasm.engine import Engine, wat_to_wasm
+from wetware.wasm.file_threads import FILE_THREADS
+from wetware.wasm.hostcall import CURRENT_FIBERS
 from wetware.wasm.unsafe.store import HelperFunction, LinkedModule, Linker, Store
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
@@ -47,8 +53,10 @@ from wetware.wasm.wasi2.file_types import (
     FileUser,
     Stat,
 )
-from wetware.wasm.wasi2.host_files import HostFiles
+from wetware.wasm.wasi2.host_files import HostFiles, as_file_error
 from wetware.wasm.wasi2.kernel_stat import KernelStatLookup
+from wetware.wasm.wasi2.nested_grants import NestedGrants
+from wetware.wasm.wasi2.tree_paths import MAX_LINKS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -65,7 +73,8 @@ _MAX_LOCKS: Final = 1024
 _SQLITE_MAGIC: Final = b"SQLite format 3\0"
 _SQLITE_LOCK_BYTES: Final = 1 << 30, 512
 """The start and length of the range that SQLite locks."""
-_CREATE_FLAG: Final = 1
+_CREATE_FLAG, _DIRECTORY_FLAG, _EXCLUSIVE_FLAG, _TRUNCATE_FLAG = 1, 2, 4, 8
+_IS_ROOT: Final = os.geteuid() == 0
 _FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
 
 _STAT_LAYOUT: Final = struct.Struct("<QQBxxxxxxxQQQQQ")
@@ -114,8 +123,10 @@ class FileStore:
         "_kernel_stat",
         "_last_stat",
         "_locks",
+        "_nested",
         "_paths",
         "_region",
+        "_unwritten",
         "_uses_lock_directories",
         "folders",
         "lock",
@@ -135,6 +146,8 @@ class FileStore:
         self._locks: dict[tuple[int, str], int] = {}  # SQLite's lock directories, and their databases
         self._uses_lock_directories = True
         self._created: set[int] = set()  # the descriptors whose `open` created the file
+        self._unwritten: set[int] = set()  # those that are open for writing, until their first change
+        self._nested = NestedGrants(directories)
         self.user, self.lock = FileUser(), threading.RLock()
         self.folders: set[int] = set()
         self.refused = 0
@@ -142,20 +155,33 @@ class FileStore:
         self._host = HostFiles(dict(zip(self.roots, directories, strict=True)))
         self._last_stat: tuple[int, tuple[int, int | None, str | None], Stat] | None = None
 
+    def _check_locked(self) -> None:
+        if not self.lock._is_owned():  # type: ignore[attr-defined]  # noqa: SLF001 - it has no public form
+            raise InternalError("a file store was used without its lock")
+
     @property
     def _memory(self) -> Region:
+        self._check_locked()
         if self._region is None:  # a subprocess can make a last call after the store has been released
             raise FileError(abi.EIO)
         return self._region
 
     def _call(self, name: str, *arguments: int) -> None:
+        self._check_locked()
         if self._region is None:
             raise FileError(abi.EIO)
         self._last_stat = None
         function = self._functions.get(name)
         if function is None:
             function = self._functions[name] = wrapper_function(self._instance, name)
-        if errno := function(*arguments):
+        FILE_THREADS.enter()
+        try:
+            errno = function(*arguments)
+        finally:
+            spent = FILE_THREADS.leave()
+        if (fiber := CURRENT_FIBERS.get(threading.get_ident())) is not None:
+            fiber.host_ns -= spent
+        if errno:
             raise FileError(errno)
 
     def _copy_path_in(self, path: str, at: int = PATH_ADDRESS) -> tuple[int, int]:
@@ -168,6 +194,52 @@ class FileStore:
     def _read_integer_result(self) -> int:
         return self._memory.read_u32(RESULT_ADDRESS)
 
+    # --- read-only grants inside writable ones ---
+    @contextlib.contextmanager
+    def _changing(
+        self, directory: int, lookup: int, path: str, *, content: bool = False, place: bool = False
+    ) -> Iterator[tuple[int, int, str]]:
+        """Refuse a change to a protected entry, or else yield the arguments with which to make it.
+
+        With nested grants, those are the open folder that was checked, and a name that is not followed. If
+        the engine resolved the path again, another sandbox could replace a link in between.
+        """
+        if not self._nested.protected:
+            yield directory, lookup, path
+            return
+        if "\0" in path:
+            raise FileError(abi.EINVAL)
+        for _ in range(MAX_LINKS + 1):
+            if not path or path.startswith("/"):
+                raise FileError(abi.EPERM if path else abi.ENOENT)
+            parent, slash, name = path.rstrip("/").rpartition("/")
+            if name in (".", ".."):
+                parent, name = path, "."
+                break
+            kind = self._type_at(directory, 0, path.rstrip("/")) if lookup or path.endswith("/") else None
+            if not lookup or kind != abi.FILETYPE_SYMBOLIC_LINK:
+                if path.endswith("/") and kind not in (None, abi.FILETYPE_DIRECTORY):
+                    raise FileError(abi.ENOTDIR)
+                break
+            target = self.read_link(directory, path.rstrip("/"))
+            path = target if target.startswith("/") else parent + slash + target + "/" * path.endswith("/")
+        else:
+            raise FileError(abi.ELOOP)
+        with self._open_temporarily(directory, parent or None, _DIRECTORY_FLAG) as folder:
+            opened = self._host_file(folder, abi.EPERM).host_descriptor(folder)
+            with as_file_error():
+                if self._nested.protects_entry(opened, name, content=content, place=place):
+                    raise FileError(abi.EPERM)
+            yield folder, 0, name
+
+    def _check_unprotected(self, descriptor: int) -> None:
+        """Refuse a change to a protected file's metadata, for which it need not be open for writing."""
+        if self._nested.protected:
+            opened = self._host_file(descriptor, abi.EPERM).host_descriptor(descriptor)
+            with as_file_error():
+                if self._nested.protects_open_file(opened):
+                    raise FileError(abi.EPERM)
+
     # --- descriptors ---
     def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
         """Open a file or directory by its path below an open directory; the flags are WASI's `oflags`."""
@@ -176,6 +248,28 @@ class FileStore:
             raise FileError(abi.EMFILE)
         kind = self._type_of_openable_file(directory, lookup, path)
         rights = (abi.RIGHT_FD_READ if read else 0) | (abi.RIGHT_FD_WRITE if write else 0)
+        if write or flags & (_CREATE_FLAG | _TRUNCATE_FLAG):
+            if flags & _CREATE_FLAG and path.endswith("/") and self._nested.protected:
+                raise FileError(abi.EISDIR)
+            is_exclusive = flags & _CREATE_FLAG and flags & _EXCLUSIVE_FLAG
+            with self._changing(directory, 0 if is_exclusive else lookup, path, content=True) as entry:
+                number = self._open_via_engine(*entry, flags, rights)
+            self._unwritten.add(number)
+            if flags & _TRUNCATE_FLAG and kind is not None:
+                with contextlib.suppress(FileError):  # the first write tries again
+                    self._prepare_write(number)
+        else:
+            number = self._open_via_engine(directory, lookup, path, flags, rights)
+        self._paths[number] = directory, path
+        if kind == abi.FILETYPE_DIRECTORY:
+            self.folders.add(number)
+        if kind is None and flags & _CREATE_FLAG:
+            self._created.add(number)
+            if self.user.umask != DEFAULT_UMASK:
+                self.set_creation_mode(number, 0o666)
+        return number
+
+    def _open_via_engine(self, directory: int, lookup: int, path: str, flags: int, rights: int) -> int:
         self._call(
             "path_open",
             directory,
@@ -189,26 +283,22 @@ class FileStore:
         )
         self._free -= 1
         number = self._read_integer_result()
-        self._paths[number] = directory, path
-        self._host.open(number, directory, path, self.user, write=write)
-        if kind == abi.FILETYPE_DIRECTORY:
-            self.folders.add(number)
-        if kind is None and flags & _CREATE_FLAG:
-            self._created.add(number)
-            if self.user.umask != DEFAULT_UMASK:
-                self.set_creation_mode(number, 0o666)
+        self._host.open(number, directory, path, self.user, write=bool(rights & abi.RIGHT_FD_WRITE))
         return number
+
+    def _type_at(self, directory: int, lookup: int, path: str) -> int | None:
+        try:
+            return int(self.stat_at(directory, lookup, path).filetype)
+        except FileError:
+            return None  # the engine creates the file, or reports the error
 
     def _type_of_openable_file(self, directory: int, lookup: int, path: str) -> int | None:
         """Return the type of a file that the engine is about to open, or None if there is no such file.
 
         Raises `FileError` for a special file (invariant 2).
         """
-        try:
-            kind: int = self.stat_at(directory, lookup, path).filetype
-        except FileError:
-            return None  # the engine creates the file, or reports the error
-        if kind not in (abi.FILETYPE_DIRECTORY, abi.FILETYPE_REGULAR, abi.FILETYPE_SYMBOLIC_LINK):
+        kind = self._type_at(directory, lookup, path)
+        if kind not in (None, abi.FILETYPE_DIRECTORY, abi.FILETYPE_REGULAR, abi.FILETYPE_SYMBOLIC_LINK):
             raise FileError(abi.EACCES)
         return kind
 
@@ -217,6 +307,7 @@ class FileStore:
             self._free += 1
             self._paths.pop(descriptor, None)
             self._created.discard(descriptor)
+            self._unwritten.discard(descriptor)
             self.folders.discard(descriptor)
             self._host.close(descriptor, keep_locks=keep_locks)
             self._call("fd_close", descriptor)
@@ -281,6 +372,17 @@ class FileStore:
         return self.stat(descriptor) if path is None else self.stat_at(descriptor, lookup, path)
 
     # --- content ---
+    def _prepare_write(self, descriptor: int) -> None:
+        """Clear the setuid and setgid bits before a file's first change. Linux does so, except for root."""
+        if descriptor in self._unwritten:
+            try:
+                self._host_file(descriptor, abi.EIO).clear_set_id_bits(descriptor)
+            except FileError:
+                if _IS_ROOT and self.stat(descriptor).links:
+                    raise
+            self._unwritten.discard(descriptor)
+        self._last_stat = None
+
     def _write_io_vector(self, length: int) -> tuple[int, int]:
         self._memory.write(IO_VECTOR_ADDRESS, struct.pack("<II", DATA_ADDRESS, length))
         return IO_VECTOR_ADDRESS, 1
@@ -295,6 +397,11 @@ class FileStore:
 
     def write(self, descriptor: int, content: bytes, offset: int) -> int:
         """Write at an offset, and return the number of bytes written."""
+        self._prepare_write(descriptor)
+        count = self._host.write(descriptor, content[:MAX_TRANSFER_BYTES], offset)
+        return self._write_via_engine(descriptor, content, offset) if count is None else count
+
+    def _write_via_engine(self, descriptor: int, content: bytes, offset: int) -> int:
         length = min(len(content), MAX_TRANSFER_BYTES)
         self._memory.write(DATA_ADDRESS, content[:length])
         self._call("fd_pwrite", descriptor, *self._write_io_vector(length), offset, RESULT_ADDRESS)
@@ -308,44 +415,55 @@ class FileStore:
 
     def write_text(self, descriptor: int, text: bytes, offset: int) -> int:
         """Like `write`, for bytes encoded as text."""
+        self._prepare_write(descriptor)
         self._memory.write(TEXT_ADDRESS, text)
         self._call("write_text", descriptor, len(text), offset)
         return self._read_integer_result()
 
     def append(self, descriptor: int, content: bytes, *, as_text: bool) -> int:
         """Like `write` or `write_text`, but at the file's end, even with concurrent writers."""
+        self._prepare_write(descriptor)
         self._call("fd_fdstat_set_flags", descriptor, abi.FDFLAGS_APPEND)
         try:
-            return (self.write_text if as_text else self.write)(descriptor, content, 0)
+            return (self.write_text if as_text else self._write_via_engine)(descriptor, content, 0)
         finally:
             self._call("fd_fdstat_set_flags", descriptor, 0)
 
     def set_size(self, descriptor: int, size: int) -> None:
+        self._prepare_write(descriptor)
         self._call("fd_filestat_set_size", descriptor, size)
 
     def sync(self, descriptor: int, *, data_only: bool) -> None:
-        self._call("fd_datasync" if data_only else "fd_sync", descriptor)
+        if not self._has_host_file(descriptor):
+            self._call("fd_datasync" if data_only else "fd_sync", descriptor)
+            return
+        with as_file_error():
+            (os.fdatasync if data_only else os.fsync)(self._host.host_descriptor(descriptor))
 
     def set_times(self, descriptor: int, accessed: int, modified: int, flags: int) -> None:
+        self._check_unprotected(descriptor)
         self._call("fd_filestat_set_times", descriptor, accessed, modified, flags)
 
     # --- modes and locks (`host_files.py`) ---
+    def _has_host_file(self, descriptor: int) -> bool:
+        return self._host.is_verified(descriptor) or self.stat(descriptor).mode is not None
+
     def _host_file(self, descriptor: int, errno: int) -> HostFiles:
         """Return the `HostFiles`, or raise `FileError` with `errno` if it has no descriptor for the file."""
-        if not self._host.is_verified(descriptor) and self.stat(descriptor).mode is None:
+        if not self._has_host_file(descriptor):
             raise FileError(errno)
         self._last_stat = None
         return self._host
 
     @contextlib.contextmanager
-    def _open_temporarily(self, directory: int, path: str | None) -> Iterator[int]:
+    def _open_temporarily(self, directory: int, path: str | None, flags: int = 0) -> Iterator[int]:
         """Open the file at a path for the duration of one call. Without a path, yield `directory` itself."""
         if path is None:
             yield directory
             return
         self._free += 1  # it does not count against the guest's limit
         try:
-            descriptor = self.open(directory, 1, path, 0, read=True, write=False)
+            descriptor = self.open(directory, 1, path, flags, read=True, write=False)
             try:
                 yield descriptor
             finally:
@@ -356,6 +474,7 @@ class FileStore:
     def set_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
         """Change the permission bits of an open file, or of a file at a path relative to it."""
         with self._open_temporarily(descriptor, path) as file:
+            self._check_unprotected(file)
             self._host_file(file, abi.ENOTSUP).set_mode(file, mode)
 
     def set_creation_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
@@ -392,28 +511,40 @@ class FileStore:
 
         Also return whether the entries reach the end of the directory.
         """
-        self._call("fd_readdir", descriptor, DATA_ADDRESS, MAX_LISTING_BYTES, cookie, RESULT_ADDRESS)
-        raw = self._memory.read(DATA_ADDRESS, self._read_integer_result())
+        raw = None
+        if self._has_host_file(descriptor):
+            raw = self._host.entries(descriptor, cookie, MAX_LISTING_BYTES)
+        if raw is None:
+            self._call("fd_readdir", descriptor, DATA_ADDRESS, MAX_LISTING_BYTES, cookie, RESULT_ADDRESS)
+            raw = self._memory.read(DATA_ADDRESS, self._read_integer_result())
         return raw, len(raw) < MAX_LISTING_BYTES
 
     def set_times_at(
         self, directory: int, lookup: int, path: str, accessed: int, modified: int, flags: int
     ) -> None:
         self._type_of_openable_file(directory, lookup, path)
-        self._call(
-            "path_filestat_set_times", directory, lookup, *self._copy_path_in(path), accessed, modified, flags
-        )
+        with self._changing(directory, lookup, path, content=True) as (folder, follow, name):
+            self._call(
+                "path_filestat_set_times",
+                folder,
+                follow,
+                *self._copy_path_in(name),
+                accessed,
+                modified,
+                flags,
+            )
 
     def create_or_remove(self, name: str, directory: int, path: str) -> None:
         """Call `path_create_directory`, `path_remove_directory` or `path_unlink_file`."""
-        self._call(name, directory, *self._copy_path_in(path))
+        with self._changing(directory, 0, path, place=name != "path_create_directory") as (folder, _, entry):
+            self._call(name, folder, *self._copy_path_in(entry))
         if (database := self._locks.pop((directory, path), None)) is not None:
             self._lock_database(database, UNLOCKED)
         if name != "path_create_directory":
             return
         if (database := self._database_of_lock(directory, path)) is not None:
             if not self._lock_database(database, WRITE_LOCK):
-                self._call("path_remove_directory", directory, *self._copy_path_in(path))
+                self.create_or_remove("path_remove_directory", directory, path)
                 raise FileError(abi.EEXIST)
             self._locks[directory, path] = database
         elif self.user.umask != DEFAULT_UMASK:
@@ -456,31 +587,31 @@ class FileStore:
         return self._memory.read(DATA_ADDRESS, self._read_integer_result()).decode(errors="replace")
 
     def link(self, directory: int, lookup: int, path: str, other: int, new: str) -> None:
-        self._call(
-            "path_link",
-            directory,
-            lookup,
-            *self._copy_path_in(path),
-            other,
-            *self._copy_path_in(new, SECOND_PATH_ADDRESS),
-        )
+        with (
+            self._changing(directory, path.endswith("/"), path, content=True) as (source, _, old_name),
+            self._changing(other, 0, new) as (target, _, new_name),
+        ):
+            if lookup:  # as in the engine; the link's target has not been checked
+                raise FileError(abi.EINVAL)
+            second = self._copy_path_in(new_name, SECOND_PATH_ADDRESS)
+            self._call("path_link", source, 0, *self._copy_path_in(old_name), target, *second)
 
     def rename(self, directory: int, path: str, other: int, new: str) -> None:
-        self._call(
-            "path_rename",
-            directory,
-            *self._copy_path_in(path),
-            other,
-            *self._copy_path_in(new, SECOND_PATH_ADDRESS),
-        )
+        if needs_folder := bool(self._nested.protected) and "/" in (path[-1:], new[-1:]):
+            path, new = path.rstrip("/") or path, new.rstrip("/") or new
+        with (
+            self._changing(directory, 0, path, content=True, place=True) as (source, _, old_name),
+            self._changing(other, 0, new, place=True) as (target, _, new_name),
+        ):
+            if needs_folder and self._type_at(source, 0, old_name) not in (None, abi.FILETYPE_DIRECTORY):
+                raise FileError(abi.ENOTDIR)
+            second = self._copy_path_in(new_name, SECOND_PATH_ADDRESS)
+            self._call("path_rename", source, *self._copy_path_in(old_name), target, *second)
 
     def symlink(self, target: str, directory: int, path: str) -> None:
-        self._call(
-            "path_symlink",
-            *self._copy_path_in(target),
-            directory,
-            *self._copy_path_in(path, SECOND_PATH_ADDRESS),
-        )
+        with self._changing(directory, 0, path) as (folder, _, name):
+            second = self._copy_path_in(name, SECOND_PATH_ADDRESS)
+            self._call("path_symlink", *self._copy_path_in(target), folder, *second)
 
     def make_named_pipe(self, _directory: int, _path: str, _mode: int) -> None:
         """Refuse, because a pipe on disk would block the host's programs that read the directory."""
@@ -488,6 +619,7 @@ class FileStore:
 
     def release(self) -> None:
         """Delete the store, because the process has ended."""
+        self._check_locked()
         while self._locks:  # or a process that ends in a transaction would leave its database locked
             with contextlib.suppress(FileError):
                 self.create_or_remove("path_remove_directory", *self._locks.popitem()[0])

@@ -10,6 +10,7 @@ Invariants:
    other guests and native programs alike, and end with the guest, even if the node crashes.
 3. A guest cannot set the setuid or setgid bit, give write permission to the group or others, or change the
    granted directory itself. The node's user keeps the access that it needs to read and remove the files.
+   A file that a guest changes loses those two bits, and a directory keeps its sticky bit.
 """
 
 from __future__ import annotations
@@ -25,24 +26,34 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.range_locks import F_OFD_GETLK, F_OFD_SETLK, range_lock_request
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import ENOLCK, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError, FileUser
-from wetware.wasm.wasi2.kernel_stat import VISIBLE_MODE_BITS, open_beneath, wasmtime_inode_number
+from wetware.wasm.wasi2.kernel_stat import (
+    VISIBLE_MODE_BITS,
+    open_beneath,
+    read_entries,
+    wasmtime_inode_number,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from wetware.wasm.wasi.setup import OpenDirectory
 
-__all__ = ["HostFiles"]
+__all__ = ["HostFiles", "as_file_error"]
 
 MAX_LOCKED_RANGES: Final = 256
 """The maximum number of byte ranges per file. Each takes kernel memory that no other limit counts."""
 
+_SET_ID_BITS: Final = stat.S_ISUID | stat.S_ISGID
 _FLOCK_OPERATIONS: Final = {READ_LOCK: fcntl.LOCK_SH, WRITE_LOCK: fcntl.LOCK_EX, UNLOCKED: fcntl.LOCK_UN}
 _WASI_ERRNO_BY_HOST_ERRNO: Final = {
     errno.EAGAIN: abi.EAGAIN,
     errno.EACCES: abi.EACCES,
     errno.EBADF: abi.EBADF,
+    errno.EDQUOT: 19,
     errno.EINVAL: abi.EINVAL,
+    errno.ENAMETOOLONG: abi.ENAMETOOLONG,
+    errno.ENOSPC: abi.ENOSPC,
+    errno.ENOTDIR: abi.ENOTDIR,
     errno.ENOLCK: ENOLCK,
     errno.EOVERFLOW: abi.EINVAL,
     errno.EPERM: abi.EPERM,
@@ -75,7 +86,8 @@ class _HostFileDescriptor:
 
 
 @contextlib.contextmanager
-def _as_file_error() -> Iterator[None]:
+def as_file_error() -> Iterator[None]:
+    """Convert an `OSError` of the host to a `FileError`."""
     try:
         yield
     except FileError:
@@ -169,6 +181,23 @@ class HostFiles:
                 return os.pread(file.descriptor, length, offset)
         return None
 
+    def write(self, descriptor: int, content: bytes, offset: int) -> int | None:
+        """Write to a file, or return None to leave the call to the engine."""
+        if descriptor in self._verified and (file := self._files[descriptor]).writes:
+            with contextlib.suppress(OSError, OverflowError):
+                return os.pwrite(file.descriptor, content, offset)
+        return None
+
+    def entries(self, descriptor: int, cookie: int, limit: int) -> bytes | None:
+        """List a directory, or return None to leave the call to the engine."""
+        with contextlib.suppress(OSError, UnicodeError):
+            return read_entries(self.host_descriptor(descriptor), cookie, limit)
+        return None
+
+    def host_descriptor(self, descriptor: int) -> int:
+        """Return the host's descriptor for a verified file."""
+        return self._files[descriptor].descriptor
+
     def verify_same_file(self, descriptor: int, number: int) -> int | None:
         """Check that the host and the engine have opened the same file, and return its permission bits.
 
@@ -213,24 +242,33 @@ class HostFiles:
         See invariant 3 in the module docstring. Raises `FileError`.
         """
         file = self._files[descriptor]
-        if not file.grant.writable or mode & (stat.S_ISUID | stat.S_ISGID):
+        if not file.grant.writable or mode & _SET_ID_BITS:
             raise FileError(abi.EPERM)
         # No error, because `shutil.copytree` sets the mode of its destination.
         if any(root and root.number == file.number for root in map(self._find_host_descriptor, self._roots)):
             return
-        with _as_file_error():
+        with as_file_error():
             before = os.fstat(file.descriptor).st_mode
             mode &= before | ~(stat.S_IWGRP | stat.S_IWOTH)
             mode |= stat.S_IRWXU if stat.S_ISDIR(before) else stat.S_IRUSR
             # On a directory, the setgid bit only selects the group of new files. Shared volumes rely on it.
-            os.fchmod(file.descriptor, mode | (before & stat.S_ISGID if stat.S_ISDIR(before) else 0))
+            # Without the sticky bit, the host's users could remove each other's files.
+            kept = stat.S_ISGID | stat.S_ISVTX if stat.S_ISDIR(before) else 0
+            os.fchmod(file.descriptor, mode | before & kept)
+
+    def clear_set_id_bits(self, descriptor: int) -> None:
+        """Clear a file's setuid and setgid bits. Raises `FileError`."""
+        with as_file_error():
+            mode = os.fstat(opened := self.host_descriptor(descriptor)).st_mode
+            if mode & _SET_ID_BITS:
+                os.fchmod(opened, stat.S_IMODE(mode) & ~_SET_ID_BITS)
 
     # --- locks
     def lock_file(self, descriptor: int, kind: int) -> None:
         """Take or release a lock like `flock`, without waiting. Raises `FileError`."""
         file = self._files[descriptor]
         file.flocked = True
-        with _as_file_error():
+        with as_file_error():
             fcntl.flock(file.descriptor, _FLOCK_OPERATIONS[kind] | fcntl.LOCK_NB)
 
     def lock_range(self, descriptor: int, kind: int, start: int, length: int) -> None:
@@ -247,7 +285,7 @@ class HostFiles:
             and not unlocks_all
         ):
             raise FileError(ENOLCK)
-        with _as_file_error():
+        with as_file_error():
             if kind == WRITE_LOCK and file.writes and not holder.writes:
                 _move_read_locks(holder, file)
                 holder = self._range_holders[file.user, file.number] = file
@@ -270,7 +308,7 @@ class HostFiles:
         """Return the kind of another process's conflicting lock, or `UNLOCKED`. Raises `FileError`."""
         file = self._files[descriptor]
         holder = self._range_holders.get((file.user, file.number), file)
-        with _as_file_error():
+        with as_file_error():
             return range_lock_request(holder.descriptor, F_OFD_GETLK, kind, start, length)
 
 

@@ -1,4 +1,4 @@
-"""A fast path for `stat` in granted directories, which queries the kernel directly.
+"""A fast path for `stat` and listings in granted directories, which queries the kernel directly.
 
 The engine runs each file operation on another thread, which takes ten times as long as `stat` itself. Here,
 Linux's `RESOLVE_BENEATH` confines a path to its directory, which is also the engine's first choice.
@@ -23,13 +23,14 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.wasi import abi
+from wetware.wasm.wasi.listing import DIRENT_HEADER
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from wetware.wasm.wasi.setup import OpenDirectory
 
-__all__ = ["VISIBLE_MODE_BITS", "KernelStatLookup", "open_beneath", "wasmtime_inode_number"]
+__all__ = ["VISIBLE_MODE_BITS", "KernelStatLookup", "open_beneath", "read_entries", "wasmtime_inode_number"]
 
 VISIBLE_MODE_BITS: Final = 0o1777
 """The permission bits that guests see. `shutil.copy` would try to copy setuid and setgid bits, and fail."""
@@ -37,6 +38,10 @@ VISIBLE_MODE_BITS: Final = 0o1777
 _OPENAT2: Final = 437
 """The system call number of `openat2`, which is the same on all `_SUPPORTED_ARCHITECTURES`."""
 _SUPPORTED_ARCHITECTURES: Final = {"x86_64", "aarch64"}
+_GETDENTS64: Final = {"x86_64": 217, "aarch64": 61}.get(platform.machine())
+_KERNEL_DIRENT: Final = struct.Struct("=Q8xHB")
+"""An entry's inode, length and type. Its name follows."""
+_DIRENT_BUFFER_BYTES: Final = 32 << 10
 _O_PATH: Final = getattr(os, "O_PATH", 0)
 _RESOLVE_BENEATH: Final = 0x08
 _RESOLVE_NO_MAGICLINKS: Final = 0x02
@@ -47,6 +52,7 @@ _FILETYPE_BY_MODE: Final = {
     stat.S_IFREG: abi.FILETYPE_REGULAR,
     stat.S_IFLNK: abi.FILETYPE_SYMBOLIC_LINK,
 }
+_LISTED_FILETYPES: Final = {**_FILETYPE_BY_MODE, stat.S_IFBLK: 1, stat.S_IFCHR: abi.FILETYPE_CHARACTER_DEVICE}
 _UINT64_MASK: Final = (1 << 64) - 1
 _syscall: Final[Callable[..., int]] = ctypes.CDLL(None, use_errno=True).syscall
 
@@ -122,6 +128,39 @@ def open_beneath(directory: int, path: str, flags: int) -> int:
         if (code := ctypes.get_errno()) not in (errno.ENOSYS, errno.EPERM):  # EPERM: a container's filter
             raise OSError(code, os.strerror(code))
     return os.open(encoded, flags, dir_fd=directory)
+
+
+def read_entries(folder: int, cookie: int, limit: int) -> bytes | None:
+    """List an open folder like the engine's `fd_readdir`, or return None if the engine must be asked.
+
+    `os.scandir` would give up the GIL for every entry. Raises `OSError`, or `UnicodeError` for a name.
+    """
+    if _GETDENTS64 is None:
+        return None
+    own, listing, count = os.fstat(folder), bytearray(), 0
+
+    def add(name: bytes, inode: int, kind: int) -> None:
+        nonlocal count
+        if (count := count + 1) > cookie:
+            number = wasmtime_inode_number(own.st_dev, inode)
+            listing.extend(DIRENT_HEADER.pack(count, number, len(name), kind) + name)
+
+    for name in b".", b"..":
+        add(name, own.st_ino, abi.FILETYPE_DIRECTORY)
+    os.lseek(folder, 0, os.SEEK_SET)
+    buffer = ctypes.create_string_buffer(_DIRENT_BUFFER_BYTES)
+    while len(listing) < limit and (size := _syscall(_GETDENTS64, folder, buffer, len(buffer))):
+        if size < 0:
+            return None
+        raw, at = buffer.raw, 0
+        while at < size:
+            inode, length, kind = _KERNEL_DIRENT.unpack_from(raw, at)
+            name = raw[at + _KERNEL_DIRENT.size : at + length].partition(b"\0")[0]
+            at += length
+            if name.decode() not in (".", ".."):
+                mode = kind << 12 or stat.S_IFMT(os.lstat(name, dir_fd=folder).st_mode)
+                add(name, inode, _LISTED_FILETYPES.get(mode, abi.FILETYPE_UNKNOWN))
+    return bytes(listing[:limit])
 
 
 @lru_cache(maxsize=4096)

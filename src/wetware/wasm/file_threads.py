@@ -1,0 +1,76 @@
+"""Measures the CPU time of the threads to which wasmtime hands file calls.
+
+All processes share these threads, and wasmtime does not say for whom they work. So their time is attributed
+only while one caller uses them: no process pays for another. To keep the rest small, `wasi2/file_store.py`
+does the expensive work on the calling thread. An isolated worker is measured as a whole instead.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from pathlib import Path
+from typing import Final
+
+__all__ = ["FILE_THREADS", "FileThreads"]
+
+_SEARCH_INTERVAL_NS: Final = 100_000_000
+_TASKS: Final = Path("/proc/self/task")
+
+
+class FileThreads:
+    """The engine's threads in this operating-system process. Thread-safe."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._callers = self._search_at = 0
+        self._clocks: list[int] = []
+        self._checks: dict[int, int] = {}  # how often each other thread's name was read
+        self._start: tuple[int, int] | None = None  # their time and the caller's idle time, if it is alone
+
+    def enter(self) -> None:
+        """Note that this thread may make file calls until `leave`."""
+        with self._lock:
+            self._callers, self._start = self._callers + 1, None
+            if self._callers == 1:
+                if (now := time.monotonic_ns()) >= self._search_at:
+                    self._search_at = now + _SEARCH_INTERVAL_NS
+                    self._search()
+                self._start = self._read()
+
+    def leave(self) -> int:
+        """Return the nanoseconds that the threads are known to have worked for this one."""
+        with self._lock:
+            self._callers, start, self._start = self._callers - 1, self._start, None
+            if start is None or (end := self._read()) is None:
+                return 0
+        # The caller waits for each call. Any further time is that of another library's threads of this name.
+        return max(0, min(end[0] - start[0], end[1] - start[1]))
+
+    def _read(self) -> tuple[int, int] | None:
+        try:
+            return sum(map(time.clock_gettime_ns, self._clocks)), time.monotonic_ns() - time.thread_time_ns()
+        except OSError:  # an idle thread has ended
+            self._search_at = 0
+            return None
+
+    def _search(self) -> None:
+        known, checks, self._clocks, self._checks = self._clocks, self._checks, [], {}
+        ours = {each.native_id for each in threading.enumerate()}
+        with contextlib.suppress(OSError):  # a worker may not read /proc
+            for thread in {int(each.name) for each in _TASKS.iterdir()} - ours:
+                clock = ~thread << 3 | 6  # as `pthread_getcpuclockid` computes it
+                # A thread names itself after its start, so one look could come too early.
+                self._checks[thread] = checks.get(thread, 0) + 1
+                if clock in known or (self._checks[thread] <= 2 and _is_engine_thread(thread)):
+                    self._clocks.append(clock)
+
+
+def _is_engine_thread(thread: int) -> bool:
+    with contextlib.suppress(OSError):
+        return (_TASKS / f"{thread}/comm").read_bytes().startswith(b"tokio-")
+    return False
+
+
+FILE_THREADS: Final = FileThreads()

@@ -1,0 +1,216 @@
+"""A grant protects its files under every name, and work on them is charged."""
+
+import contextlib
+import os
+import time
+
+import pytest
+from shared_files import sandbox_process
+
+from wetware import Dir, Node
+from wetware.errors import InternalError
+from wetware.wasm.engine import parse_text_format
+from wetware.wasm.file_threads import FileThreads
+from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi2.file_types import FileError
+from wetware.wasm.wasi2.host_files import HostFiles
+from wetware.wasm.wasi2.nested_grants import NestedGrants
+
+BOTH_MODES = pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
+
+
+@pytest.fixture
+def grants(tmp_path):
+    for folder in "a/ro/empty", "a/ro/out", "free":
+        (tmp_path / folder).mkdir(parents=True)
+    for file in "a/ro/file", "a/ro/twice", "own":
+        (tmp_path / file).write_text("old")
+    (tmp_path / "hard").hardlink_to(tmp_path / "a/ro/twice")
+    for name, target in ("alias", "a/ro"), ("last", "alias/file"), ("dangling", "a/ro/new"):
+        (tmp_path / name).symlink_to(target)
+    return [
+        Dir(tmp_path, "/w", writable=True),
+        Dir(tmp_path / "a/ro", "/w/a/ro"),
+        Dir(tmp_path / "a/ro/out", "/out", writable=True),
+    ]
+
+
+def state(folder):
+    found = {path: path.lstat() for path in (folder, *folder.iterdir()) if path.name != "out"}
+    return {path: (s.st_ino, s.st_mode, s.st_nlink, s.st_size, s.st_mtime_ns) for path, s in found.items()}
+
+
+ATTEMPTS = """
+import os
+def refused(call, *arguments, **options):
+    try:
+        call(*arguments, **options)
+    except OSError:
+        return
+    print("allowed:", call, arguments)
+
+folders = "/w/./a/ro", "/w/alias", "/w/alias/", "/w/free/../a/ro", "/w/alias/out/.."
+for path in (*folders, *(f"{each}/file" for each in folders), "/w/last", "/w/hard"):
+    for flags in os.O_WRONLY, os.O_RDWR | os.O_APPEND, os.O_RDONLY | os.O_TRUNC:
+        refused(os.open, path, flags)
+    opened = os.open(path, os.O_RDONLY)
+    for file in path, opened:
+        refused(os.chmod, file, 0o700)
+        refused(os.utime, file, (1, 1))
+        refused(os.truncate, file, 0)
+for folder in folders:
+    refused(os.open, f"{folder}/new", os.O_RDONLY | os.O_CREAT)
+    refused(os.mkdir, f"{folder}/new/")
+    refused(os.rmdir, f"{folder}/empty")
+    refused(os.unlink, "file", dir_fd=os.open(folder, os.O_RDONLY))
+    refused(os.symlink, "file", f"{folder}/new")
+    for call in os.link, os.rename:
+        refused(call, f"{folder}/file", "/w/new")
+        refused(call, "/w/own", f"{folder}/new")
+for path in "/w/a", "/w/a/", "/w/a/.", "/w/./a/ro", "/w/alias/", "/w/alias/out":
+    refused(os.rename, path, "/w/moved")
+    refused(os.rename, "/w/free", path)
+refused(open, "/w/dangling", "w")
+
+for path in "/w/a/new", "/w/alias/out/new", "/w/alias/../new":
+    with open(path, "w") as file:
+        file.write(open("/w/last").read())
+        os.chmod(file.fileno(), 0o600)
+    os.link(path, "/w/second")
+    os.utime(path, (1, 1))
+    os.rename(path, "/w/own")
+    os.unlink("/w/second")
+os.unlink("/w/last")
+"""
+
+
+@BOTH_MODES
+async def test_read_only_grant_inside_a_writable_one_cannot_be_changed(tmp_path, grants, isolation, caplog):
+    before = state(tmp_path / "a/ro")
+    async with Node() as node:
+        result = await node.run(ATTEMPTS, dirs=grants, isolation=isolation)
+    assert (result.ok, result.stdout) == (True, ""), result.stderr
+    assert state(tmp_path / "a/ro") == before
+    assert "read-only" not in caplog.text
+
+
+@pytest.mark.slow
+@BOTH_MODES
+async def test_commands_and_file_methods_cannot_change_a_nested_grant(tmp_path, grants, isolation):
+    (tmp_path / "hard").unlink()
+    before = state(tmp_path / "a/ro")
+    script = "cd /w; echo x >last; touch alias/file; chmod 700 last; ln alias/file b; rm -rf alias/* *; ls"
+    async with Node() as node, node.interpreter(dirs=grants, isolation=isolation) as session:
+        with pytest.raises(PermissionError):
+            await session.files.write("/w/alias/file", "new")
+        assert (await session.commands.run(script)).stdout == "a\n"
+    assert state(tmp_path / "a/ro") == before
+
+
+@pytest.mark.parametrize("replaced", ["free", "free/file"])
+def test_link_that_appears_after_the_check_is_not_followed(tmp_path, grants, monkeypatch, replaced):
+    (tmp_path / "free/file").touch()
+    check = NestedGrants.protects_entry
+
+    def check_and_replace(*arguments, **options):
+        verdict = check(*arguments, **options)
+        (tmp_path / replaced).rename(tmp_path / "away")
+        (tmp_path / replaced).symlink_to("a/ro" if replaced == "free" else "../a/ro/file")
+        return verdict
+
+    monkeypatch.setattr(NestedGrants, "protects_entry", check_and_replace)
+    with sandbox_process(*grants) as files, contextlib.suppress(FileError):
+        files.open("/w/free/file", TRUNCATE, write=True).release()
+    assert (tmp_path / "free/file").read_text() == "old"
+
+
+def test_directory_that_is_granted_both_ways_is_writable(tmp_path):
+    with sandbox_process(Dir(tmp_path, "/w", writable=True), Dir(tmp_path, "/r")) as files:
+        files.open("/w/new", CREATE, write=True).release()
+        with pytest.raises(FileError):
+            files.unlink("/r/new")
+
+
+async def test_core_module_with_a_nested_grant_starts_with_a_warning(grants, caplog):
+    async with Node() as node:
+        program = await node.load(parse_text_format(b'(module (func (export "_start")))'))
+        for dirs in grants[1:], grants:
+            await (await node.spawn(program, dirs=dirs)).wait()
+            assert ("can change the read-only directory '/w/a/ro'" in caplog.text) == (dirs is grants)
+
+
+@BOTH_MODES
+async def test_changed_file_loses_its_setuid_bits_and_a_folder_stays_sticky(tmp_path, isolation):
+    names = "w", "a", "r+", "resized", "emptied", "unchanged"
+    for name in names:
+        (tmp_path / name).write_text("old")
+        (tmp_path / name).chmod(0o6750)
+    (tmp_path / "common").mkdir()
+    (tmp_path / "common").chmod(0o1777)
+    source = """
+import os
+os.chdir("/w")
+for mode in "w", "a", "r+":
+    open(mode, mode + "b", 0).write(b"new")
+os.truncate("resized", 1), open("emptied", "w"), open("unchanged", "r+").read(), os.chmod("common", 0o775)"""
+    async with Node() as node:
+        result = await node.run(source, dirs=[Dir(tmp_path, "/w", writable=True)], isolation=isolation)
+    assert result.ok, result.stderr
+    modes = [(tmp_path / name).stat().st_mode & 0o7777 for name in (*names, "common")]
+    assert modes == [*[0o750] * 5, 0o6750, 0o1775]
+
+
+def test_file_store_refuses_a_caller_without_its_lock(tmp_path):
+    with sandbox_process(Dir(tmp_path, "/r")) as files:
+        store = files.sandbox.store
+        for call in lambda: store.stat(3), lambda: store.read_link(3, "name"), store.release:
+            with pytest.raises(InternalError, match="without its lock"):
+                call()
+
+
+def test_listing_on_the_calling_thread_equals_that_of_the_engine(tmp_path, grants, monkeypatch):
+    os.mkfifo(tmp_path / "pipe-é")
+    (tmp_path / "free" / os.fsdecode(b"\xff")).touch()
+    with sandbox_process(*grants) as files, files.open("/w", DIRECTORY) as folder:
+        ours = [folder.entries(cookie) for cookie in (0, 1, 4, 99)]
+        assert "fd_readdir" not in files.sandbox.store._functions
+        with pytest.raises(FileError, match="illegal-byte-sequence"):
+            list(files.list_folder("/w/free"))
+        monkeypatch.setattr(HostFiles, "entries", lambda *_: None)
+        assert ours == [folder.entries(cookie) for cookie in (0, 1, 4, 99)]
+
+
+UNLINKING = f"""(module
+    (import "{abi.MODULE_NAME}" "path_unlink_file" (func $unlink (param i32 i32 i32) (result i32)))
+    (memory (export "memory") 1) (data (i32.const 0) "0/x")
+    (func (export "_start") (loop (drop (call $unlink (i32.const 3) (i32.const 0) (i32.const 3))) (br 0))))"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["module", "python"])
+async def test_file_calls_on_the_engines_threads_count_as_cpu_time(tmp_path, kind):
+    (tmp_path / "30").mkdir()
+    for number in range(30):  # the kernel takes far longer to follow these than a guest to ask
+        (tmp_path / str(number)).symlink_to("30/../" * 600 + str(number + 1))
+    options = {"dirs": [Dir(tmp_path, "/w", writable=True)], "limits": {"cpu": "1s"}}
+    async with Node() as node:
+        await node.run("import os")
+        program, begun = await node.load(parse_text_format(UNLINKING.encode())), time.process_time()
+        if kind == "module":
+            reason = await (await node.spawn(program, **options)).monitor()
+        else:
+            source = "import os\nwhile True: os.mkdir('/w/0/x'), os.rmdir('/w/0/x')"
+            reason = (await node.run(source, **options)).reason
+        assert reason.which == "cpu"
+        assert time.process_time() - begun < 2.5
+
+
+def test_nobody_pays_for_the_engines_threads_while_another_caller_uses_them(monkeypatch):
+    threads, readings = FileThreads(), iter(range(0, 100, 10))
+    monkeypatch.setattr(threads, "_read", lambda: (next(readings),) * 2)
+    threads.enter()
+    threads.enter()
+    assert (threads.leave(), threads.leave()) == (0, 0)
+    threads.enter()
+    assert threads.leave() == 10
