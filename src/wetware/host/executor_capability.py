@@ -35,6 +35,7 @@ from wetware.errors import LocalError
 from wetware.host.bytecode_capability import BytecodeFacade
 from wetware.host.client_session import ClientSession
 from wetware.host.exit_record_capability import ExitRecordFacade
+from wetware.host.handle_charge import charge_for
 from wetware.host.process_capability import ProcessFacade, local_process_of
 from wetware.host.process_streams import with_retention
 from wetware.host.spawn_limits import limits_for_spawn
@@ -101,7 +102,7 @@ class ExecutorFacade(Executor_Server):
     """
 
     __slots__ = (
-        *("_fetch_slots", "_guests", "_revocations", "_start_lock"),
+        *("_charge", "_fetch_slots", "_guests", "_revocations", "_start_lock"),
         *("account", "client_session", "owner", "root", "spans_nodes", "tenant", "whole"),
     )
 
@@ -123,6 +124,7 @@ class ExecutorFacade(Executor_Server):
         self._start_lock = asyncio.Lock()
         self._fetch_slots = asyncio.Semaphore(MAX_CONCURRENT_FETCHES)
         self.root = root
+        self._charge = charge_for(root)
         self.whole = whole or (root is None and client_session is None)
         self.spans_nodes: bool = spans_nodes or self.whole
         self.client_session = client_session

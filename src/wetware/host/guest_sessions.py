@@ -26,6 +26,7 @@ from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
 from wetware.host.extension import log_extension_errors, shut_down_extensions
 from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS, GuestConnection
+from wetware.host.handle_charge import Payer
 from wetware.host.inherited_executor import Inheritances, InheritedExecutor
 from wetware.host.remote_nodes import RemoteNodes
 from wetware.process.owner import Owner
@@ -124,6 +125,7 @@ class Guests:
         self._owners: weakref.WeakValueDictionary[PeerId, Owner] = weakref.WeakValueDictionary()
         self._tasks: set[asyncio.Task[Any]] = set()
         self._detached: dict[int, tuple[Process, Owner | None]] = {}
+        self._payers: weakref.WeakKeyDictionary[Owner | Process, Payer] = weakref.WeakKeyDictionary()
         self._in_use = DirectoriesInUse()
         executor.deliver = self._deliver_pause_or_resume
 
@@ -151,6 +153,7 @@ class Guests:
             owner = self._owners[account] = Owner(account)
         owner.max_processes = limits.processes
         client_session = ClientSession(account, owner, Limits.of(limits.per_process), limits.blobs, isolation)
+        self._payers.setdefault(owner, Payer()).memory = client_session.limits.memory if own_only else None
         return ExecutorFacade(
             self, None, whole=True, client_session=client_session, tenant=owner if own_only else None
         )
@@ -266,6 +269,7 @@ class Guests:
         The process gets the capabilities in `plan` and the given volumes.
         """
         view.check()  # the account may have been revoked while its program was compiled
+        payers = self._payers_of_spawn(view)
         client_session = view.client_session
         plan["by"] = view.caller
         if client_session is not None:
@@ -293,6 +297,7 @@ class Guests:
             process = self.executor.start(plan)
             if asking is not None and (client_session is None or client_session.limits.deadline is None):
                 self._exclude_approval_time(process, asking)
+        process.payers, process.program_bytes = payers, self.loader.loaded_bytes_of(plan["program"])
         # For a web application, `process` is the leader, which outlives the request workers.
         self._in_use.record_mounts(process, dirs)
         if held := [volume for _, volume in volumes if volume.KEEP_UNTIL_PROCESS_EXITS]:
@@ -302,6 +307,15 @@ class Guests:
             if detached:
                 self._retain_detached_process(process, client_session.owner)
         return process
+
+    def _payers_of_spawn(self, view: ExecutorFacade) -> tuple[Payer, ...]:
+        """Return who will pay for a new process's handles (`handle_charge.py`). Raises `LimitError`."""
+        payers = [self._payers.setdefault(each, Payer()) for each in (view.root, view.owner) if each]
+        if view.root is not None:
+            payers[0].memory = view.root.fiber.limits.memory
+        for payer in payers:
+            payer.check_may_spawn(self.loader)
+        return tuple(payers)
 
     def _exclude_approval_time(self, process: Process, asking: Client) -> None:
         """Pause a process's timeout while the process's spawner is waiting for a person's approval.

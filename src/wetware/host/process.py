@@ -29,7 +29,7 @@ from wetware.wasm.streams.inputs import InputWriter, PipeInput
 from wetware.wasm.streams.outputs import BorrowedOutput, Capture, RetainedOutput
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Mapping
+    from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from wetware.host.direct_calls import DirectCalls
     from wetware.host.executor import Executor
     from wetware.host.guest_connection import GuestConnection
+    from wetware.host.handle_charge import HandleCharge, Payer
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.host.web_applications import RunningSite
     from wetware.process.handle import ProcessHandle
@@ -81,6 +82,7 @@ class Process:
             "entry",
             "executor",
             "fiber",
+            "handle_charge",
             "launch",
             "logs",
             "lineage",
@@ -88,7 +90,9 @@ class Process:
             "root",
             "numbered",
             "offer",
+            "payers",
             "pid",
+            "program_bytes",
             "site",
             "stderr",
             "stdin",
@@ -128,7 +132,9 @@ class Process:
         self.root: Process | None = None  # set if this is a subprocess of that process's sandbox
         self.offer = Offer()
         self._buffers: BufferCharge | None = None
-        self._id = 0
+        self.payers: tuple[Payer, ...] = ()
+        self.handle_charge: Callable[[], HandleCharge | None] | None = None  # a weak reference
+        self._id = self.program_bytes = 0
         self._usage: Usage | None = None
         self.above = ()
         self.cid = cid = plan["program"].cid
@@ -232,6 +238,8 @@ class Process:
             self._buffers.close()
         for usage in self.above if self._usage is None else (self._usage, *self.above):
             usage.ended(self.fiber)
+        if self.handle_charge is not None and (charge := self.handle_charge()) is not None:
+            charge.begin()
 
     async def wait(self) -> int:
         """Wait until the process has ended.

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError
+from wetware.host.handle_charge import charge_for
 from wetware.process.entry import INIT_PID, Entry
 from wetware.process.stimuli import Kill, Link, Pause, Resume, Unlink
 from wetware.schema.process_capnp import Process_Server
@@ -33,13 +34,14 @@ class ProcessFacade(Process_Server):
         process: the underlying process.
     """
 
-    __slots__ = ("_executor_facade", "_foreign", "process")
+    __slots__ = ("_charge", "_executor_facade", "_foreign", "process")
 
     SERIAL_STREAMS = False  # so that a process whose stdin is full can still be killed
 
     def __init__(self, view: ExecutorFacade, process: Process) -> None:
         self._executor_facade = view
         self.process = process
+        self._charge = charge_for(process)
         self._foreign = view.guests.owner_of(process.entry) is not view.owner
         if view.client_session is not None:
             view.client_session.acquire_process(process)
@@ -144,6 +146,8 @@ class ProcessFacade(Process_Server):
     async def _checked(self, wait: Callable[P, Awaitable[T]], /, *args: P.args, **named: P.kwargs) -> T:
         self._check_access()
         found = await wait(*args, **named)
+        if self._charge is not None:
+            self._charge.measure()
         self._check_access()  # or calls that were sent in advance would keep reading
         return found
 

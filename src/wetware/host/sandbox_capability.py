@@ -16,6 +16,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final, cast, get_args
 
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
+from wetware.host.handle_charge import charge_for
 from wetware.schema.sandbox_capnp import Command_Server, Sandbox_Server
 from wetware.wasm.limits import INPUT_BUFFER_BYTES
 from wetware.wasm.sandbox_access import (
@@ -56,6 +57,7 @@ class SandboxFacade(Sandbox_Server):
 
     def __init__(self, process: Process, check_account: Callable[[], None] = lambda: None) -> None:
         self._process, self._check_account = process, check_account
+        self._charge = charge_for(process)
         self._commands: set[_Streams] = set()
         self._report_buffers: Callable[[int], None] | None = None
 

@@ -106,11 +106,18 @@ class NodeMemory:
             raise LimitError(
                 f"this process needs {format_size(count)} to start. With that amount, an ancestor process "
                 f"has {over}; end some descendants of that ancestor, raise total_memory, "
-                "or lower the new process's memory limit",
+                "release the handles of ended ones, or lower the new process's memory limit",
                 limit=over.which,
                 used=over.used,
                 allowed=over.allowed,
             )
+
+    def force(self, budgets: Budgets, count: int) -> None:
+        """Charge the node and `budgets` for memory that is already in use, even beyond their limits."""
+        with self._lock:
+            self.committed += count
+            for budget in budgets:
+                budget.held += count
 
     def charge(self, budgets: Budgets, nanoseconds: int) -> Limit | None:
         """Charge CPU time to each of `budgets`. Return the limit that is exceeded, if any."""

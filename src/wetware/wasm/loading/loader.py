@@ -182,6 +182,10 @@ class Loader:
         """Return the program with this CID if it is ready to be spawned, otherwise None."""
         return self._programs.get(cid)
 
+    def loaded_bytes_of(self, program: Program) -> int:
+        """Return the memory that a program keeps."""
+        return self._charged_bytes.get(program.cid, program.size)
+
     async def load_cached(self, cid: Cid, *, on_slow: Callable[[], object] | None = None) -> Program:
         """Load a program from the bytecode cache. Raises `NotCachedError`, and the errors of `load`."""
         program = self._programs.get(cid)

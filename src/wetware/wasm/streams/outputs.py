@@ -191,6 +191,11 @@ class Capture:
             self._start += limit
             return taken
 
+    @property
+    def size(self) -> int:
+        """The number of buffered bytes."""
+        return len(self._buffer)
+
     def tail(self, limit: int) -> tuple[int, bytes]:
         """Return the offset and a copy of the last `limit` buffered bytes."""
         if not self._buffer and not self._start:
