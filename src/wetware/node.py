@@ -30,6 +30,7 @@ from wetware.wasm.linkage import Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache
 from wetware.wasm.loading.compiler import Compiler, open_cache
 from wetware.wasm.loading.loader import Loader, NotFoundError, NotRunnableError, UnreadableError
+from wetware.wasm.loading.turns import load_for_isolation
 from wetware.wasm.memories import has_address_space
 from wetware.wasm.program import Program
 from wetware.wasm.streams.shared_output import SharedOutput
@@ -320,12 +321,13 @@ class Node(WorkMethods):
         # resolve it now: the parent may exit, and its pid be reused, before the spawn
         elif parent is not None:
             spec["parent"] = runs.find(parent) or parent
+        isolated = "isolation" in spec and is_isolated(spec["isolation"])
         if not isinstance(program, Program):
             if spec.get("name") is None and not isinstance(program, bytes):
                 spec["name"] = Path(program).name or None
-            program = await loader.load(program)
+            loading = loader.load(program)
+            program = await (load_for_isolation(loading) if isolated else loading)
         plan = build_spawn_plan(program, spec, self._connect)
-        isolated = "isolation" in spec and is_isolated(spec["isolation"])
         if loader.owns_program(program):  # otherwise the spawn rejects it
             if isolated:
                 _ = runs.workers  # start the isolated processes while the program compiles

@@ -266,11 +266,24 @@ async def test_cached_and_tiny_programs_never_wait_for_the_compiler(node, monkey
     monkeypatch.setattr(CompilerProcessPool, "compile", endless)
     blocked = asyncio.create_task(on_behalf_of("ada", node.load(LARGE + b" ")))
     await busy.wait()
-    for source in (LARGE, TINY):
-        await asyncio.wait_for(on_behalf_of("ada", node.load(source)), 30)
+    await asyncio.wait_for(on_behalf_of("ada", node.load(LARGE)), 30)
+    await asyncio.wait_for(node.load(TINY), 30)
     assert blocked.cancel()
     await asyncio.wait([blocked])
     assert not node._parts[3].compiler.turns._queues
+
+
+@pytest.mark.parametrize(
+    "origin", ["account", "isolated sandbox", pytest.param("isolated spawn", marks=pytest.mark.slow)]
+)
+async def test_tiny_module_of_a_guest_is_compiled_outside_the_node(node, monkeypatch, origin):
+    monkeypatch.setattr(compiler.Compiler, "_compile_in_process", forbidden)
+    if origin == "account":
+        await on_behalf_of("ada", node.load(TINY))
+    elif origin == "isolated sandbox":
+        await node._parts[3].worker_code_cache.compile_to_bytecode(wat_to_wasm(TINY))
+    else:
+        assert await (await node.spawn(TINY, isolation="process")).wait() == 0
 
 
 async def test_accounts_take_turns():

@@ -196,6 +196,7 @@ async def _load_and_run(
     on_loaded: Callable[[], object],
 ) -> RunResult:
     from wetware import Node
+    from wetware.wasm.loading.turns import load_for_isolation
 
     outputs = _OutputStreams(raw=request.raw_output)
     async with Node(
@@ -203,7 +204,8 @@ async def _load_and_run(
     ) as node:
         started = time.perf_counter()
         with translate_load_errors(request.name, lambda: unrunnable_program_hint(request)):
-            program = await node.load(request.program, on_slow=lambda: on_slow(lambda: node.compile_progress))
+            loading = node.load(request.program, on_slow=lambda: on_slow(lambda: node.compile_progress))
+            program = await (load_for_isolation(loading) if request.isolated else loading)
         loaded = time.perf_counter()
         on_loaded()
         process = await _spawn(node, program, request)

@@ -8,7 +8,7 @@ Invariants:
    stopped or limited. The module controls how long it takes: 4 KB of nested loops over many variables take 3
    s, and 8 KB take minutes (`test_compile_bombs.py`). So only tiny modules (`inspection.py`), a fraction of a
    second in the worst known case, are compiled in a thread. Others go to a child process with limits and a
-   deadline.
+   deadline. So do all programs from elsewhere or for isolation: a crash of the compiler would end the node.
 3. Without a usable cache directory everything still works, but is compiled every time.
 4. A cancelled call returns only once its thread has stopped using the engine, which may be closed next.
 5. Unpacking, parsing, linking and rewriting use the same child process (`call`). Accounts take turns there
@@ -34,7 +34,7 @@ from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
 from wetware.wasm.loading.inspection import CoreModuleSummary
 from wetware.wasm.loading.output_buffering import OUTPUT_BUFFERING_VERSION
 from wetware.wasm.loading.preparation import REWRITE_VERSION, UNROLLING_VERSION, prepare
-from wetware.wasm.loading.turns import Turn, Turns, current_turn, from_elsewhere
+from wetware.wasm.loading.turns import Turn, Turns, current_turn, from_elsewhere, may_compile_in_node
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -168,7 +168,7 @@ class Compiler:
             return self._engine.compile(prepare(source))
 
         size = len(source) if info is None else info.code_bytes
-        tiny = isinstance(info, CoreModuleSummary) and info.is_cheap_to_compile
+        tiny = isinstance(info, CoreModuleSummary) and info.is_cheap_to_compile and may_compile_in_node()
         return await self._load_or_compile(
             cid, source, self._engine.load, compile_in_process if tiny else None, core=True, code_bytes=size
         )

@@ -4,7 +4,7 @@ Invariants:
 
 1. An account has at most one load that uses the compiler process. That process serves requests in order, so
    each request waits for at most one request of every other account.
-2. A load is first tried without that process. So small and cached programs never wait for it, not even behind
+2. A load is first tried without that process. So cached programs never wait for it, not even behind
    their own account's programs.
 3. A load that needs that process is abandoned, and starts again in its turn. While it waits, it therefore
    holds no unpacked files, and no lock that another account needs.
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Hashable
 
 __all__ = ["Turn", "Turns", "current_account", "current_turn", "from_elsewhere", "on_behalf_of"]
+__all__ += ["load_for_isolation", "may_compile_in_node"]
 
 _T = TypeVar("_T")
 
@@ -37,6 +38,7 @@ _MIN_CHARGED_BYTES: Final = 64 << 10
 from_elsewhere: ContextVar[bool] = ContextVar("from_elsewhere", default=False)
 """Whether the program being loaded came from a guest or a peer, and so gets lower limits."""
 _account: ContextVar[Hashable] = ContextVar("account", default="")
+_is_isolated: ContextVar[bool] = ContextVar("is_isolated", default=False)
 _turn: ContextVar[Turn | None] = ContextVar("turn", default=None)
 
 
@@ -48,6 +50,20 @@ async def on_behalf_of(account: Hashable, loading: Awaitable[_T]) -> _T:
     finally:
         from_elsewhere.reset(elsewhere_before)
         _account.reset(account_before)
+
+
+async def load_for_isolation(loading: Awaitable[_T]) -> _T:
+    """Await the loading of a program that the node's own user is about to run isolated."""
+    before = _is_isolated.set(True)
+    try:
+        return await loading
+    finally:
+        _is_isolated.reset(before)
+
+
+def may_compile_in_node() -> bool:
+    """Return whether the program being loaded is the node's own user's, and not meant to be isolated."""
+    return not (from_elsewhere.get() or _is_isolated.get())
 
 
 def current_account() -> str | None:
