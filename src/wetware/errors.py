@@ -38,7 +38,7 @@ class WetwareError(Exception):
     """Base class of all wetware errors.
 
     Attributes:
-        error_code: a stable name for the cause, which RPC preserves; empty for most errors.
+        error_code: a stable name for the cause, which RPC preserves; empty if it has none.
     """
 
     error_code = ""
@@ -51,6 +51,8 @@ class WetwareError(Exception):
 
 class LocalError(WetwareError):
     """The caller's request was malformed, referred to something unknown, or was made in the wrong state."""
+
+    error_code = "invalid-request"
 
 
 class NotRunnableError(LocalError):

@@ -49,12 +49,13 @@ async def received(error):
         (OutcomeUnknownError("perhaps"), DisconnectedError),
     ],
 )
-async def test_error_keeps_its_class_and_code_and_is_also_a_call_error(error, kind):
+async def test_error_keeps_its_code_and_never_becomes_a_local_error(error, kind):
     got = await received(error)
     for each in got, pickle.loads(pickle.dumps(got)):
         assert isinstance(each, kind)
         assert (str(each), each.error_code) == (str(error), error.error_code)
-        for family in LocalError, NotRunnableError, LimitError, BrokenError, OutcomeUnknownError:
+        assert not isinstance(each, LocalError)
+        for family in LimitError, BrokenError, OutcomeUnknownError:
             assert isinstance(each, family) == isinstance(error, family)
 
 
@@ -65,17 +66,17 @@ async def test_limit_error_keeps_its_fields(used, allowed):
 
 
 async def test_name_cannot_inject_other_fields():
-    got = await received(RemoteError("no").with_code("x|caller"))
-    assert not isinstance(got, LocalError)
+    got = await received(LimitError("no").with_code("x|memory"))
+    assert not got.limit
 
 
 @pytest.mark.parametrize(
     "details",
     [
-        "wetware||||nan|inf",
-        "wetware||||-1|1e400|more",
-        f"wetware|{'x' * 65}||{'x' * 65}|{'9' * 30}|\N{SUPERSCRIPT TWO}",
-        "wetware|\x1b[2J||a\nb",
+        "wetware|||nan|inf",
+        "wetware|||-1|1e400|more",
+        f"wetware|{'x' * 65}|{'x' * 65}|{'9' * 30}|\N{SUPERSCRIPT TWO}",
+        "wetware|\x1b[2J|a\nb",
         "stack|of|another|program|1|2",
     ],
 )
@@ -85,14 +86,14 @@ def test_invalid_details_are_ignored(details):
 
 
 def test_details_cannot_change_the_kind():
-    assert type(call_error(0, "", "wetware|outcome-unknown||memory|1|1")) is FailedError
-    assert type(call_error(2, "", "wetware|not-runnable|caller")) is DisconnectedError
+    assert type(call_error(0, "", "wetware|outcome-unknown|memory|1|1")) is FailedError
+    assert type(call_error(2, "", "wetware|not-runnable")) is DisconnectedError
 
 
 async def test_message_is_matched_only_if_the_peer_sends_no_details():
     message = str(NoSandboxError.of("a"))
     assert (await received(call_error(0, message, ""))).error_code == NoSandboxError.error_code
-    assert (await received(LocalError(message))).error_code == ""
+    assert (await received(LocalError(message))).error_code == "invalid-request"
 
 
 @pytest.mark.parametrize("length", [0, 7, 8])
@@ -102,4 +103,4 @@ def test_details_are_a_valid_field_of_the_standard_schema(length):
         1, *encode_error_for_peer(LimitError("x" * length, limit="cpu", used=2, allowed=1))
     )
     exception = Message.read(b"".join(encoder.take())).resolve.exception
-    assert (exception.reason, exception.trace) == ("x" * length, "wetware|||cpu|2|1")
+    assert (exception.reason, exception.trace) == ("x" * length, "wetware||cpu|2|1")

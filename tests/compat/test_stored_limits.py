@@ -22,7 +22,7 @@ async def main():
     async with wetware.Node() as node:
         async with node.interpreter(keep="ada", args=["it's"]):
             pass
-        for limits in (None, {"cpu": None, "deadline": None}):
+        for limits in (None, {}):
             spec = {"limits": limits, "step_limits": {"cpu": 0.2}, "installable": ["tree"], "name": "n"}
             async with node.interpreter(keep="ada", **spec) as py:
                 assert (await py.run("import sys; sys.argv")).value == ["n", "it's"]

@@ -11,7 +11,7 @@ from node_fleet import WAIT_SECONDS, Fleet
 from wetware import Limits, RemoteNode, connect
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
+from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
 
 pytestmark = PYTHON_GUESTS
 
@@ -89,11 +89,11 @@ async def test_remote_sessions_can_be_saved_forked_and_resumed(tmp_path):
         assert (refused.value.limit, refused.value.allowed) == ("memory", 32 << 20)
         for number in range(2):
             other = await world.client(number)
-            with pytest.raises(LocalError, match="this account has no saved session"):
+            with pytest.raises(RemoteError, match="this account has no saved session"):
                 async with other.interpreter(start=str(saved)):
                     pass
         await one.sessions.remove(saved)
-        with pytest.raises(LocalError, match="this account has no saved session"):
+        with pytest.raises(RemoteError, match="this account has no saved session"):
             await one.sessions.find(str(saved))
 
 

@@ -2,6 +2,7 @@
 
 import copy
 import dataclasses
+import json
 import pickle
 import re
 from pathlib import Path
@@ -15,6 +16,7 @@ from wetware.errors import LocalError
 from wetware.schema.core_capnp import Limits as Message
 from wetware.spawn import wire_limits
 from wetware.spawn.wire_limits import decode_limits, encode_limits
+from wetware.wasm.python import session_format
 
 PAGE = Path(__file__).parents[2] / "docs" / "limits.md"
 
@@ -78,6 +80,20 @@ def test_limit_without_a_field_travels_by_name(monkeypatch):
 def test_invalid_named_limit_is_refused(named):
     with pytest.raises(LocalError, match=named[0][0]):
         decoded({"named": [{"name": name, "value": value} for name, value in named]})
+
+
+def test_no_node_drops_a_limit_of_a_saved_session(monkeypatch):
+    saved = session_format.SessionDescription(
+        name="a", memory=0, pages=[], files=[], clock=0, cpu_ns=0, limits=Limits(cpu=1), protocol=1
+    )
+    assert json.loads(session_format.encode(saved))["version"] == 1
+    monkeypatch.setattr(session_format, "_LIMITS_OF_VERSION_1", LIMITS.keys() - {"cpu"})
+    content = session_format.encode(saved)
+    assert json.loads(content)["version"] == 2
+    monkeypatch.setattr(session_format, "_decode_pages", lambda *_: [])
+    assert session_format.decode(content, b"", 0, {}).limits.cpu == 1
+    with pytest.raises(LocalError, match="unknown limit 'gpus'"):
+        session_format.decode(content.replace(b'"cpu"', b'"gpus"'), b"", 0, {})
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@ LOWER, CEILING, HIGHER = ({name: SAMPLES[LIMITS[name].unit][at] for name in LIMI
 """`CEILING` is set in the policy, for a guest's parent, and in saved sessions."""
 WITHOUT_CEILING = ("local", "run", "keep")
 RESUMED = ("start", "keep", "remote_start", "remote_keep")
+STORED = ("job", "service", "function", "template", "application_file")
 WITH_FLAGS = ("command_line", "application_file")
 RUNS = ("run", "pool", "job", "application_file")
 """The paths whose default deadline is 30 seconds more than the CPU limit."""
@@ -25,7 +26,6 @@ async def enforced(path, tmp_path, monkeypatch):
         Interpreter, "_start_process", lambda self: sessions.append(self) or start_process(self)
     )
     monkeypatch.setattr("wetware.sandbox.run._with_extra_output_for_reply", lambda limits: limits)
-    monkeypatch.setattr("wetware.pool.core.dispatch.MAX_REJECTIONS_PER_RUN", 0)  # each takes a second
 
     async def ask(asked):
         options = {"limits": asked}
@@ -73,7 +73,12 @@ async def check_cells(enforced, path, names):
             await enforced({name: values[name] for name in names})
 
     await check(LOWER)
-    await check(dict.fromkeys(LIMITS, 0) | {"memory": LOWER["memory"] if path in RESUMED else 0})
+    needed = ["memory"] if path in RESUMED else []
+    if path in STORED:
+        needed = ["memory", "total_memory", "total_processes"]
+        for name in set(needed) & set(names):
+            await check_refused(LOWER | {name: 0})
+    await check(dict.fromkeys(LIMITS, 0) | {name: LOWER[name] for name in needed})
     spelt_out = {"files": None}  # which means 16 MiB
     if path == "keep":
         spelt_out = DEFAULTS | {"output": 8 << 20}
@@ -98,7 +103,7 @@ async def check_cells(enforced, path, names):
 )
 async def test_all_limits_together(enforced, path):
     absent = limits_if_absent(path)
-    assert await enforced({}) == absent
+    assert await enforced({}) == (await enforced(DEFAULTS) if path.endswith("keep") else absent)
     assert await enforced({"children": 0}) == absent | {"children": 0}
     await check_cells(enforced, path, list(LIMITS))
 

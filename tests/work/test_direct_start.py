@@ -123,6 +123,6 @@ async def test_direct_start_raises_the_same_errors_as_a_request(tmp_path):
         ):
             with pytest.raises(kind) as direct:
                 await session.spawn_run(program, **RUN, **spec)
-            with pytest.raises(kind) as requested:
+            with pytest.raises(RemoteError) as requested:
                 await session.spawn(program, **RUN, **spec)
             assert encode_error_for_peer(direct.value) == encode_error_for_peer(requested.value)

@@ -2,13 +2,14 @@
 
 import asyncio
 import os
+from unittest.mock import Mock
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from tenant_cluster import TENANT, tenant_cluster
 from tiny_wheels import make_wheel
 
-from wetware.errors import LocalError
+from wetware.errors import BrokenError, LocalError
 from wetware.sandbox import packages
 from wetware.wasm.python.build import build
 from wetware.work.job_checks import source_of
@@ -126,3 +127,22 @@ async def test_folder_with_unusable_requirements_is_still_a_service(tmp_path, ca
             await (await client.jobs("queue")).use(program)
         assert "hello" in await first_output(await client.service("service"), program)
     assert "gets none of the packages" in caplog.text
+
+
+@pytest.mark.slow
+async def test_folder_is_still_a_service_if_the_index_is_unreachable(tmp_path, caplog, monkeypatch):
+    monkeypatch.setattr("wetware.wasm.python.build.fetch", Mock(side_effect=BrokenError("out of reach")))
+    (program := tmp_path / "project").mkdir()
+    (program / "__main__.py").write_text("print('hello')")
+    (program / "requirements.txt").write_text("uvicorn")
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        service = await (await cluster.login("ada")).client.service("service")
+        assert "hello" in await first_output(service, program)
+    assert "declares: out of reach" in caplog.text
+
+
+async def test_script_of_a_queue_is_kept_if_the_index_is_unreachable(tmp_path, caplog, monkeypatch):
+    monkeypatch.setattr(packages, "script_with_packages", Mock(side_effect=BrokenError("out of reach")))
+    (script := tmp_path / "script.py").write_text(HEADER)
+    assert await source_of(script, {}, fetch=True) == (HEADER.encode(), ".py")
+    assert "declares: out of reach" in caplog.text

@@ -39,7 +39,6 @@ if TYPE_CHECKING:
         OverloadedError,
         PeerAbortedError,
         ProtocolError,
-        RejectedError,
         UnimplementedError,
     )
     from wetware.capnp.rpc.membrane import Crossing, Membrane, methods, only
@@ -79,7 +78,6 @@ __all__ = [
     "OverloadedError",
     "PeerAbortedError",
     "ProtocolError",
-    "RejectedError",
     "SchemaError",
     "Sealer",
     "SturdyRef",
@@ -130,7 +128,6 @@ _LAZY_EXPORTS = {
     "OverloadedError": "rpc.exceptions",
     "PeerAbortedError": "rpc.exceptions",
     "ProtocolError": "rpc.exceptions",
-    "RejectedError": "rpc.exceptions",
     "SchemaError": "errors",
     "Sealer": "rpc.sturdy",
     "SturdyRef": "rpc.sturdy",

@@ -457,7 +457,12 @@ class RemoteNode(RemoteWorkMethods):
         if compiles:
             await compile_modules(self, packages, imports, isolation)
         elif preloads:  # a node runs a program's code only for a spawn
-            await self.run("pass", packages=packages, imports=imports)
+            try:
+                await self.run("pass", packages=packages, imports=imports)
+            except RemoteError as error:
+                if error.error_code != NotRunnableError.error_code:
+                    raise
+                raise NotRunnableError([error]) from None
 
     async def find(self, pid: int, *, ended: bool = False) -> RemoteProcess:
         """Return the live or detached process with this pid; with `ended`, also one that recently exited.

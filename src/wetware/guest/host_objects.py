@@ -128,7 +128,7 @@ def _decode_reply(reply: str) -> Any:
     if reply[0] == "x":
         raised, _, message = reply[1:].partition("\0")
         raise _rebuild_exception(raised, message)
-    raise call_error(int(reply[1]), reply[2:])
+    raise call_error(int(reply[1]), *reply[2:].split("\0", 1))
 
 
 @lru_cache(1)

@@ -32,7 +32,7 @@ from wetware.capnp.client import hook_of
 from wetware.capnp.pending import when_done
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.local import LocalCap
-from wetware.capnp.rpc.exceptions import OverloadedError, encode_error_for_peer
+from wetware.capnp.rpc.exceptions import FIRST_CALL_WITH_DETAILS, OverloadedError, encode_error_for_peer
 from wetware.capnp.rpc.runner import Runner
 from wetware.capnp.server_base import ServerBase
 from wetware.capnp.wire.message_reader import Sender
@@ -257,6 +257,8 @@ class DirectCalls:
         if self._unread_bytes > MAX_UNREAD_BYTES:
             error = OverloadedError(f"the caller is not reading: {self._unread_bytes} bytes are queued")
             reply = _encode_failure(error)
+        if call.number < FIRST_CALL_WITH_DETAILS and reply[0] == "f":
+            reply = reply.partition("\0")[0]  # an older interpreter would show the details in the message
         with self._lock:
             if call.is_cancelled:
                 return
@@ -321,5 +323,5 @@ def _encode_results(result: bytes = b"", raised: str = "", message: str = "") ->
 
 
 def _encode_failure(error: BaseException) -> str:
-    kind, reason, _ = encode_error_for_peer(error)  # the interpreters of saved sessions expect no details
-    return f"f{kind}{reason}"
+    kind, reason, details = encode_error_for_peer(error)
+    return f"f{kind}{reason}\0{details}"

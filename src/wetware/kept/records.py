@@ -130,7 +130,8 @@ class SandboxOptions(JsonRecord):
         for name, seconds in ("timeout", self.timeout), ("idle", self.idle):
             if isinstance(seconds, str):  # a stored record is used without conversion
                 raise LocalError(f"invalid {name} {seconds!r:.60}: use a number of seconds")
-            checked_seconds(name, seconds)
+            if type(seconds) is not bool:  # records of format 6 can hold True
+                checked_seconds(name, seconds)
 
 
 @dataclass(frozen=True, kw_only=True)

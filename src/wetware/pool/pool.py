@@ -26,6 +26,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, Unpack
 
 from wetware.base.keyword_arguments import positive_count
+from wetware.base.limit_table import LIMITS
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.rpc.core.limits import Limits as ConnectionLimits
 from wetware.capnp.rpc.exceptions import OverloadedError
@@ -176,6 +177,7 @@ class Pool:
         run, loop = Run(max_attempts), asyncio.get_running_loop()
         asked = self._waiters[run] = _RunWaiter(on_wait)
         problem: WetwareError | None = None
+        refusing: set[str] = set()
         try:
             orders = self._queue.submit(run, loop.time())
             if self._queue.running_count:  # otherwise the nodes are not known yet
@@ -191,7 +193,9 @@ class Pool:
                     problem = error
                     orders = self._queue.on_node_lost(run, loop.time(), begun=error.begun)
                 except LimitError as error:
-                    if not _is_refusal_by_node(error):
+                    if error.limit.replace("-", "_") in LIMITS:  # only another node's policy can help
+                        refusing.add(order.peer)
+                    if not _is_refusal_by_node(error) or (refusing and refusing >= self._queue.peers):
                         raise
                     problem = error
                     orders = self._queue.on_run_refused(run, loop.time())

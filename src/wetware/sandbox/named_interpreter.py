@@ -110,8 +110,11 @@ class NamedInterpreter(Interpreter):
             await self._start_process()
 
     def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
-        # The owner of a named session may also raise its limits.
-        return Limits.of(resolve(Limits.of(self._spec.get("limits")).given, start.limits.given, {}))
+        # The owner of a named session may also raise its limits, or reset them with `limits={}`.
+        if (limits := self._spec.get("limits")) is None:
+            return start.limits
+        given = Limits.of(limits).given
+        return Limits.of(resolve(given, start.limits.given if given else {}, {}))
 
     async def _on_idle_timeout(self) -> None:
         async with self._lock:

@@ -105,7 +105,7 @@ def _object_or(expected: str, *kinds: type) -> Option:
     return Option(expected, lambda given: isinstance(given, kinds) or _is_object(given))
 
 
-_FLAG: Final = Option("true or false", (False, True, None).__contains__)
+_FLAG: Final = Option("true or false", lambda given: not given or given == 1)
 _TEXT: Final = Option("a Unicode string without NUL", lambda given: given is None or is_text(given))
 _STRINGS: Final = Option("a list of strings", _is_list)
 _CALLBACK: Final = Option("a function", lambda given: given is None or callable(given))

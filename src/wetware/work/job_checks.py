@@ -14,7 +14,7 @@ from typing import Any, Final
 from wetware.base.host_paths import open_host_path
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.base.units import parse_duration
-from wetware.errors import LimitError, LocalError
+from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.sandbox.function_source import ITEM_VARIABLE, source_with_call
 from wetware.sandbox.run import files_as_bytes
 from wetware.sandbox.source_text import reject_file_name
@@ -190,7 +190,7 @@ async def source_of(program: object, stored: Mapping[str, Any], *, fetch: bool) 
             return content, path.suffix
         try:
             content = await read_program(program, fetch=fetch)
-        except BundleError as error:
+        except WetwareError as error:
             warn_about_packages(path.name, error)
             return content, path.suffix
     else:

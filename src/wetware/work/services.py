@@ -25,12 +25,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
 from wetware.base.renamed import renamed_keywords
-from wetware.errors import LocalError, RemoteError
+from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.client import Store
 from wetware.pool.core.placement import Condition
 from wetware.spawn.arguments import is_text
 from wetware.spawn.host_objects import exported
-from wetware.wasm.python.bundle import BundleError
 from wetware.work.access import list_queues_and_services
 from wetware.work.answers import delete_keys_with_prefix
 from wetware.work.core.health import HEALTH_OPTIONS, HealthCheck, drain_seconds
@@ -50,7 +49,7 @@ from wetware.work.core.replicas import (
 from wetware.work.core.replicas import Service as DesiredState
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.guest_objects import ServiceObject
-from wetware.work.programs import read_program
+from wetware.work.programs import read_program, warn_about_packages
 from wetware.work.service_states import (
     CopyState,
     Records,
@@ -435,12 +434,12 @@ class Service:
         stored = stored_spec(for_spawn, ServiceOptions, "run")
         try:
             source = await read_program(program, fetch=fetch)
-        except BundleError as error:
-            if not await asyncio.to_thread(Path(str(program)).is_dir):
+        except WetwareError as error:
+            if isinstance(program, bytes) or not await asyncio.to_thread(Path(program).is_dir):
                 raise
-            # Folders are deployed that list packages only for the host, such as a web server.
-            _log.warning("the service %r gets none of the packages that it declares: %s", self.name, error)
+            # A folder may list packages only for the host, such as a web server, and need no index.
             source = await read_program(program, fetch=False)
+            warn_about_packages(f"the service {self.name!r}", error)
         if refusal := await self._access.refusal_reason(stored):
             _log.warning("the service %r has to wait or run elsewhere: %s", self.name, refusal)
         name = "program" if isinstance(program, bytes) else Path(program).name

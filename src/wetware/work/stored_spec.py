@@ -8,7 +8,7 @@ from dataclasses import asdict
 from typing import Any, Final, Literal, TypedDict
 
 from wetware.base.keyword_arguments import check_names, to_seconds
-from wetware.base.limit_table import LimitSpec
+from wetware.base.limit_table import STORED_ZERO, LimitSpec
 from wetware.base.renamed import rename_former_keys
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -108,6 +108,9 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
         )
     if stored.get("limits") is not None:
         stored["limits"] = Limits.of(stored["limits"]).stored()
+        for name in ("memory", "total_memory", "total_processes"):
+            if stored["limits"].get(name) == STORED_ZERO:  # the work would wait forever
+                raise LocalError(f"no program can start with a limit of 0 on {name}: use a positive value")
     if (serve := stored.get("serve")) is not None:
         stored["serve"] = asdict(serve if isinstance(serve, Serve) else Serve(str(serve)))
         if stored["serve"]["key"]:

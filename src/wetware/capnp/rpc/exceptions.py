@@ -5,8 +5,10 @@
    `BrokenError`, and the others are `RemoteError`s.
 3. A peer receives a kind, one line of text, and details (`encode_error_for_peer`). For an exception that is
    not a `WetwareError` it gets only the type, because the message may contain paths or secrets.
-4. The details are `wetware|code|caller|limit|used|allowed` in `Exception.trace`, whose format the protocol
+4. The details are `wetware|code|limit|used|allowed` in `Exception.trace`, whose format the protocol
    leaves open. They only refine the kind, and invalid or additional fields are ignored.
+5. A callee's `LocalError` arrives as a `FailedError` with its code. If it were also a `LocalError`, handlers
+   for the caller's own mistakes would swallow it.
 """
 
 from __future__ import annotations
@@ -19,7 +21,6 @@ from wetware.errors import (
     ClosedError,
     LimitError,
     LocalError,
-    NotRunnableError,
     OutcomeUnknownError,
     RemoteError,
     WetwareError,
@@ -27,9 +28,9 @@ from wetware.errors import (
 
 __all__ = [
     "EXCEPTION_KINDS",
+    "FIRST_CALL_WITH_DETAILS",
     "MAX_DETAILS_BYTES",
     "MAX_REASON_LENGTH",
-    "NO_DETAILS",
     "UNTRUSTED_DETAILS",
     "CallCancelledError",
     "CallError",
@@ -38,7 +39,6 @@ __all__ = [
     "OverloadedError",
     "PeerAbortedError",
     "ProtocolError",
-    "RejectedError",
     "UnansweredError",
     "UnimplementedError",
     "call_error",
@@ -54,6 +54,8 @@ MAX_DETAILS_BYTES: Final = 256
 NO_DETAILS: Final = "wetware|"
 UNTRUSTED_DETAILS: Final = "wetware|untrusted"
 """Replaces a guest's details. Empty ones would let its message pass for that of an older node."""
+FIRST_CALL_WITH_DETAILS: Final = 1 << 40
+"""A guest's direct calls from this number on get NUL and the details after a reason. Older guests use 1."""
 _MAX_NAME_LENGTH: Final = 64
 _MAX_AMOUNT: Final = 1 << 64
 
@@ -75,16 +77,6 @@ class CallError(RemoteError):
 
 class FailedError(CallError):
     """The callee failed, and would fail again if nothing changes."""
-
-
-class RejectedError(FailedError, LocalError):
-    """The callee raised a `LocalError`: the request was invalid."""
-
-
-class _RejectedProgramError(RejectedError, NotRunnableError):
-    def __init__(self, reason: str) -> None:
-        NotRunnableError.__init__(self, [RemoteError(reason)])
-        self.reason = reason
 
 
 class OverloadedError(CallError, LimitError):
@@ -128,20 +120,17 @@ class PeerAbortedError(DisconnectedError):
 
 
 _ERROR_CLASS_BY_KIND: Final = (FailedError, OverloadedError, DisconnectedError, UnimplementedError)
-_ERROR_CLASS_BY_CODE: Final[dict[tuple[str, str], type[CallError]]] = {
-    (cls.kind, cls.error_code): cls for cls in (_RejectedProgramError, UnansweredError)
-}
 
 
 def call_error(kind: int, reason: str, details: str = NO_DETAILS) -> CallError:
     """Return the error for a received exception. An unknown kind counts as `failed`."""
     cls = _ERROR_CLASS_BY_KIND[kind] if kind < len(_ERROR_CLASS_BY_KIND) else FailedError
     fields = details.split("|")[1:] if details.startswith(NO_DETAILS) else []
-    code, fault, limit, used, allowed = (fields + [""] * 5)[:5]
+    code, limit, used, allowed = (fields + [""] * 4)[:4]
     code = _valid_name(code) if details else code_of_old_error(cls.kind, reason)
-    if cls is FailedError and fault == "caller":
-        cls = RejectedError
-    error = _ERROR_CLASS_BY_CODE.get((cls.kind, code), cls)(reason[:MAX_REASON_LENGTH])
+    if cls is DisconnectedError and code == UnansweredError.error_code:
+        cls = UnansweredError
+    error = cls(reason[:MAX_REASON_LENGTH])
     error.error_code = code
     if isinstance(error, LimitError):
         error.limit, error.used, error.allowed = _valid_name(limit), _amount(used), _amount(allowed)
@@ -158,10 +147,7 @@ def encode_error_for_peer(error: BaseException) -> tuple[int, str, str]:
         return 3, "not implemented", NO_DETAILS
     if not isinstance(error, WetwareError):
         return 0, f"the callee failed with {_sanitize_reason(type(error).__name__)}", NO_DETAILS
-    kind, reason = 0, str(error)
-    details = (
-        f"{NO_DETAILS}{_valid_name(error.error_code)}|{'caller' if isinstance(error, LocalError) else ''}"
-    )
+    kind, reason, details = 0, str(error), NO_DETAILS + _valid_name(error.error_code)
     if isinstance(error, LimitError):
         kind = 1
         details += f"|{_valid_name(error.limit)}|{_amount(error.used)}|{_amount(error.allowed)}"

@@ -369,7 +369,7 @@ class RemovedServices(Removal):
 @json_option
 def rm(*, names: tuple[str, ...], **options: Any) -> RemovedServices:
     """Remove services, and stop all their replicas."""
-    from wetware.errors import LocalError, RemoteError
+    from wetware.errors import LocalError
 
     async def remove() -> RemovedServices:
         removed, missing = list[str](), list[str]()
@@ -378,8 +378,6 @@ def rm(*, names: tuple[str, ...], **options: Any) -> RemovedServices:
                 handle = await client.service(name)
                 try:
                     await handle.remove()
-                except RemoteError:  # the store's own refusal can also be a `LocalError`
-                    raise
                 except LocalError:
                     missing.append(name)
                 else:

@@ -118,6 +118,11 @@ class RunDispatcher:
         """The number of runs that are currently assigned to nodes."""
         return self._running.total()
 
+    @property
+    def peers(self) -> set[str]:
+        """The matching nodes."""
+        return set(self._nodes)
+
     def queue_positions(self) -> dict[Run, int]:
         """Return the queue position of each waiting run, starting at 1."""
         return {run: place for place, run in enumerate(sorted(self._waiting, key=_run_number), 1)}

@@ -53,7 +53,12 @@ __all__ = [
     "pages_file_path",
 ]
 
-VERSION: Final = 1
+VERSION: Final = 2
+_LIMITS_OF_VERSION_1: Final = frozenset(
+    {"memory", "deadline", "cpu", "output", "children", "descriptors", "subprocesses", "files"}
+    | {"total_processes", "total_memory", "total_cpu"}
+)
+"""Only a session with a further limit has version 2, because readers of version 1 would drop that limit."""
 PROTOCOL_VERSION: Final = 4
 DESCRIPTION_PATH: Final = "session.json"
 PROGRAM_PATH: Final = "program"
@@ -118,7 +123,7 @@ def encode(description: SessionDescription) -> bytes:
     modes = {each.path: each.mode for each in description.files if each.mode is not None}
     return json.dumps(
         {
-            "version": VERSION,
+            "version": 1 if description.limits.as_dict().keys() <= _LIMITS_OF_VERSION_1 else VERSION,
             "speaks": description.protocol,
             "name": description.name,
             "memory": description.memory,
@@ -246,7 +251,9 @@ def _decode_files(found: Any, modes: Any, content: bytes) -> list[SavedFile]:
 
 
 def _decode_limits(found: Any) -> Limits:
+    for name in found.keys() - LIMITS:
+        raise LocalError(f"this session has the unknown limit {name!r:.60}: resume it with a later version")
     try:
-        return Limits.of({name: value for name, value in found.items() if name in LIMITS})
+        return Limits.of(found)
     except WetwareError as error:
         raise ValueError(str(error)) from None
