@@ -19,7 +19,9 @@ EMPTY = '(module (memory (export "memory") 1) (func (export "_start")))'
 
 
 @pytest.mark.parametrize("version", formats(first=4, last=6))
-async def test_old_node_leaves_isolated_functions_and_large_programs_to_a_current_node(version, tmp_path):
+async def test_old_node_leaves_isolated_functions_and_large_programs_to_a_current_node(
+    version, tmp_path, caplog
+):
     old, new = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
     ww(new, "whoami", "--id")
     (program := tmp_path / "large.wat").write_text(EMPTY + " " * 600_000)
@@ -31,11 +33,15 @@ async def test_old_node_leaves_isolated_functions_and_large_programs_to_a_curren
             )
             await large.use(program)
             await small.use(EMPTY.encode(), isolation="process")
+            await functions.register("def quiet(): pass", limits={"output": 0})
+            for feature in ("isolated functions", "a program of this size", "output=0"):
+                assert f"too old for {feature}" in caplog.text
             for jobs in (large, small):
                 await jobs.add(["a"])
             assert [done.ok async for done in small.results()] == [True]
             assert (await large.state("a")).begun == 0
-            assert "apart" in str(ww(old, "function", "ls"))
+            if version > 4:  # format 4 has no such command
+                assert "apart" in str(ww(old, "function", "ls"))
             assert not await (await client.reached()).work.get("functions/attempts/apart")
             with NodeProcess(new, *LOOPBACK, "--blobs", tmp_path / "blobs"):
                 assert [done.ok async for done in large.results()] == [True]

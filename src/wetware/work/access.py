@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
 from wetware.base import plain_data
+from wetware.base.limit_table import STORED_ZERO
 from wetware.capnp.rpc.exceptions import CallError
 from wetware.errors import LocalError
 from wetware.kv.client import Store
@@ -25,12 +26,22 @@ if TYPE_CHECKING:
 
     _Check = Callable[[str, Mapping[str, Any]], Awaitable[str]]
 
-__all__ = ["OWNER_PREFIX", "Access", "ClientAccess", "NodeAccess", "list_queues_and_services"]
+__all__ = [
+    "NEWER_FEATURE",
+    "OWNER_PREFIX",
+    "Access",
+    "ClientAccess",
+    "NodeAccess",
+    "list_queues_and_services",
+]
 
 T = TypeVar("T")
 
 OWNER_PREFIX: Final = "~owner/"
 """The records of `ownership.py`. They sort after those of a queue with the same name, and are not a queue."""
+NEWER_FEATURE: Final = "newer_feature"
+"""An extra argument for `refusal_reason`: the feature for which nodes of format 6 silently skip the work."""
+_REVISION_OF_FORMAT_6: Final = 3
 _POLICY_CHECKED_ARGUMENTS: Final = (
     "limits",
     "network",
@@ -76,8 +87,12 @@ class ClientAccess:
         from wetware.schema.accounts_capnp import Accounts
 
         checked = plain_data.encode({name: spec[name] for name in _POLICY_CHECKED_ARGUMENTS if name in spec})
+        zeros = (f"{name}=0" for name, limit in (spec.get("limits") or {}).items() if limit == STORED_ZERO)
+        feature = spec.get(NEWER_FEATURE) or ", ".join(zeros)
 
         async def call_node(node: NodeSession) -> str:
+            if feature and node.session.local.revision <= _REVISION_OF_FORMAT_6:
+                return f"the connected node is too old for {feature}: upgrade it"
             if not node.session.accounts:  # nodes of format 4 cannot check in advance
                 return ""
             accounts = node.session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability

@@ -22,6 +22,7 @@ from wetware.work.core.functions import (
     FunctionDefinition,
 )
 from wetware.work.core.records import needs_newer_node
+from wetware.work.programs import check_packages_and_imports
 from wetware.work.stored_spec import SourceWorkSpec, stored_spec
 
 if TYPE_CHECKING:
@@ -64,6 +65,7 @@ def build_definition(
             "that holds the secrets"
         )
     stored = stored_spec(spec, FunctionSpec, method)
+    check_packages_and_imports(stored)
     variables = [*(spec.get("capabilities") or ()), *(stored.get("values") or ()), *BUILT_IN_NAMES]
     if isinstance(function, str):
         source = function.removeprefix("\ufeff")

@@ -33,6 +33,7 @@ from wetware.kv.client import Store
 from wetware.kv.core.transaction import CompactedError
 from wetware.process.reasons import Exited, Killed, Trapped
 from wetware.spawn.host_objects import exported
+from wetware.work.access import NEWER_FEATURE
 from wetware.work.answers import delete_messages, store_answer
 from wetware.work.core.function_history import FunctionEvent, History, Origin, arguments_digest
 from wetware.work.core.functions import (
@@ -210,6 +211,10 @@ class Functions:
             )
         return await self._start(replace(found[0], arguments=list(arguments)), found[1], name)
 
+    async def _warn_if_refused(self, given: FunctionDefinition) -> None:
+        feature = "isolated functions" if given.after_format_6 else ""
+        self._queue.warn(await self._access.refusal_reason({**given.spec, NEWER_FEATURE: feature}))
+
     async def _with_header(
         self, given: FunctionDefinition, origin: Origin
     ) -> tuple[FunctionDefinition, Origin]:
@@ -228,7 +233,7 @@ class Functions:
         name = name or f"{given.name[: MAX_NAME_LENGTH - 9]}-{secrets.token_hex(4)}"
         _check_name(name)
         content = encode_definition(given)
-        self._queue.warn(await self._access.refusal_reason(given.spec))
+        await self._warn_if_refused(given)
         digest = blake2b(content, digest_size=32).digest()
         origin = replace(origin, arguments=arguments_digest(given.arguments), digest=digest)
         absent = {f"{kind}{name}": 0 for kind in (FUNCTION_PREFIX, RESULT_PREFIX)}
@@ -294,7 +299,7 @@ class Functions:
             f"{REGISTERED_FUNCTION_PREFIX}{name}": encode_definition(given),
             f"{REGISTERED_ORIGIN_PREFIX}{name}": origin.content(),
         }
-        self._queue.warn(await self._access.refusal_reason(given.spec))
+        await self._warn_if_refused(given)
         await self._with_function_records(partial(Store.commit, put=put, blobs=referenced_blobs(given.spec)))
         return name
 

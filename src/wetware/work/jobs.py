@@ -36,6 +36,7 @@ from wetware.process.reasons import Killed
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.host_objects import exported
+from wetware.work.access import NEWER_FEATURE
 from wetware.work.core.groups import GROUP_CLAIM_PREFIX
 from wetware.work.core.job_logs import LOG_REQUEST_PREFIX, LOGS_PREFIX, JobOutput
 from wetware.work.core.records import (
@@ -82,7 +83,7 @@ from wetware.work.job_records import (
 )
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
 from wetware.work.pausable_queue import PausableQueue, is_paused
-from wetware.work.programs import packages_with_header
+from wetware.work.programs import check_packages_and_imports, packages_with_header
 from wetware.work.results import pack
 from wetware.work.stored_spec import stored_spec
 from wetware.work.trace_links import trace_submission
@@ -189,6 +190,7 @@ class Jobs(PausableQueue, JobOutputs):
             LimitError: the source and the arguments are too large.
         """
         stored = stored_spec(spec, JobSpec, "use")
+        check_packages_and_imports(stored)
         check_integer("max_attempts", max_attempts, 1)
         if concurrency is not None:
             check_integer("concurrency", concurrency, 1)
@@ -222,7 +224,8 @@ class Jobs(PausableQueue, JobOutputs):
             use = replace(use, source=b"", blob=str(cid))
         check_size("the program of a queue", use.content(), MAX_PROGRAM_BYTES)
         self._program_just_set = True
-        self.warn(await self._access.refusal_reason(stored))
+        feature = use.blob and "a program of this size"
+        self.warn(await self._access.refusal_reason({**stored, NEWER_FEATURE: feature}))
         while True:
             before = await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY)
             use = replace(use, paused=is_paused(before))

@@ -12,11 +12,11 @@ from wetware.base.text import strip_bom
 from wetware.errors import BrokenError, LimitError, LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from wetware.work.access import Access
 
-__all__ = ["packages_with_header", "read_program", "warn_about_packages"]
+__all__ = ["check_packages_and_imports", "packages_with_header", "read_program", "warn_about_packages"]
 
 _log: Final = logging.getLogger("wetware.jobs")
 
@@ -29,6 +29,16 @@ async def read_program(program: str | Path | bytes, *, fetch: bool) -> bytes:
     if isinstance(program, bytes) or not fetch:
         return content
     return await asyncio.to_thread(_with_packages, Path(program)) or content
+
+
+def check_packages_and_imports(stored: Mapping[str, Sequence[str]]) -> None:
+    """Raise `LocalError` for a name with which every run would fail, before it replaces working code."""
+    if stored.get("packages") or stored.get("imports"):
+        from wetware.wasm.python.index_wheels import check_requirements
+        from wetware.wasm.python.preloading import encode_imports_file
+
+        check_requirements(stored.get("packages") or ())
+        encode_imports_file(stored.get("imports") or ())
 
 
 async def packages_with_header(source: str, given: Sequence[str], access: Access) -> list[str] | None:

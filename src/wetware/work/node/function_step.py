@@ -177,7 +177,8 @@ class FunctionExecutionStep(StepRecords):
         while True:
             sent = result.value
             if not (result.ok and isinstance(sent, dict)):
-                await self._end_or_hand_over(result.reason, result)
+                # The value is the runtime's report, not what the function returned.
+                await self._end_or_hand_over(result.reason, replace(result, value=None))
                 return
             if sent.get("done"):
                 last = await self._run_snippet(python, RESULT_SNIPPET, {})
