@@ -5,7 +5,8 @@ scripts for that guest. Rounds run in a child process (`fuzz_worker.py`). A roun
 or hangs, a process ends with an internal error or outlasts its deadline, a canary's memory changes, a new
 guest finds old content in its memory, or an import of the wrong type is linked. Components and
 subprocesses in the node also get *hoards*: scripts that repeat a few calls, and fail if the node grows by
-more than it charges.
+more than it charges. Rounds of subprocesses also run *trees* of greedy processes (`process_trees.py`), which
+fail if resident memory exceeds the sandbox's limit, or if a kill takes more than a second of CPU time.
 
 `--first-seed N --rounds 1` repeats a round. Its guests run concurrently, so a failure that depends on timing
 may need several tries. `--source DIR` tests the `src` folder of another release.
@@ -27,6 +28,7 @@ from pathlib import Path
 from component_guests import ComponentGuest, interpreter_image
 from guest_machine import DIRTY_MEMORY_TRAP
 from module_guests import ModuleGuest
+from process_trees import make_trees
 
 from wetware.wasm.engine import wat_to_wasm
 
@@ -46,6 +48,7 @@ GUESTS = ("module", "component", "interpreter")
 ROUNDS_PER_CHILD = 12
 """Consecutive seeds share a configuration and a child, so that guests get each other's pooled memories."""
 HANG_SECONDS = 240
+MIN_HOARDS = 2
 
 
 def configuration_of(seed):
@@ -66,7 +69,7 @@ def make_round(seed, port, scripts=None):
     )
     isolation = CONFIGURATIONS[configuration_of(seed)][1]
     is_wide = kind == "module" and guest.wide
-    hoards = (scripts or 150) // 20 if kind != "module" and isolation == "shared" else 0
+    hoards = max(MIN_HOARDS, (scripts or 150) // 20) if kind != "module" and isolation == "shared" else 0
 
     def options():
         limits = {"memory": rng.choice([6 << 20, 64 << 20, 64 << 20, 256 << 20])}
@@ -94,6 +97,7 @@ def make_round(seed, port, scripts=None):
         "dirty": DIRTY_MEMORY_TRAP,
         "scripts": [options() for _ in range(scripts or (150 if isolation == "shared" else 40))],
         "hoards": [{"script": guest.hoard(rng, port), "memory": 64 << 20} for _ in range(hoards)],
+        "trees": make_trees(rng, isolation) if kind == "subprocess" else None,
     }
 
 

@@ -1,7 +1,7 @@
 """The child process of `fuzz_host_calls.py`: runs generated guests on a node, beside canaries.
 
-It reads pickled rounds from standard input, and answers each with a line of JSON. It imports no generator, so
-it also runs with the source of an earlier release.
+It reads pickled rounds from standard input, and answers each with a line of JSON. It imports no table of host
+functions, so it also runs with the source of an earlier release.
 """
 
 import asyncio
@@ -20,6 +20,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import heap_growth
+import process_trees
 
 import wetware
 from wetware import Dir, Limits, Node
@@ -162,7 +163,7 @@ async def run_hoard(node, program, granted, hoard, round_):
             stdin=hoard["script"],
             stdout="pipe",
             stderr="capture",
-            limits=Limits(memory=hoard["memory"], deadline=200 if hoard.get("marked") else 5),
+            limits=Limits(memory=hoard["memory"], deadline=200, cpu=None if hoard.get("marked") else 5),
             dirs=[Dir(granted, "/data", writable=True)],
             **({"tcp": f"127.0.0.1:{round_['port']}"} if program.has_sockets or hoard.get("network") else {}),
         )
@@ -236,6 +237,10 @@ async def run_round(node, round_, problems, growth, top):
         problems.append("changed a file outside its directory")
     if round_["hoards"] and heap_growth.mallinfo2:
         growth += await run_hoards(node, program, round_, problems, top / "hoards")
+        outcomes["hoard"] += len(growth)
+    if round_.get("trees"):
+        problems += await process_trees.check_trees(node, round_["trees"], round_["isolation"])
+        outcomes["tree"] += len(round_["trees"])
     return outcomes
 
 

@@ -35,6 +35,12 @@ def charged_bytes(fiber):
     return fiber.memory_bytes - linear + at_spawn - for_memories
 
 
+def exempt_stack_bytes(root):
+    """Return what Pulley allocates without a charge: the root's stack, and an unused one per store."""
+    stores = sum(1 + (each.threads.count if each.threads else 0) for each in fibers_of(root))
+    return (1 + stores) * getattr(root.program.engine, "pulley_stack_bytes", 0)
+
+
 def fibers_of(root):
     """Return the fibers of a process and of its subprocesses."""
     if getattr(root, "posix", None) is None:
@@ -57,7 +63,10 @@ async def measure(spawn, *, marked):
     gc.collect()
     # The buffers of these two have a fixed maximum, and belong to the reader.
     output = sum(each._buffer.__alloc__() for each in (process.stdout, process.stderr))
-    found = heap_bytes() - before - output, sum(map(charged_bytes, fibers_of(fiber)))
+    found = (
+        heap_bytes() - before - output - exempt_stack_bytes(fiber),
+        sum(map(charged_bytes, fibers_of(fiber))),
+    )
     process.kill()
     await ended
     return found

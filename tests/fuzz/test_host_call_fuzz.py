@@ -2,9 +2,11 @@
 
 import subprocess
 import sys
+from collections import Counter
 
 import pytest
 from fuzz_host_calls import CONFIGURATIONS, GUESTS, ROUNDS_PER_CHILD, configuration_of, run_rounds
+from heap_growth import mallinfo2
 
 FIRST_SEEDS = {name: index * ROUNDS_PER_CHILD for index, name in enumerate(CONFIGURATIONS)}
 
@@ -12,7 +14,9 @@ FIRST_SEEDS = {name: index * ROUNDS_PER_CHILD for index, name in enumerate(CONFI
 def check(seeds, scripts=None):
     rounds = list(run_rounds(seeds, scripts=scripts))
     assert {seed: problems for seed, _, problems in rounds if problems} == {}
-    assert sum(sum(outcomes.values()) for _, outcomes, _ in rounds) > len(rounds)  # not all were refused
+    ended = sum((Counter(outcomes) for _, outcomes, _ in rounds), Counter())
+    assert ended.total() > len(rounds)  # not all were refused
+    return ended
 
 
 def test_generated_guests_of_each_kind_are_contained():
@@ -24,7 +28,9 @@ def test_generated_guests_of_each_kind_are_contained():
 def test_generated_guests_are_contained_in_every_other_configuration(configuration):
     first = FIRST_SEEDS[configuration]
     assert configuration_of(first) == configuration
-    check(range(first, first + len(GUESTS)), scripts=8)
+    ended = check(range(first, first + len(GUESTS)), scripts=8)
+    assert ended["hoard"] or "isolated" in configuration or not mallinfo2
+    assert ended["tree"] or "subprocess" not in configuration
 
 
 @pytest.mark.slow

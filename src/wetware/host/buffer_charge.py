@@ -69,7 +69,8 @@ class BufferCharge:
         held = sum(source() for source in self._sources)
         is_changing, self._held = held != self._held, held  # queued calls can start without further traffic
         allowed = max(process.fiber.limits.memory, MIN_LIMIT_BYTES)
-        over = Limit("memory", held, allowed) if held > allowed else self._charge(process, held - FREE_BYTES)
+        free = FREE_BYTES if process.root is None else 0  # once per sandbox
+        over = Limit("memory", held, allowed) if held > allowed else self._charge(process, held - free)
         loop = asyncio.get_running_loop()
         if over is not None:
             # Later, because the caller may be in the middle of a message, or of the guest's time slice.

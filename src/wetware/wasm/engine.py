@@ -72,6 +72,12 @@ take as little as 16 bytes per call there, but 465 bytes of the native stack: 29
 stack. Only recursions through Python code reach further segments, and they need much less. The resident part
 of the native stack counts against the memory limit (`stacks.py`).
 """
+PULLEY_STACK_BYTES: Final = 4 * MIB
+"""Replaces `PYTHON_STACK_BYTES` if programs are interpreted.
+
+Pulley allocates its stack itself, where we cannot measure it, so a subprocess or a thread pays for all of it.
+Each store also reserves a second, unused one, which a worker's `RLIMIT_DATA` of twice the limit covers.
+"""
 PORTABLE_TARGET: Final = "pulley64"
 """The portable bytecode target, which runs on any 64-bit machine."""
 PROCESSOR_FEATURES: Final = {
@@ -139,12 +145,13 @@ class Engine(NativeEngine):
         threads: Whether the engine may start threads for compilation.
 
     Attributes:
+        pulley_stack_bytes: The size of the stack that Pulley allocates for a store; 0 for native code.
         target: The machine that the engine compiles for, as text for cache keys.
     """
 
     __slots__ = (
         *("_deferred_stores", "_companions", "_stacks", "command", "interpreted"),
-        *("memories", "target", "threads", "worker"),
+        *("memories", "pulley_stack_bytes", "target", "threads", "worker"),
     )
 
     def __init__(
@@ -166,13 +173,16 @@ class Engine(NativeEngine):
         self._deferred_stores: deque[Store] = deque()
         self.target = f"{PORTABLE_TARGET} images=0" if interpreted else describe_target_machine()
         python, machine = memories is not None, os.uname().machine
+        deep_stack = PULLEY_STACK_BYTES if interpreted else PYTHON_STACK_BYTES
+        wasm_stack = deep_stack if python else MAX_WASM_STACK_BYTES
+        self.pulley_stack_bytes = wasm_stack if interpreted else 0
         settings = EngineSettings(
             target=f"{machine}-unknown-linux-gnu" if portable else PORTABLE_TARGET if interpreted else "",
             features=PROCESSOR_FEATURES[machine] if portable else (),
             epochs=not worker,
             bounds_checks=not (worker or command),
-            wasm_stack_bytes=PYTHON_STACK_BYTES if python else MAX_WASM_STACK_BYTES,
-            stack_bytes=PYTHON_STACK_BYTES + MIB if python else FIBER_STACK_BYTES,
+            wasm_stack_bytes=wasm_stack,
+            stack_bytes=deep_stack + MIB if python else FIBER_STACK_BYTES,
             threads=threads,
             data_images=not interpreted,
         )
@@ -273,6 +283,12 @@ def wat_to_wasm(text: bytes) -> bytes:
         return parse_text_format(text)
     except RejectedCodeError as error:
         raise InvalidModuleError(str(error).strip()) from None
+
+
+def validate_module(wasm: bytes) -> None:
+    """Check a core module on a temporary engine. Raises `InvalidModuleError`."""
+    with contextlib.closing(Engine(interpreted=True, threads=False)) as engine, _reporting_rejection():
+        Module.validate(engine, wasm)
 
 
 def compile_for_pulley(wasm: bytes) -> bytes:

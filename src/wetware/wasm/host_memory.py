@@ -1,7 +1,8 @@
 """Charges a process for the objects that it keeps alive in the host: handles, buffers and listings.
 
 The first `FREE_BYTES` are not counted, so that a process that has filled its memory can still open a file or
-print an error. In-memory files are counted from their first byte (`wasi2/file_tree.py`).
+print an error. A subprocess pays for a smaller reserve instead (`allowances.py`).
+In-memory files are counted from their first byte (`wasi2/file_tree.py`).
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 from typing import Final, Protocol
 
 from wetware.process.reasons import Limit
+from wetware.wasm.allowances import PREPAID_HOST_BYTES
 from wetware.wasm.limits import Limits
 from wetware.wasm.traps import EndOfProcess
 
@@ -26,9 +28,10 @@ class _Process(Protocol):
 class HostMemory:
     """The bytes that the host keeps for one process, by holder. Only the thread that runs it may use this."""
 
-    __slots__ = ("_held", "_process", "_total")
+    __slots__ = ("_covered", "_held", "_process", "_total")
 
-    def __init__(self, process: _Process | None = None) -> None:
+    def __init__(self, process: _Process | None = None, *, is_subprocess: bool = False) -> None:
+        self._covered = PREPAID_HOST_BYTES if is_subprocess else FREE_BYTES
         self._process = process
         self._held: dict[object, int] = {}
         self._total = 0
@@ -36,7 +39,7 @@ class HostMemory:
     def hold(self, holder: object, size: int) -> bool:
         """Set the bytes that `holder` keeps; 0 releases them. Return False if a limit refuses them."""
         total = self._total + size - self._held.get(holder, 0)
-        more = max(total, FREE_BYTES) - max(self._total, FREE_BYTES)
+        more = max(total, self._covered) - max(self._total, self._covered)
         if more and self._process is not None and not self._process.charge_memory(more):
             return False
         self._total = total

@@ -7,9 +7,7 @@ Invariants:
    `parked` one belongs to none.
 2. Other threads only set a flag (`ending`, `suspended`, `woken`), and queue the fiber if no thread owns it.
    Flags and states change under one lock, which is held for only a few assignments.
-3. The priority order is: fibers to be ended, fibers woken by an event, preempted fibers. After
-   `MAX_CONSECUTIVE_WOKEN_FIBERS` woken fibers in a row, a preempted one goes first, so that neither kind
-   starves.
+3. Fibers to be ended go first. `run_queue.py` orders the others, and gives each sandbox one share.
 4. Short slices may run on the event loop's own thread; `loop_thread.py` decides which.
 5. A fiber's end is reported on the event loop after its store is released, in batches. If an interpreter ends
    on the loop's thread, a runner deletes its store afterwards.
@@ -34,10 +32,11 @@ from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Limit, Trapped
 from wetware.process.states import Activity
 from wetware.wasm.engine import Engine
-from wetware.wasm.fiber import BLOCKED, ENDED, SLICE_EXPIRED, Fiber
+from wetware.wasm.fiber import BLOCKED, ENDED, SLICE_EXPIRED, SLICE_NS, Fiber
 from wetware.wasm.loop_thread import LoopThread
 from wetware.wasm.node_memory import NodeMemory
 from wetware.wasm.preemption import Clock
+from wetware.wasm.run_queue import RunQueue, Share
 from wetware.wasm.signal_mask import SignalMask
 from wetware.wasm.thread_hop import LoopThreadThresholds, measure_thread_switches, median_thread_switch_ns
 
@@ -48,7 +47,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Scheduler"]
 
-MAX_CONSECUTIVE_WOKEN_FIBERS: Final = 64
 MAX_DEADLINE_SECONDS: Final = 1e9
 """The cap on deadlines, which is longer than any node runs."""
 
@@ -86,9 +84,7 @@ class Scheduler:
         self._lock = threading.Lock()
         self._tokens: SimpleQueue[bool] = SimpleQueue()  # one per queued fiber
         self._fibers_to_end: deque[Fiber] = deque()
-        self._woken: deque[Fiber] = deque()
-        self._preempted: deque[Fiber] = deque()
-        self._streak = 0
+        self._queue: RunQueue[Fiber] = RunQueue(SLICE_NS)
         self._abandoned = False
         self._ended: deque[tuple[Fiber, ExitReason]] = deque()
         self._reporting = False
@@ -147,7 +143,7 @@ class Scheduler:
             self.clock.set_fiber_deadline(
                 fiber, time.monotonic_ns() + int(min(deadline, MAX_DEADLINE_SECONDS) * 1e9)
             )
-        if self.loop_thread.should_start_inline(fiber):
+        if self.loop_thread.should_start_inline(fiber) and not self._must_queue(fiber):
             if fiber.calls is not None and fiber.program.reads_first:
                 # Its host functions could not run now, in the middle of an update of the process table.
                 self.loop_thread.start_soon(fiber)
@@ -155,7 +151,7 @@ class Scheduler:
             fiber.state = "running"
             return self._run_fiber(fiber, len(self._threads))
         with self._lock:
-            self._enqueue(fiber, self._woken)
+            self._enqueue(fiber, woken=True)
         return None
 
     def run_now(self, wake: Callable[[], object] | None = None) -> None:
@@ -178,7 +174,7 @@ class Scheduler:
         Once the fiber blocks, `start` can continue it.
         """
         with self._lock:
-            self._enqueue(fiber, self._preempted)
+            self._enqueue(fiber, woken=False)
 
     # --- called from any thread ---
     def end(self, fiber: Fiber, reason: ExitReason) -> None:
@@ -191,13 +187,13 @@ class Scheduler:
                 return
             fiber.ending = reason
             preempt = fiber.state in ("running", "ready")  # end its slice, or the one it waits behind
-            if fiber.state in ("waiting", "parked"):
-                self._enqueue(fiber, self._fibers_to_end)
-            elif fiber.state == "ready":
-                # The fiber is already queued, so add a second entry with top priority. The thread that
-                # reaches the old entry finds that the fiber is no longer `ready`, and skips it.
+            if fiber.state in ("waiting", "parked", "ready"):
+                # A `ready` fiber is already queued, so this is its second entry. The thread that reaches the
+                # old entry finds that the fiber is no longer `ready`, and skips it.
+                fiber.state = "ready"
                 self._fibers_to_end.append(fiber)
                 self._tokens.put(True)
+                self.loop_thread.runner_has_work()
         # Advancing the epoch makes running guests yield. Otherwise the kill would wait for the next tick.
         if preempt:
             self._engine.tick()
@@ -214,15 +210,15 @@ class Scheduler:
         with self._lock:
             fiber.suspended = False
             if fiber.state == "parked":
-                self._enqueue(fiber, self._woken)
+                self._enqueue(fiber, woken=True)
 
     def wake(self, fiber: Fiber) -> None:
         """Make a waiting fiber runnable, because the event that it waits for may have occurred."""
         with self._lock:
             if fiber.state != "waiting":  # it may be about to wait, and would miss the event
                 fiber.woken = True
-            elif not self.loop_thread.try_enqueue(fiber):
-                self._enqueue(fiber, self._woken)
+            elif self._must_queue(fiber) or not self.loop_thread.try_enqueue(fiber):
+                self._enqueue(fiber, woken=True)
 
     def _enforce_deadline(self, fiber: Fiber) -> None:
         cpu = (fiber.cpu_ns + fiber.subprocess_ns) / 1e9
@@ -238,42 +234,42 @@ class Scheduler:
         return "runnable"
 
     # --- runners ---
-    def _enqueue(self, fiber: Fiber, queue: deque[Fiber]) -> None:
+    def _enqueue(self, fiber: Fiber, *, woken: bool) -> None:
         fiber.state = "ready"
-        queue.append(fiber)
+        self._queue.push(fiber, None if fiber.posix is None else fiber.posix.sandbox, woken=woken)
         self._tokens.put(True)
         self.loop_thread.runner_has_work()
 
-    def _dequeue_fiber(self) -> Fiber | None:
-        """Dequeue the next fiber. Return None if another thread has already taken that fiber."""
+    def _must_queue(self, fiber: Fiber) -> bool:
+        """Return whether running a fiber on the loop's thread would exceed its sandbox's share."""
+        return fiber.program.is_subprocess and self._queue.is_contended
+
+    def _dequeue_fiber(self) -> tuple[Fiber | None, Share[Fiber] | None]:
+        """Like `RunQueue.pop`. The fiber is None if another thread has already taken it."""
         with self._lock:
-            if self._fibers_to_end:
-                fiber = self._fibers_to_end.popleft()
-            elif self._woken and (self._streak < MAX_CONSECUTIVE_WOKEN_FIBERS or not self._preempted):
-                self._streak += 1
-                fiber = self._woken.popleft()
-            elif self._preempted:
-                self._streak = 0
-                fiber = self._preempted.popleft()
-            else:
-                return None
-            if fiber.state != "ready":
-                return None
+            fiber, turn = (self._fibers_to_end.popleft(), None) if self._fibers_to_end else self._queue.pop()
+            if fiber is None or fiber.state != "ready":
+                return None, turn
             fiber.state = "running"
-            return fiber
+            return fiber, turn
 
     def _run(self, index: int) -> None:
         while self._tokens.get() and not self._abandoned:
-            fiber = self._dequeue_fiber()
-            if fiber is None:
-                continue
-            if fiber.owner is None and not fiber.store:  # a prestarted fiber can reuse an ended one's memory
-                self._engine.reclaim_memories()
-            reason = self._run_fiber(fiber, index)
-            if reason is not None:
-                self._queue_exit_report(fiber, reason)
-                self._engine.reclaim_memories()
-            del fiber  # an idle runner must not keep the fiber alive
+            fiber, turn = self._dequeue_fiber()
+            begun = 0 if turn is None else time.monotonic_ns()
+            if fiber is not None:
+                if (
+                    fiber.owner is None and not fiber.store
+                ):  # a prestarted one can reuse an ended one's memory
+                    self._engine.reclaim_memories()
+                reason = self._run_fiber(fiber, index)
+                if reason is not None:
+                    self._queue_exit_report(fiber, reason)
+                    self._engine.reclaim_memories()
+            if turn is not None:
+                with self._lock:
+                    self._queue.end_turn(turn, time.monotonic_ns() - begun)
+            del fiber, turn  # an idle runner must not keep the fiber alive
 
     def _run_on_loop(self, fiber: Fiber) -> None:
         reason = self._run_fiber(fiber, len(self._threads))
@@ -355,7 +351,7 @@ class Scheduler:
                     fiber.state = "waiting"
                     moving, fiber.moving_to_loop = fiber.moving_to_loop, False
                 elif not (answers and self.loop_thread.try_enqueue(fiber)):
-                    self._enqueue(fiber, self._preempted)
+                    self._enqueue(fiber, woken=False)
             if moving:
                 self.loop_thread.call_soon(partial(self.wake, fiber))
             return None

@@ -22,6 +22,7 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Final
 
 from wetware.process.reasons import Limit
+from wetware.wasm.allowances import PREPAID_STACK_BYTES
 from wetware.wasm.hostcall import CURRENT_FIBERS
 from wetware.wasm.unsafe.memory import PAGE_BYTES, Mapping
 
@@ -35,7 +36,7 @@ __all__ = ["MAX_POOLED_STACKS", "UNCHARGED_STACK_BYTES", "StackUsage", "Stacks"]
 MAX_POOLED_STACKS: Final = 16
 """The maximum number of stacks pooled for reuse."""
 UNCHARGED_STACK_BYTES: Final = 2 << 20
-"""The amount of native stack that a process may use without being charged."""
+"""The amount of native stack that a sandbox's root may use without being charged."""
 RETAINED_STACK_BYTES: Final = 256 << 10
 """The part of an empty stack that stays resident, so that ordinary calls cause no page faults."""
 MEASURE_INTERVAL_NS: Final = 500_000
@@ -120,11 +121,14 @@ class StackUsage:
         caller must then end the process.
         """
         stacks = tuple(self._stacks)
-        self.due_ns = process.cpu_ns + max(MEASURE_INTERVAL_NS, len(stacks) * MEASURE_INTERVAL_PER_STACK_NS)
-        more = (
-            max(0, sum([stack.measure_resident_bytes() for stack in stacks]) - UNCHARGED_STACK_BYTES)
-            - self._charged
-        )
+        if process.program.is_subprocess:
+            # No minimum interval: each of a thousand could fill that much stack, and then sleep unmeasured.
+            covered, interval = PREPAID_STACK_BYTES, (len(stacks) - 1) * MEASURE_INTERVAL_PER_STACK_NS
+        else:
+            covered = UNCHARGED_STACK_BYTES
+            interval = max(MEASURE_INTERVAL_NS, len(stacks) * MEASURE_INTERVAL_PER_STACK_NS)
+        self.due_ns = process.cpu_ns + interval
+        more = max(0, sum([stack.measure_resident_bytes() for stack in stacks]) - covered) - self._charged
         if more and process.charge_memory(more):
             self._charged += more
         elif (excess := process.memory_bytes + more - process.max_memory) > 0:

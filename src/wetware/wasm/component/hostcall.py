@@ -40,7 +40,7 @@ BLOCKED: Final = Blocked()
 
 _CALL_COMPLETED: Final = 0
 _FREE_ARGUMENT_BYTES: Final = 4 << 20
-"""The copies that are not counted for the main thread, so that it can print when its memory is full."""
+"""The copies that are not counted for a root's main thread, so that it can print when its memory is full."""
 _FREE_THREAD_ARGUMENT_BYTES: Final = 64 << 10
 _BYTES_PER_ITEM: Final = {"string": 3, "list": 48}
 """The size of all copies of one item of an argument."""
@@ -48,8 +48,9 @@ _BYTES_PER_ITEM: Final = {"string": 3, "list": 48}
 Handler = Callable[..., object]
 
 
-def _is_in_main_thread(caller: Caller) -> bool:
-    return caller.threads is None or caller.threads.current is caller.threads.main
+def _is_roots_main_thread(caller: Caller) -> bool:
+    threads = caller.threads
+    return not caller.program.is_subprocess and (threads is None or threads.current is threads.main)
 
 
 class ComponentFunction:
@@ -130,7 +131,7 @@ class ComponentFunction:
         def retry_charged(caller: Caller, store: Store, values: list[object]) -> int | None:
             status = retry(caller, store, values)
             # Another thread keeps its charge: wasmtime's copy lasts until it runs, which may be never.
-            if status is not None and _is_in_main_thread(caller):
+            if status is not None and _is_roots_main_thread(caller):
                 caller.handles.memory.hold(store, 0)
             return status
 
@@ -141,7 +142,7 @@ class ComponentFunction:
                     for at, item_bytes in sized:
                         size += item_bytes * len(values[at])  # type: ignore[arg-type]  # a string or a list
                     if size > _FREE_THREAD_ARGUMENT_BYTES:
-                        free = _FREE_ARGUMENT_BYTES if _is_in_main_thread(caller) else 0
+                        free = _FREE_ARGUMENT_BYTES if _is_roots_main_thread(caller) else 0
                         caller.handles.memory.require(store, size - free, "unwritten output")
                         caller.attempt = retry_charged
                     return None

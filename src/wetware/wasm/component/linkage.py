@@ -162,9 +162,10 @@ class ComponentLinkage:
         Raises `LocalError` if a directory cannot be opened.
         """
         files = self.precompile_helpers(fiber)
+        memory = HostMemory(fiber, is_subprocess=fiber.program.is_subprocess)
         if files is None or fiber.wasi is None:
-            return Handles(HostMemory(fiber))
-        return Handles(HostMemory(fiber), files.open(fiber, fiber.wasi))
+            return Handles(memory)
+        return Handles(memory, files.open(fiber, fiber.wasi))
 
     def precompile_helpers(self, fiber: Guest) -> FileStores | None:
         """Return the factory for file stores, which is compiled on first use.

@@ -52,7 +52,7 @@ MAX_FUNCTION_BYTES: Final = 7_654_321
 _CODE_SECTION: Final = 10
 _BLOCK, _LOOP, _IF, _END, _BR, _BR_IF, _BR_TABLE, _TRY_TABLE = 2, 3, 4, 0x0B, 0x0C, 0x0D, 0x0E, 0x1F
 _EMPTY_BLOCK_TYPE: Final = 0x40
-_LOOP_START_PATTERN: Final = re.compile(rb"\x03\x40")
+_LOOP_START_PATTERN: Final = re.compile(rb"\x03\x40(?!\x0b)")
 _STRUCTURE_OPCODES: Final = frozenset({_BLOCK, _LOOP, _IF, _END})
 _BRANCH_OPCODES: Final = frozenset({_BR, _BR_IF, 0xD5, 0xD6})  # the last two: `br_on_null`, `br_on_non_null`
 _LABELS_ADDED_BY_UNROLLING: Final = 2
@@ -101,7 +101,7 @@ def _find_unrollable_loops(
             if not around:  # the end of the function
                 return
             loop = around.pop()
-            if loop == candidate and start - loop - 2 <= MAX_BODY_BYTES:
+            if loop == candidate and 0 < start - loop - 2 <= MAX_BODY_BYTES:  # an empty one is only a check
                 body = _body_for_copying(data, loop + 2, start)
                 if body is not None:
                     yield loop, cursor.pos, body

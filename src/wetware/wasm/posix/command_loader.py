@@ -3,7 +3,7 @@
 Invariants:
 
 1. Bytes come from a sandbox's files. They are parsed and compiled with the limits for programs from
-   elsewhere, also if the sandbox belongs to the node's own user.
+   elsewhere, also if the sandbox belongs to the node's own user. They get further preemption checks.
 2. A path names a program of the installed shell package, which is trusted like wetware's own files. It is
    loaded once for all accounts, and stays loaded.
 """
@@ -95,7 +95,7 @@ class CommandLoader:
         cid = await turns.to_thread(partial(Cid.of, source))
         program = cached.pop(cid, None)
         if program is None:
-            compile_ = partial(self._compile, cid, source)
+            compile_ = partial(self._compile_with_checks, cid, source)
             with self._loads.join(cid, lambda: turns.run(compile_, len(source))) as task:
                 try:
                     program = await asyncio.shield(task)
@@ -108,6 +108,13 @@ class CommandLoader:
         ):
             cached.popitem(last=False)
         return program
+
+    async def _compile_with_checks(self, cid: Cid, source: bytes) -> CommandProgram:
+        from wetware.wasm.loading.preemption_checks import add_preemption_checks  # the shell does not need it
+
+        checked = await self._compiler.call(partial(add_preemption_checks, source), cache_as=cid)
+        # Under `cid`, the cache may have code without the checks, from a spawn of the same bytes.
+        return await self._compile(await asyncio.to_thread(Cid.of, checked), checked)
 
     async def _compile(self, cid: Cid, source: bytes, packaged: Path | None = None) -> CommandProgram:
         inspect = partial(inspect_command, source)

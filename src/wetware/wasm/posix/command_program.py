@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.records import record
 from wetware.process.reasons import Limit
+from wetware.wasm.allowances import prepaid_bytes
 from wetware.wasm.loading.bytecode import BytecodeCache
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.preparation import START_EXPORT
@@ -63,6 +64,7 @@ class CommandRecipe:
 class CommandProgram(Program):
     """A compiled module whose fibers take their arguments and files from their `SandboxProcess`."""
 
+    is_subprocess = True
     __slots__ = ("_calls", "_linked", "module", "recipe")
 
     def __init__(self, engine: CommandEngine, recipe: CommandRecipe, module: Module) -> None:
@@ -76,6 +78,11 @@ class CommandProgram(Program):
         self.module = module
         self._calls = (START_EXPORT.encode(), b"_start") if core.properties.defers_start else (b"_start",)
         self._linked = LinkedModule(engine.linker, module)
+
+    def initial_memory_charge(self, memory: int) -> tuple[int, int]:
+        total, linear = super().initial_memory_charge(memory)
+        instances = self.recipe.summary.core.instance_bytes
+        return total + prepaid_bytes(instances, self.engine.pulley_stack_bytes), linear
 
     def begin_instance(self, fiber: Guest, store: Store) -> None:
         process, summary = cast("SandboxProcess", fiber.posix), self.recipe.summary

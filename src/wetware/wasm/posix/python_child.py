@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING
 
 from wetware.base.process_calls import RUN_AS_COMMAND
 from wetware.errors import LocalError
+from wetware.wasm.allowances import prepaid_bytes
 from wetware.wasm.component.linkage import MAX_IMPORTED_ITEMS
+from wetware.wasm.memory_budget import TABLE_ELEMENT_BYTES, MemoryBudget
 from wetware.wasm.posix.component_files import share_files
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram
@@ -49,6 +51,7 @@ def _has_command(runner: Runner) -> bool:
 
 
 class _ChildProgram(PythonProgram):
+    is_subprocess = True
     __slots__ = ("_name", "_original", "_root")
 
     def __init__(self, root: PythonProgram, name: str) -> None:
@@ -59,6 +62,20 @@ class _ChildProgram(PythonProgram):
         self._loaded, self._preloaded = self._original._loaded, self._original._preloaded  # noqa: SLF001 - the same class
         self._to_load = self._original._to_load  # noqa: SLF001 - as above
         self.gathers = self.can_talk = False
+
+    def budget(self, memory: int) -> MemoryBudget:
+        # A root's tables may grow to a sixteenth of the limit without a charge. A child's only get slots for
+        # the functions of native modules, each of which adds twice this divisor to `instance_bytes`.
+        budget, tables = super().budget(memory), self.runner.parts.tables
+        needed = max((each.minimum for each in tables), default=0) + self.instance_bytes // 16
+        cap = min(budget.table_elements, needed)
+        size = TABLE_ELEMENT_BYTES * sum(min(each.maximum_elements, cap) for each in tables)
+        return MemoryBudget(budget.memory_bytes, cap, budget.memory_at_first, size, budget.instances)
+
+    def initial_memory_charge(self, memory: int) -> tuple[int, int]:
+        budget, linear = self.budget(memory), super().initial_memory_charge(memory)[1]
+        total = linear + budget.tables_at_most + budget.instances
+        return total + prepaid_bytes(self.instance_bytes, self.engine.pulley_stack_bytes), linear
 
     def traceback_name(self, _fiber: Caller) -> str:
         return self._name

@@ -148,6 +148,7 @@ def _bind_code_functions(prefix: str) -> CodeFunctions:
 
 MODULE_FUNCTIONS: Final = _bind_code_functions("wasmtime_module")
 COMPONENT_FUNCTIONS: Final = _bind_code_functions("wasmtime_component")
+module_validate = _bind_releasing_gil("wasmtime_module_validate", _ptr, _ptr, ctypes.c_char_p, _ptr)
 wat2wasm = _bind_releasing_gil("wasmtime_wat2wasm", _ptr, ctypes.c_char_p, _ptr, _ptr)
 byte_vec_new = _bind_holding_gil("wasm_byte_vec_new", None, _ptr, _ptr, ctypes.c_char_p)
 byte_vec_delete = _bind_holding_gil("wasm_byte_vec_delete", None, _ptr)

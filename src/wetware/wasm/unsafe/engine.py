@@ -350,6 +350,12 @@ class Module(_Code):
     _functions = capi.MODULE_FUNCTIONS
     __slots__ = ()
 
+    @staticmethod
+    def validate(engine: NativeEngine, wasm: bytes) -> None:
+        """Check a module without compiling it. Raises `RejectedCodeError`."""
+        if error := capi.module_validate(engine.handle, wasm, len(wasm)):  # SAFETY: bytes with their length
+            raise RejectedCodeError(capi.take_error_message(error))
+
 
 class Component(_Code):
     """A compiled component."""

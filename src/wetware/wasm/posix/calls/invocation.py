@@ -58,7 +58,7 @@ class Invocation:
         self.is_forked = process.start_state is not None
         self.signal_flag = 0
         self.preopens: dict[int, bytes] = {}
-        self.listings = Listings(HostMemory(fiber))
+        self.listings = Listings(HostMemory(fiber, is_subprocess=True))
         self.launch: Launch | None = None
         self.quick_until = 0
 
