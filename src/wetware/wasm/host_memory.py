@@ -28,10 +28,10 @@ class _Process(Protocol):
 class HostMemory:
     """The bytes that the host keeps for one process, by holder. Only the thread that runs it may use this."""
 
-    __slots__ = ("_covered", "_held", "_process", "_total")
+    __slots__ = ("_held", "_is_subprocess", "_process", "_total")
 
     def __init__(self, process: _Process | None = None, *, is_subprocess: bool = False) -> None:
-        self._covered = PREPAID_HOST_BYTES if is_subprocess else FREE_BYTES
+        self._is_subprocess = is_subprocess
         self._process = process
         self._held: dict[object, int] = {}
         self._total = 0
@@ -39,7 +39,8 @@ class HostMemory:
     def hold(self, holder: object, size: int) -> bool:
         """Set the bytes that `holder` keeps; 0 releases them. Return False if a limit refuses them."""
         total = self._total + size - self._held.get(holder, 0)
-        more = max(total, self._covered) - max(self._total, self._covered)
+        covered = PREPAID_HOST_BYTES if self._is_subprocess else FREE_BYTES
+        more = max(total, covered) - max(self._total, covered)
         if more and self._process is not None and not self._process.charge_memory(more):
             return False
         self._total = total

@@ -45,6 +45,8 @@ class DescriptorTable:
         with self.sandbox.lock, description:
             if not 0 <= minimum < MAX_DESCRIPTORS:
                 raise FileError(abi.EINVAL)
+            if not self.sandbox.charge_open_files():
+                raise FileError(abi.ENOMEM)
             for number in range(minimum, MAX_DESCRIPTORS):
                 if number not in self._table:
                     self._table[number] = description.retain(), cloexec
@@ -66,6 +68,7 @@ class DescriptorTable:
             description = self.get(number)
             del self._table[number]
             description.release()
+            self.sandbox.charge_open_files()
 
     def dup(self, number: int, minimum: int = 0, *, cloexec: bool = False) -> int:
         with self.sandbox.lock:

@@ -6,7 +6,7 @@ them, and are freed when the root ends. After that, calls fail with EIO.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
 from wetware.wasm.host_memory import HostMemory
@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 
 __all__ = ["SandboxFiles"]
 
+_OPEN_FILE_BYTES: Final = 2 << 10
+
 
 class SandboxFiles:
     """The files of one sandbox, given its live root process. Raises `LocalError` if that has no tree.
@@ -36,7 +38,10 @@ class SandboxFiles:
         grants: Their absolute paths.
     """
 
-    __slots__ = ("_waiters", "directories", "grants", "listings", "lock", "mounts", "root", "store", "tree")
+    __slots__ = (
+        *("_memory", "_waiters", "directories", "grants", "listings"),
+        *("lock", "mounts", "root", "store", "tree"),
+    )
 
     def __init__(self, root: Caller) -> None:
         if (tree := tree_of(root)) is None:
@@ -46,9 +51,14 @@ class SandboxFiles:
         self.directories = granted_directories(root)
         self.mounts = Mounts(tree, self.store, self.directories)
         self.grants = [path or "/" for path in self.mounts.grants]
-        self.listings = PagedListings(HostMemory(root))
+        self._memory = HostMemory(root)
+        self.listings = PagedListings(self._memory)
         self._waiters = Waiters(root)
         root.handles.shared = ComponentView(tree, self.mounts, self.directories, is_root=True)
+
+    def charge_open_files(self) -> bool:
+        """Update the charge for open pipes and in-memory files, under the lock. Return False if refused."""
+        return self._memory.hold("open files", _OPEN_FILE_BYTES * self.tree.count_open_files())
 
     def open_pipe(self) -> int:
         """Create a pipe, and return the tree's descriptor for its read end. Requires the lock."""

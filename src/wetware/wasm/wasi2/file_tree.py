@@ -315,6 +315,9 @@ class FileTree(TreeLocks):
         opened.awaits_peer = node.kind == FILETYPE_FIFO and not f"tmp/{name}".startswith(_UNLINKED_PREFIX)
         return self.add_open_file(opened)
 
+    def count_open_files(self) -> int:
+        return len(self._open)
+
     def open_pipe(self, read_end: int | None = None, *, watched: bool = True) -> int:
         """Create a pipe and return its read end. Given `read_end`, open that pipe's write end instead."""
         if read_end is not None:
