@@ -131,12 +131,28 @@ def test_policy_turns_subprocesses_off():
         assert limits_for_spawn({"subprocesses": count}, Limits()).subprocesses == count
 
 
+@pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
+async def test_module_size_refuses_own_modules_but_not_python(node, isolation):
+    tool = parse_text_format(SPIN.replace("(loop (br 0))", "").encode())
+    source = (
+        "import os, subprocess; os.chmod('tool', 0o755)\n"
+        "subprocess.call(['python', '-c', 'print(42)']); subprocess.call('./tool')"
+    )
+    for allowed in (0, len(tool) - 1, len(tool)):
+        result = await node.run(
+            source, files={"tool": tool}, isolation=isolation, limits={"module_size": allowed}
+        )
+        assert (result.stdout, result.ok) == ("42\n", allowed == len(tool))
+        assert result.ok or f"`module_size` allows {allowed}:" in result.stderr
+
+
 def listing(name, modified=0.0):
     return encode_file_reply(FileReply(entries=(FileInfo(name, 0, 0, modified),)))
 
 
 LISTING, COMMAND = 4, 8
 INVALID = {
+    "module beyond the limit": (ToNode.PROGRAM_PART, 0, b"\0asm"),
     "unknown kind": (200, 0, b""),
     "number as a word": (ToNode.ADMIT, 43, b"[1]"),
     "terminal escape": (ToNode.ADMIT, 43, b'["\\u001b"]'),
@@ -163,7 +179,7 @@ async def test_invalid_message_about_a_sandbox_ends_its_worker(case):
         server.close()
 
     kind, number, content = INVALID[case]
-    root = SimpleNamespace(limits=Limits(), end=end, ending=None)
+    root = SimpleNamespace(limits=Limits(module_size=0), end=end, ending=None)
     own, worker = socket.socketpair()
     with worker:
         worker.setblocking(False)

@@ -87,6 +87,9 @@ class LimitFields:
     files: int | None = _limit(
         "--max-files", "size", None, "size of in-memory files", "writing gives `ENOSPC`", implied=16 << 20
     )
+    module_size: int | None = _limit(
+        "--max-module-size", "size", None, "size of a sandbox's own WASI program", "the start fails"
+    )
 
 
 class LimitSpec(TypedDict, total=False):
@@ -103,6 +106,7 @@ class LimitSpec(TypedDict, total=False):
     total_cpu: float | str | None
     subprocesses: int | None
     files: int | str | None
+    module_size: int | str | None
 
 
 DEFAULTS: Final[Values] = {name: limit.default for name, limit in LIMITS.items()}

@@ -118,7 +118,11 @@ class SingleNodeProvider:
     ) -> Callable[[], Awaitable[Any]]:
         if not hasattr(self._node, "load"):  # a `RemoteNode` sends the program when it spawns
             return partial(self._node.spawn, program, **spec)
-        return partial(self._node.spawn, await self._node.load(program), **spec)
+        from wetware.wasm.loading.turns import load_for_isolation  # clients do not need it
+
+        loading = self._node.load(program)
+        loaded = await (load_for_isolation(loading) if spec.get("isolation") == "process" else loading)
+        return partial(self._node.spawn, loaded, **spec)
 
 
 class Pool:

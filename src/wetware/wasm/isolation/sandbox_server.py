@@ -385,7 +385,9 @@ class SandboxServer:
         return None
 
     def _add_to_program(self, part: bytes) -> None:
-        if len(self._program) + len(part) > MAX_PROGRAM_BYTES or self._root.limits.subprocesses == 0:
+        limits = self._root.limits
+        allowed = MAX_PROGRAM_BYTES if limits.module_size is None else limits.module_size
+        if len(self._program) + len(part) > min(allowed, MAX_PROGRAM_BYTES) or limits.subprocesses == 0:
             raise MessageError("a program is too large, or subprocesses are turned off")
         self._program += part
         self._host.count_traffic(len(part))

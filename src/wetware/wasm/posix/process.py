@@ -83,6 +83,16 @@ class Launch:
             self._asker.hint = str(self._sandbox.usage.refusal(size))
             raise FileError(abi.ENOMEM)
 
+    def _reserve_module(self, size: int) -> None:
+        allowed = self._sandbox.root_fiber.limits.module_size
+        if allowed is not None and size > allowed:
+            self._asker.hint = (
+                f"the WASI program has {size} bytes, and the limit `module_size` allows {allowed}: "
+                "use bash or Python, or raise it in the run or the policy"
+            )
+            raise FileError(abi.EPERM)
+        self.reserve(size)
+
     def load(self, path: str, *, search: bool) -> None:
         """Find the program, and begin to load it. Raises `FileError`."""
         strings, files = (*self.argv, *self.env), self.process.files
@@ -90,7 +100,7 @@ class Launch:
             raise FileError(abi.E2BIG)
         try:
             found = search_path(files, path, self.env) if search else path
-            executable, self.argv = resolve(files, found, self.argv, self.reserve)
+            executable, self.argv = resolve(files, found, self.argv, self._reserve_module)
         except FileError as error:
             if error.number == abi.ENOENT:
                 self._asker.hint = hint_for(error.filename or path)
