@@ -172,6 +172,31 @@ async def test_interrupted_download_serves_the_next_attempt(monkeypatch):
     assert calls == [["tree"]]
 
 
+async def test_unread_archives_of_all_sessions_share_one_bound(fetched, monkeypatch):
+    reading, idle, last = (Installer(["tree"]) for _ in range(3))
+    size = await reading.fetch(["tree"], [])
+    monkeypatch.setattr(installer, "MAX_UNREAD_BYTES", 2 * size)
+    monkeypatch.setattr(installer, "CHUNK_BYTES", 2)
+    await idle.fetch(["tree"], [])
+    reading.read(0)
+    await last.fetch(["tree"], [])
+    assert reading.read(0) == last.read(0) == b"PK"
+    with pytest.raises(ValueError, match="dropped this download"):
+        idle.read(0)
+
+
+async def test_dropped_download_of_an_interrupted_step_is_repeated(fetched, monkeypatch):
+    monkeypatch.setattr(installer, "MAX_UNREAD_BYTES", 0)
+    host = Installer(["tree"])
+    interrupted = asyncio.create_task(host.fetch(["tree"], []))
+    await asyncio.sleep(0)
+    interrupted.cancel()
+    await until(host._download.done)
+    await Installer(["tree"]).fetch(["tree"], [])
+    await host.fetch(["tree"], [])
+    assert (host.read(0)[:2], len(fetched)) == (b"PK", 3)
+
+
 async def test_waiting_downloads_hold_no_thread(monkeypatch):
     threads, done = set(), threading.Event()
 

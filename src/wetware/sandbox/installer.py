@@ -6,6 +6,7 @@ Invariants:
    that it sends reaches pip. Dependencies come along, as with `packages`.
 2. An interpreter has one download at a time, of bounded size, and a bounded number in total.
 3. The snippet unpacks the files itself, so they count as its memory and are saved with its session.
+4. The unread archives of all interpreters share one bound. Beyond it, the least recently used are dropped.
 """
 
 from __future__ import annotations
@@ -15,6 +16,8 @@ import io
 import logging
 import re
 import threading
+import time
+import weakref
 import zipfile
 from collections import deque
 from concurrent.futures import Future
@@ -36,6 +39,7 @@ CAPABILITY_NAME: Final = "_installer"
 """Saved sessions know this name, and the signatures of `Installer.fetch` and `Installer.read`."""
 MAX_DOWNLOADS: Final = 32
 MAX_INSTALL_BYTES: Final = 64 << 20
+MAX_UNREAD_BYTES: Final = 256 << 20
 MAX_REQUESTED: Final = 100
 MAX_PRESENT: Final = 2000
 CHUNK_BYTES: Final = 512 << 10
@@ -46,7 +50,26 @@ _REQUEST: Final = re.compile(
     rf"(?P<versions>(?:{_VERSION}(?:,{_VERSION}){{0,7}})?)"
 )
 _download_slots: Final = threading.Semaphore(2)
-_waiting: Final[deque[tuple[list[str], Collection[str], Future[bytes | str]]]] = deque()
+_waiting: Final[deque[tuple[list[str], Collection[str], Future[_Archive | str]]]] = deque()
+_archives: Final[weakref.WeakSet[_Archive]] = weakref.WeakSet()
+_archives_lock: Final = threading.Lock()
+
+
+class _Archive:
+    """A zip file that waits for its snippet. `content` is None once it was dropped."""
+
+    def __init__(self, content: bytes) -> None:
+        self.content: bytes | None = content
+        self.size = len(content)
+        self.last_used = time.monotonic()
+        # Refusing the new archive instead would let sessions that never read block all installations.
+        with _archives_lock:
+            total = self.size
+            for other in sorted(_archives, key=lambda each: each.last_used, reverse=True):
+                if (total := total + other.size) > MAX_UNREAD_BYTES:
+                    other.content = None
+                    _archives.discard(other)
+            _archives.add(self)
 
 
 class Installer:
@@ -57,8 +80,8 @@ class Installer:
         self._installable = [(package_name_of(each), each) for each in installable]
         self._downloads = 0
         self._request: tuple[list[str], frozenset[str]] | None = None
-        self._download: asyncio.Future[bytes | str] | None = None
-        self._archive = b""
+        self._download: asyncio.Future[_Archive | str] | None = None
+        self._archive: _Archive | None = None
 
     async def fetch(self, requested: list[str], present: list[str]) -> int:
         """Prepare a zip file of packages and dependencies, except those `present`. Return its size."""
@@ -77,22 +100,28 @@ class Installer:
             if self._downloads >= MAX_DOWNLOADS:
                 raise PermissionError(f"this session has used its {MAX_DOWNLOADS} downloads: start a new one")
             self._downloads += 1
-            self._request, self._archive = request, b""
+            self._request, self._archive = request, None
             self._download = _start_download(*request)
         outcome = await asyncio.shield(download := self._download)
         if self._download is download:
             self._download = None
         if isinstance(outcome, str):
             raise LookupError(outcome)  # noqa: TRY004 - the text is a refusal
+        if outcome.content is None:  # it was dropped after an interrupted step
+            return await self.fetch(requested, present)
         self._archive = outcome
-        return len(outcome)
+        return outcome.size
 
     def read(self, start: int) -> bytes:
         """Return a part of the archive. Reading the last part releases the archive."""
-        chunk = self._archive[start : start + CHUNK_BYTES] if start >= 0 else b""
-        if start + CHUNK_BYTES >= len(self._archive):
-            self._archive = b""
-        return chunk
+        if self._archive is None or start < 0:
+            return b""
+        if (content := self._archive.content) is None:
+            raise ValueError("the host has dropped this download to make space for newer ones: try again")
+        self._archive.last_used = time.monotonic()
+        if start + CHUNK_BYTES >= len(content):
+            self._archive = None
+        return content[start : start + CHUNK_BYTES]
 
     def _requirements(self, text: str) -> list[str]:
         """Return what pip gets for one request: the operator's entries, and the snippet's versions."""
@@ -111,8 +140,8 @@ def _extras(requirement: str) -> set[str]:
     return set(map(normalize_package_name, names))
 
 
-def _start_download(requirements: list[str], present: Collection[str]) -> asyncio.Future[bytes | str]:
-    outcome: Future[bytes | str] = Future()
+def _start_download(requirements: list[str], present: Collection[str]) -> asyncio.Future[_Archive | str]:
+    outcome: Future[_Archive | str] = Future()
     _waiting.append((requirements, present, outcome))
     if _download_slots.acquire(blocking=False):
         # A program waits for the threads of a pool when it exits, which takes minutes if the index hangs.
@@ -138,7 +167,7 @@ def _download_all() -> None:
                 outcome.set_exception(error)
 
 
-def _archive_or_refusal(requirements: list[str], present: Collection[str]) -> bytes | str:
+def _archive_or_refusal(requirements: list[str], present: Collection[str]) -> _Archive | str:
     """Return the archive, or else the reason to give the snippet. This blocks."""
     try:
         fetched = fetch_index_wheels(requirements, max_bytes=MAX_INSTALL_BYTES, warn=_log.warning)
@@ -160,4 +189,4 @@ def _archive_or_refusal(requirements: list[str], present: Collection[str]) -> by
     with zipfile.ZipFile(content := io.BytesIO(), "w") as archive:
         for name, data in files.items():
             archive.writestr(name, data)
-    return content.getvalue()
+    return _Archive(content.getvalue())
