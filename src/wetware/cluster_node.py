@@ -23,6 +23,7 @@ import os
 import secrets
 import socket
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
 from wetware.base.private_paths import keep_private
@@ -64,7 +65,7 @@ from wetware.services.outbound.grants import AccountNetwork
 from wetware.services.pubsub.capabilities import PUBSUB_GRANT, PubSub
 from wetware.services.pubsub.relay import RELAY_GRANT, Relays, RelayServer
 from wetware.services.pubsub.topic import Topic, join
-from wetware.services.volumes import reserve_volume
+from wetware.services.volumes import AccountVolumes, reserve_volume
 from wetware.spawn.spec import VOLUME_PREFIX
 
 if TYPE_CHECKING:
@@ -226,9 +227,10 @@ class Cluster:
                 stack.callback(sock.close)
             if directory is not None:
                 stack.enter_context(keep_private({"runtime directory": directory.path}))
+            volumes = AccountVolumes()
             for name, path in self._volumes.items():
                 volume = stack.enter_context(reserve_volume(name, path))
-                self.extras[VOLUME_PREFIX + name] = _constant_factory(volume)
+                self.extras[VOLUME_PREFIX + name] = partial(volumes.copy_for, volume)
                 stack.callback(self.extras.pop, VOLUME_PREFIX + name)
             self.node.guests.blobs.rights_of = self._sessions.blob_rights
             extensions = self.node.guests.extensions
@@ -238,7 +240,7 @@ class Cluster:
             services = ClusterServices(
                 self.extras,
                 self.node.guests.blobs,
-                (self.pubsub.revoke, self._network.revoke),
+                (self.pubsub.revoke, self._network.revoke, volumes.revoke),
             )
             extensions.append(services)
             stack.callback(extensions.remove, services)
@@ -557,10 +559,6 @@ class _Components:
         self.listener = listener
         self.relays = relays
         self.cluster_peers = cluster_peers
-
-
-def _constant_factory(server: Server) -> Callable[[PeerId], Server]:
-    return lambda _: server
 
 
 def _parse_listen_address(value: Address | str) -> Address:

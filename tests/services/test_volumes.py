@@ -14,6 +14,7 @@ from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.schema.core_capnp import Volume
+from wetware.services.blobs import blobs_of
 from wetware.wasm.python.command_files import shell_commands
 
 
@@ -35,13 +36,13 @@ class World:
     async def __aexit__(self, *error):
         await self.stack.aclose()
 
-    async def client(self):
+    async def client(self, key=None):
         """Return a logged-in client."""
         client = await self.stack.enter_async_context(
             connect(
                 [self.cluster.address],
                 runtime=self.place.runtime,
-                key=ephemeral_key(),
+                key=key or ephemeral_key(),
                 timeout=TIMEOUT_SECONDS,
             )
         )
@@ -234,6 +235,28 @@ async def test_policy_grants_volumes_by_name(tmp_path):
     async with asyncio.timeout(TIMEOUT_SECONDS), World(tmp_path / "more", policy=policy) as world:
         there = await world.client()
         await there.spawn(SLEEP, dirs={"/data": there.volume("kept")})
+
+
+@pytest.mark.parametrize("kind", ["directory", "blob"])
+async def test_revocation_reaches_volumes_that_another_account_holds(world, kind):
+    ada, bob = await world.client(key := ephemeral_key()), await world.client()
+    (world.kept / "inner").mkdir()
+    (world.kept / "inner" / "file").touch()
+    volume, blobs = ada.volume("kept"), blobs_of(ada.session)
+    if kind == "blob":
+        volume = await blobs.directory(await blobs.put(world.kept))
+    await ada.cap_store.set("lent", volume)
+    lent = (await (await inner(await bob.cap_store.get("lent", Volume), "inner")).read_only()).volume
+    own = (await bob.volume("kept").read_only()).volume
+    borrower, bystander = [await bob.spawn(SLEEP, dirs={"/data": each}) for each in (lent, own)]
+
+    world.node.guests.revoke(key.peer, "ada has left")
+    await borrower.monitor()
+    assert [each.pid for each in await bob.ps()] == [bystander.pid]
+    for use in (lent.read_only, lambda: bob.spawn(SLEEP, dirs={"/data": lent})):
+        with pytest.raises(RemoteError, match="ada has left"):
+            await use()
+    assert (await (await world.client(key)).volume("kept").writable()).writable
 
 
 async def test_second_node_cannot_use_the_same_volume_directory(world):

@@ -126,7 +126,7 @@ class Guests:
         self._tasks: set[asyncio.Task[Any]] = set()
         self._detached: dict[int, tuple[Process, Owner | None]] = {}
         self._payers: weakref.WeakKeyDictionary[Owner | Process, Payer] = weakref.WeakKeyDictionary()
-        self._in_use = DirectoriesInUse()
+        self._in_use: DirectoriesInUse[Process] = DirectoriesInUse()
         executor.deliver = self._deliver_pause_or_resume
 
     # --- sessions ---
@@ -183,6 +183,10 @@ class Guests:
                 extension.revoke(account, why)
         self.remote_nodes.revoke(account, why)
         self.end_processes(account, why)
+        for process in self._in_use.with_revoked_volumes():  # a running process cannot give a mount back
+            if process.entry.live:
+                log.warning("process %d ends, because it has a volume of %s: %s", process.pid, account, why)
+                self.executor.apply(Kill(process.entry))
 
     def process_counts(self) -> dict[PeerId, int]:
         """Return the number of processes of each account."""
@@ -299,7 +303,7 @@ class Guests:
                 self._exclude_approval_time(process, asking)
         process.payers, process.program_bytes = payers, self.loader.loaded_bytes_of(plan["program"])
         # For a web application, `process` is the leader, which outlives the request workers.
-        self._in_use.record_mounts(process, dirs)
+        self._in_use.record_mounts(process, dirs, (volume for _, volume in volumes))
         if held := [volume for _, volume in volumes if volume.KEEP_UNTIL_PROCESS_EXITS]:
             self._start_task_ignoring_errors(partial(_hold_volumes, held, process))
         if client_session is not None:

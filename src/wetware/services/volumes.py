@@ -12,6 +12,8 @@ Invariants:
    (test_symlinks_are_not_followed).
 4. A volume cannot contain anything that the node relies on, such as keys or compiled code
    (test_unsafe_or_non_directory_path_is_rejected).
+5. Revoking an account revokes the volumes that it was given, whoever holds or has mounted them
+   (test_revocation_reaches_volumes_that_another_account_holds).
 
 The named tests are in `tests/services/test_volumes.py`.
 """
@@ -21,8 +23,9 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import weakref
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Protocol, TypeVar
 
 from wetware.base.host_paths import open_without_links, resolve_host_path
 from wetware.base.private_paths import check_grantable
@@ -32,12 +35,14 @@ from wetware.errors import LimitError, LocalError
 from wetware.schema.core_capnp import Volume_Server
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Hashable, Iterable, Iterator, Sequence
 
     from wetware.wasm.wasi.setup import Directory
 
 __all__ = [
+    "AccountVolumes",
     "DirectoriesInUse",
+    "Revocable",
     "VolumeServer",
     "local_volume_of",
     "local_volumes",
@@ -51,6 +56,12 @@ MAX_NAME_BYTES: Final = 255
 _VOLUME_NAME_PATTERN: Final = re.compile(r"[A-Za-z0-9_.-]{1,64}")
 
 
+class Revocable(Protocol):
+    """An account's access to a volume. `revoked` is the reason for its revocation, or empty."""
+
+    revoked: str
+
+
 class VolumeServer(Volume_Server):
     """A directory in a volume, or the whole volume.
 
@@ -58,9 +69,10 @@ class VolumeServer(Volume_Server):
         root: the volume's directory, with symbolic links resolved.
         inside: the path components of this directory, relative to `root`.
         writable: whether programs may write to it.
+        access: the access that this volume, and every volume derived from it, depends on.
     """
 
-    __slots__ = ("_root", "_subpath", "_writable")
+    __slots__ = ("_root", "_subpath", "_writable", "access")
 
     KEEP_UNTIL_PROCESS_EXITS: ClassVar[bool] = False
     """Whether releasing this object deletes the directory.
@@ -68,12 +80,25 @@ class VolumeServer(Volume_Server):
     If so, each process that mounts it must hold it.
     """
 
-    def __init__(self, root: Path, inside: tuple[str, ...] = (), *, writable: bool = True) -> None:
+    def __init__(
+        self,
+        root: Path,
+        inside: tuple[str, ...] = (),
+        *,
+        writable: bool = True,
+        access: Revocable | None = None,
+    ) -> None:
         self._root = root
         self._subpath = inside
         self._writable = writable
+        self.access = access
+
+    def _check_access(self) -> None:
+        if self.access is not None and self.access.revoked:
+            raise FailedError(self.access.revoked)
 
     async def directory(self, *, name: str, context: Any) -> Any:
+        self._check_access()
         if not name or name in (".", "..") or "/" in name or "\0" in name:
             raise LocalError(f"invalid directory name {name[:60]!r} in a volume")
         if len(os.fsencode(name)) > MAX_NAME_BYTES or len(self._subpath) >= MAX_DEPTH:
@@ -81,23 +106,27 @@ class VolumeServer(Volume_Server):
         return {"volume": self.narrowed((*self._subpath, name), writable=self._writable)}
 
     async def read_only(self, *, context: Any) -> Any:
+        self._check_access()
         return {"volume": self.narrowed(self._subpath, writable=False)}
 
     async def writable(self, *, context: Any) -> Any:
+        self._check_access()
         return {"writable": self._writable}
 
     def narrowed(self, inside: tuple[str, ...], *, writable: bool) -> VolumeServer:
         """Return a volume for a subdirectory of the same root."""
-        return VolumeServer(self._root, inside, writable=writable)
+        return VolumeServer(self._root, inside, writable=writable, access=self.access)
 
     def open_directory(self, path: str) -> Directory:
         """Return the directory mounted at the guest path `path`, creating it if it is writable.
 
         Raises:
             LocalError: the directory does not exist.
+            FailedError: the volume was revoked.
         """
         from wetware.wasm.wasi.setup import resolved_directory  # clients do not need it
 
+        self._check_access()
         at = self._root
         for name in (".", *self._subpath):
             try:
@@ -113,6 +142,27 @@ class VolumeServer(Volume_Server):
     def host_location(self) -> tuple[Path, bool]:
         """The path of the directory on this machine, and whether programs may write to it."""
         return self._root.joinpath(*self._subpath), self._writable
+
+
+class _Access:
+    revoked = ""
+
+
+class AccountVolumes:
+    """Gives each account its own copies of a node's volumes, so that it can be revoked alone."""
+
+    def __init__(self) -> None:
+        self._access: weakref.WeakValueDictionary[Hashable, _Access] = weakref.WeakValueDictionary()
+
+    def copy_for(self, volume: VolumeServer, account: Hashable) -> VolumeServer:
+        """Return a copy of a whole volume, which works until the account is next revoked."""
+        root, writable = volume.host_location
+        return VolumeServer(root, writable=writable, access=self._access.setdefault(account, _Access()))
+
+    def revoke(self, account: Hashable, reason: str) -> None:
+        """Revoke the copies that an account has received so far."""
+        if (access := self._access.pop(account, None)) is not None:
+            access.revoked = reason
 
 
 def _require_subdirectory(parent: Path, name: str, *, create: bool) -> None:
@@ -137,18 +187,22 @@ class MountingProcess(Protocol):
     def reason(self) -> object: ...
 
 
-class DirectoriesInUse:
+P = TypeVar("P", bound=MountingProcess)
+_Mount = tuple["Directory", Revocable | None]
+
+
+class DirectoriesInUse(Generic[P]):
     """Tracks the directories in use by a node's live processes."""
 
     def __init__(self) -> None:
-        self._mounts: dict[MountingProcess, Sequence[Directory]] = {}
+        self._mounts: dict[P, Sequence[_Mount]] = {}
 
     def check_no_write_conflict(self, volumes: Iterable[VolumeServer]) -> None:
         """Raise `FailedError` if a directory would be shared by several mounts, one of which is writable."""
         taken = [
             (directory.host, directory.writable, f"process {process.pid}")
-            for process, directories in self._live_mounts()
-            for directory in directories
+            for process, mounts in self._live_mounts()
+            for directory, _ in mounts
         ]
         itself = "the same process"
         for volume in volumes:
@@ -161,13 +215,23 @@ class DirectoriesInUse:
                     ).with_code("" if who == itself else "directory-busy")
             taken.append((place, writable, itself))
 
-    def record_mounts(self, process: MountingProcess, directories: Sequence[Directory]) -> None:
-        """Record that a process was given these directories."""
+    def record_mounts(
+        self, process: P, directories: Sequence[Directory], volumes: Iterable[VolumeServer]
+    ) -> None:
+        """Record that a process was given these directories, one for each volume."""
         self._mounts = dict(self._live_mounts())
         if directories:
-            self._mounts[process] = directories
+            self._mounts[process] = list(zip(directories, (each.access for each in volumes), strict=True))
 
-    def _live_mounts(self) -> Iterator[tuple[MountingProcess, Sequence[Directory]]]:
+    def with_revoked_volumes(self) -> list[P]:
+        """Return the live processes that have mounted a volume that is now revoked."""
+        return [
+            process
+            for process, mounts in self._live_mounts()
+            if any(access is not None and access.revoked for _, access in mounts)
+        ]
+
+    def _live_mounts(self) -> Iterator[tuple[P, Sequence[_Mount]]]:
         return ((process, given) for process, given in self._mounts.items() if process.reason is None)
 
 

@@ -36,7 +36,7 @@ from wetware.services.blobs.source_server import SourceServer
 from wetware.services.blobs.store import BlobStore, NoBlobError
 from wetware.services.blobs.trees import open_tree
 from wetware.services.blobs.upload import Upload
-from wetware.services.volumes import VolumeServer
+from wetware.services.volumes import Revocable, VolumeServer
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -324,7 +324,7 @@ class BlobsServer(SourceServer, Blobs_Server):
             else:
                 self._holder.acquire_quota(_DIRECTORY_QUOTA, tree)
                 await self._charge_unpinned_blob(store, blob, tree)
-                return {"volume": BlobVolume(tree)}
+                return {"volume": BlobVolume(tree, access=self._holder)}
         await self._check_readable(store, blob)
         raise NoBlobError(
             f"the blob {blob} keeps being evicted to make room for other transfers: the store is too full"
@@ -406,13 +406,13 @@ class BlobVolume(VolumeServer):
 
     KEEP_UNTIL_PROCESS_EXITS = True
 
-    def __init__(self, tree: Tree, inside: tuple[str, ...] = ()) -> None:
-        super().__init__(tree.path, inside, writable=False)
+    def __init__(self, tree: Tree, inside: tuple[str, ...] = (), *, access: Revocable | None = None) -> None:
+        super().__init__(tree.path, inside, writable=False, access=access)
         self._tree = tree
 
     def narrowed(self, inside: tuple[str, ...], *, writable: bool) -> BlobVolume:
         """Return a volume for a subdirectory."""
-        return BlobVolume(self._tree, inside)
+        return BlobVolume(self._tree, inside, access=self.access)
 
 
 class _ProgressReporter:
