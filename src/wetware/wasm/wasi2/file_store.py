@@ -255,7 +255,7 @@ class FileStore:
             with self._changing(directory, 0 if is_exclusive else lookup, path, content=True) as entry:
                 number = self._open_via_engine(*entry, flags, rights)
             self._unwritten.add(number)
-            if flags & _TRUNCATE_FLAG and kind is not None:
+            if flags & _TRUNCATE_FLAG and self._host.had_set_id_bits(number):
                 with contextlib.suppress(FileError):  # the first write tries again
                     self._prepare_write(number)
         else:

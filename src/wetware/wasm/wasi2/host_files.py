@@ -71,6 +71,7 @@ class _HostFileDescriptor:
         grant: The granted directory in which the file was opened.
         writes: Whether it is open for writing.
         user: The process that opened it.
+        mode: Its mode at that time.
         flocked: Whether it may hold a lock on the whole file.
         ranges: The most recent kind of lock on each byte range (start, length), in the order of the locking
             calls.
@@ -81,6 +82,7 @@ class _HostFileDescriptor:
     grant: OpenDirectory
     writes: bool = False
     user: FileUser | None = None
+    mode: int = 0
     flocked: bool = False
     ranges: dict[tuple[int, int], int] = field(default_factory=dict)
 
@@ -145,8 +147,9 @@ class HostFiles:
             with contextlib.suppress(OSError):
                 # Without O_NONBLOCK, a FIFO that has just replaced the file would block this thread.
                 opened = open_beneath(base.descriptor, path, access | os.O_NONBLOCK | os.O_NOCTTY)
+                found = os.fstat(opened)
                 self._files[descriptor] = _HostFileDescriptor(
-                    opened, _file_number_of(os.fstat(opened)), base.grant, write, user
+                    opened, _file_number_of(found), base.grant, write, user, found.st_mode
                 )
                 return
 
@@ -255,6 +258,10 @@ class HostFiles:
             # Without the sticky bit, the host's users could remove each other's files.
             kept = stat.S_ISGID | stat.S_ISVTX if stat.S_ISDIR(before) else 0
             os.fchmod(file.descriptor, mode | before & kept)
+
+    def had_set_id_bits(self, descriptor: int) -> bool:
+        """Return whether a file had the setuid or setgid bit when it was opened."""
+        return descriptor in self._files and bool(self._files[descriptor].mode & _SET_ID_BITS)
 
     def clear_set_id_bits(self, descriptor: int) -> None:
         """Clear a file's setuid and setgid bits. Raises `FileError`."""
