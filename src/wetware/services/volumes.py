@@ -12,7 +12,7 @@ Invariants:
    (test_symlinks_are_not_followed).
 4. A volume cannot contain anything that the node relies on, such as keys or compiled code
    (test_unsafe_or_non_directory_path_is_rejected).
-5. Revoking an account revokes the volumes that it was given, whoever holds or has mounted them
+5. Revoking an account revokes the volumes that it was given, also those that other accounts hold or mount
    (test_revocation_reaches_volumes_that_another_account_holds).
 
 The named tests are in `tests/services/test_volumes.py`.
