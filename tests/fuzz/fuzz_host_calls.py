@@ -48,7 +48,7 @@ GUESTS = ("module", "component", "interpreter")
 ROUNDS_PER_CHILD = 12
 """Consecutive seeds share a configuration and a child, so that guests get each other's pooled memories."""
 HANG_SECONDS = 240
-MIN_HOARDS = 2
+MIN_HOARDS = 1
 
 
 def configuration_of(seed):

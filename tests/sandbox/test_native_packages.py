@@ -30,6 +30,10 @@ async def test_native_module_is_linked_and_importable(node, tmp_path, python_ext
     for more in ({}, {}, {"isolation": "process"}, {"imports": ["shapes"]}, {"imports": ["shapes"]}):
         result = await node.run(SOURCE, packages=["shapes", tmp_path], **more)
         assert (result.value, result.stderr) == (VALUE, ""), more
+    child = "import os; os.waitpid(os.posix_spawnp('python', ['python', '-c', code], {}), 0)"
+    code = "import shapes; print(shapes.area(6, 7))"  # a subprocess's smaller tables must fit the module
+    result = await node.run(child, values={"code": code}, packages=["shapes", tmp_path])
+    assert (result.stdout, result.stderr) == ("42\n", "")
 
 
 def native_wheel(folder, name, text):

@@ -433,7 +433,8 @@ class Fiber(FiberStreams):
             self._slice_start = None
             self.cpu_ns += spent
             self.host_ns = 0
-            if self.stacks is not None and self.cpu_ns >= self.stacks.due_ns:
+            is_freed_next = self.reason is not None and self.program.is_subprocess
+            if self.stacks is not None and self.cpu_ns >= self.stacks.due_ns and not is_freed_next:
                 self.over = self.stacks.charge(self) or self.over
             if self.posix is not None:
                 self.posix.sandbox.charge_slice(self, spent)

@@ -174,6 +174,8 @@ class Stacks:
                 mapping.allow_huge_pages(False)
         stack = _Stack(mapping, self._give_back)
         if self._is_large and (fiber := CURRENT_FIBERS.get(get_ident())) is not None:
+            if fiber.stacks is None and fiber.program.is_subprocess:
+                stack.depth = PREPAID_STACK_BYTES  # measuring this part would only cost time
             fiber.stacks = fiber.stacks or StackUsage()
             fiber.stacks.add_stack(stack)
         return stack
