@@ -1,8 +1,12 @@
-"""One tenant runs greedy programs in a loop, on a node with little memory, while another one runs jobs."""
+"""One tenant runs greedy programs in a loop, on a node with little memory, while another one runs jobs.
+
+The first tenant also starts a node of its own, which must get none of the other tenant's work.
+"""
 
 import asyncio
 import itertools
 import os
+import stat
 import statistics
 import time
 from collections import defaultdict
@@ -23,11 +27,11 @@ LIMITS = {"memory": "64MiB", "deadline": "20s", "output": "1MiB"}
 POLICY = """
 [login]
 policy = "allow"
-grant = ["tenant", "tcp"]
+grant = ["tenant", "tcp", "volume:work"]
 isolation = "{isolation}"
 
 [accounts."{hostile}"]
-limits = {{ processes = 4, memory = "64MiB", cpu = "1s", deadline = "20s" }}
+limits = {{ processes = 500, memory = "64MiB", cpu = "1s", deadline = "20s" }}
 """
 
 
@@ -58,6 +62,20 @@ async def repeat(start, inputs, outcomes):
             outcomes[name].append(f"refused: {error}")
 
 
+async def use_pool(pool, loops):
+    """Run several snippets at a time, which a pool spreads over all its nodes, until the loops end."""
+    while not all(loop.done() for loop in loops):
+        results = await asyncio.gather(*(pool.run("1 + 1", limits={"deadline": "120s"}) for _ in range(2)))
+        assert [result.value for result in results] == [2, 2], results
+        await asyncio.wait(loops, timeout=5)
+
+
+async def check_nested_volume_is_refused(target):
+    inner = (await target.volume("work").directory(name="many").volume.read_only()).volume
+    with pytest.raises(WetwareError, match="cannot be shared"):
+        await target.run("open('/work/./many/0', 'w')", dirs={"/work": "work", "/work/many": inner})
+
+
 @pytest.mark.nightly
 @pytest.mark.timeout(SECONDS + 900)
 @NEEDS_PYTHON_GUESTS
@@ -68,21 +86,37 @@ async def test_jobs_finish_and_the_node_stays_small_beside_a_hostile_tenant(flee
     programs = greedy_programs.programs()
     fleet.patch(f"import wetware.host.executor as e; e.default_node_memory_limit = lambda: {MAX_NODE_MEMORY}")
     options = ["--compile-time", "5s", "--compile-memory", "512MiB", "--connect", "unused.test:1=127.0.0.1:1"]
+    greedy_programs.fill_volume(volume := fleet.folder / "volume")
+    options += ["--volume", f"work={volume}"]
     node = fleet.start("--data", str(fleet.folder / "node"), "--policy", str(policy), *options)
+    fleet.meet([node, stranger := fleet.start()])
+    saved = []
 
-    def login(key):
-        return connect([node.address], key=key, runtime=RuntimeDirectory(fleet.folder / "run"), timeout=60)
+    def save(rows: list[dict[str, int]]) -> None:
+        saved.append(len(rows))
+
+    def login(key, at=node):
+        return connect(
+            key=key, runtime=RuntimeDirectory(fleet.folder / "run"), trusted_nodes=at.peer, timeout=60
+        )
 
     async with login(hostile) as attacker, login(ordinary) as customer:
         target, jobs, numbers = await attacker.at(node.peer), await customer.jobs("add"), itertools.count()
 
         async def run(source):
-            result = await target.run(source, capabilities=target.network, limits=LIMITS)
-            return f"{result.reason} {result.stderr[-80:]!r}"
+            result = await target.run(
+                source,
+                capabilities={**target.network, "save": save},
+                dirs={"/work": "work"},
+                executor=True,
+                limits=LIMITS,
+            )
+            return f"{result.reason} {str(result.value)[:20]} {result.stderr[-80:]!r}"
 
         async def spawn(program):
             return await (await target.spawn(program, executor=True)).monitor()
 
+        await check_nested_volume_is_refused(target)
         await jobs.use("item + 1")
         await job_latency(jobs, next(numbers))  # loads the interpreter
         quiet = [await job_latency(jobs, next(numbers)) for _ in range(QUIET_JOBS)]
@@ -93,13 +127,16 @@ async def test_jobs_finish_and_the_node_stays_small_beside_a_hostile_tenant(flee
                 tasks.create_task(repeat(run, greedy_programs.SNIPPETS, outcomes)),
                 tasks.create_task(repeat(spawn, programs, outcomes)),
             ]
+            tasks.create_task(use_pool(customer.pool(), loops))
             while not all(loop.done() for loop in loops):
                 busy.append(await job_latency(jobs, next(numbers)))
                 await asyncio.sleep(0.05)
         growth, left = memory_of(node, "VmHWM") - before, await target.ps()
+    async with login(hostile, stranger) as spy:
+        assert not await (await spy.reached()).ended()
 
     with capsys.disabled():
-        print(f"\n{isolation}: the node's peak grew by {growth >> 20} MiB")
+        print(f"\n{isolation}: the node's peak grew by {growth >> 20} MiB; calls had {saved[:6]} rows")
         for name, times in (("quiet", quiet), ("beside the hostile tenant", busy)):
             p50, p99 = (1000 * statistics.quantiles(times, n=100)[index] for index in (49, 98))
             print(f"  {name}: {len(times)} jobs, median {p50:.0f} ms, p99 {p99:.0f} ms")
@@ -107,10 +144,13 @@ async def test_jobs_finish_and_the_node_stays_small_beside_a_hostile_tenant(flee
             print(f"  {name}, {len(seen)} times: {seen[-1][:160]}")
     assert growth < MAX_NODE_MEMORY
     assert not left
+    assert saved
+    assert (volume / "many").stat().st_mode & stat.S_ISVTX
+    assert not (volume / "setuid").stat().st_mode & (stat.S_ISUID | stat.S_ISGID)
     # A snippet that was refused would have tested nothing.
     assert not [seen for name in greedy_programs.SNIPPETS for seen in outcomes[name] if "refused:" in seen]
     assert node.stop() == 0
     node.event("stopped")
     node.close()
-    for sign in ("internal error", "Traceback (most"):
+    for sign in ("internal error", "Traceback (most", "SIGABRT"):
         assert sign not in f"{outcomes}{node.events}{node.errors}"

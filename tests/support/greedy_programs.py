@@ -3,6 +3,7 @@
 import io
 import zipfile
 
+import wasmtime
 from compile_bombs import leb, nested_loops
 
 SNIPPETS = {
@@ -40,9 +41,103 @@ for n in count():
 """,
     "spin": "while True: pass",
 }
+
+_WAIT = "(drop (call $read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 8)))"
+_POSIX_IMPORTS = """
+  (import "ww_posix" "file_open" (func $open (param i32 i32 i32 i32 i32 i32) (result i32)))
+  (import "ww_posix" "sig_actions" (func $actions (param i64 i64) (result i32)))
+  (import "ww_posix" "sig_alarm" (func $alarm (param i64 i32) (result i32)))
+  (import "wasi_snapshot_preview1" "fd_readdir" (func $list (param i32 i32 i32 i64 i32) (result i32)))"""
+
+
+def _module(start, after_return="", imports=""):
+    """Return a module with an I/O vector of 32 KiB at address 0, and a function that recurses."""
+    text = f"""(module {imports}
+      (import "wasi_snapshot_preview1" "fd_read" (func $read (param i32 i32 i32 i32) (result i32)))
+      (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
+      (memory (export "memory") 1)
+      (data (i32.const 0) "\\00\\10\\00\\00\\00\\80\\00\\00")
+      (data (i32.const 32) "/work/many")
+      (global $value (mut f64) (f64.const 2))
+      (func $descend (param $depth i32)
+        (br_if 0 (i32.eqz (local.get $depth)))
+        (call $descend (i32.add (local.get $depth) (i32.const -1)))
+        global.get $value {after_return} global.set $value)
+      (func (export "_start") {start}))"""
+    return bytes(wasmtime.wat2wasm(text))
+
+
+def _subprocesses(count, module, *, distinct=False):
+    """Return a snippet that starts up to `count` copies of a module, closes their input, and waits."""
+    return f"""
+import subprocess, time
+gate, opener = os.pipe()
+for n in range({count}):
+    try:
+        with open(path := f"/tmp/{{n}}", "wb", opener=lambda *args: os.open(*args, 0o755)) as file:
+            file.write({module!r} + (b"\\0\\x09\\0" + os.urandom(8)) * {distinct})
+        held.append(subprocess.Popen([path], stdin=gate))
+    except OSError:
+        break
+time.sleep(1)
+os.close(opener)
+len(held), sorted({{child.wait() for child in held}})
+"""
+
+
+_WRITE = "(drop (call $write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 8)))"
+_LIST_WITH_ALARMS = """
+  (drop (call $actions (i64.const 0x2000) (i64.const 0)))
+  (drop (call $open (i32.const -2) (i32.const 32) (i32.const 10) (i32.const 0) (i32.const 0) (i32.const 8)))
+  (loop
+    (drop (call $alarm (i64.const 1_000_000) (i32.const 16)))
+    (br_if 0 (i32.eqz
+      (call $list (i32.load (i32.const 8)) (i32.const 64) (i32.const 64) (i64.const 0) (i32.const 16)))))"""
+
+# These need an executor, a host function `save`, and the directory of `fill_volume` at /work.
+SNIPPETS |= {
+    "idle subprocesses": _subprocesses(40, _module(_WAIT)),
+    "busy subprocesses": _subprocesses(40, _module(f"{_WAIT} (loop (br 0))")),
+    "many stacks": _subprocesses(400, _module(f"(call $descend (i32.const 12_000)) {_WAIT}")),
+    "deep stacks": _subprocesses(20, _module(f"(call $descend (i32.const 1_000_000)) {_WAIT}")),
+    **{
+        f"returns from depth {depth}": _subprocesses(
+            2, _module(f"(loop (call $descend (i32.const {depth})) (br 0))", "f64.sqrt " * 5000)
+        )
+        for depth in (10_000, 1_000_000)
+    },
+    "new modules": _subprocesses(40, _module(""), distinct=True),
+    "alarms during listings": _subprocesses(1, _module(_LIST_WITH_ALARMS, imports=_POSIX_IMPORTS)),
+    "listings of a grant": "while True:\n    with os.scandir('/work/many') as entries: next(entries)",
+    "special mode bits": """
+import contextlib
+with contextlib.suppress(OSError):
+    os.chmod("/work/many", 0o777)
+with open("/work/setuid", "w") as file:
+    file.write("changed")
+""",
+    "large call": "for n in count(): await save([{'a': 1}] * (20_000 << n))",
+    "ended children": f"""
+from wetware.guest import connect
+async with connect() as host:
+    while True:
+        held.append(await host.spawn({_module(_WRITE * 30)!r}, stdout="capture"))
+        await held[-1].monitor()
+""",
+}
 SNIPPETS = {
     name: f"import os\nfrom itertools import count\nheld = []\n{code}" for name, code in SNIPPETS.items()
 }
+
+
+def fill_volume(path):
+    """Create the files that the snippets expect at /work."""
+    (path / "many").mkdir(parents=True)
+    (path / "many").chmod(0o1777)
+    for number in range(3000):
+        (path / "many" / str(number)).touch()
+    (path / "setuid").touch()
+    (path / "setuid").chmod(0o6755)
 
 
 def _vector(items):
