@@ -7,9 +7,9 @@ import pytest
 
 from wetware import Limits, Node, leash
 from wetware.base import plain_data
-from wetware.host.direct_calls import MAX_QUEUED_VALUES, DirectCalls
+from wetware.host.direct_calls import DirectCalls
 from wetware.spawn.host_objects import MAX_CONCURRENT_CALLS, exported
-from wetware.spawn.typed import convert_arguments
+from wetware.spawn.typed import bind
 
 GRANTS = {
     "function": exported,
@@ -56,19 +56,10 @@ async def test_process_is_ended_if_its_decoded_arguments_exceed_its_limit(count)
     assert "MemoryError" not in str(result.stderr)
 
 
-async def test_direct_calls_with_many_values_do_not_queue_up_for_one_step():
-    calls, guest = DirectCalls({"f": exported(lambda _value: None)}, ()), Mock()
-    arguments = plain_data.encode([[[0] * MAX_QUEUED_VALUES], {}])
-    assert calls.send(guest, 1, "f", "", arguments)
-    assert not calls.send(guest, 2, "f", "", arguments)
-    calls.deliver()
-    assert calls.send(guest, 2, "f", "", arguments)
-
-
 async def test_large_calls_that_wake_together_are_decoded_in_separate_steps():
     gate, started = asyncio.Event(), []
     server = exported(lambda value: started.append(value) if value else gate.wait())
-    values = [""] * MAX_CONCURRENT_CALLS + [letter * 5000 for letter in "abc"]
+    values = [""] * MAX_CONCURRENT_CALLS + [[letter] * 5000 for letter in "abc"]
     calls = asyncio.gather(*[server.invoke("", plain_data.encode([[each], {}]), "") for each in values])
     await asyncio.sleep(0)
     gate.set()
@@ -83,6 +74,6 @@ def test_set_of_colliding_numbers_is_refused_but_repeated_items_are_not():
     def take(numbers: set[int]):
         return numbers
 
-    assert convert_arguments(take, [[7] * 1000], {})[0] == [{7}]
+    assert bind(take, [[7] * 1000], {}).args == ({7},)
     with pytest.raises(TypeError, match="same hash"):
-        convert_arguments(take, [[each * (2**61 - 1) for each in range(1000)]], {})
+        bind(take, [[each * (2**61 - 1) for each in range(1000)]], {})

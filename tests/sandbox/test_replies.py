@@ -4,9 +4,15 @@ import json
 
 import pytest
 
-from wetware.sandbox.replies import MAX_REPLY_BYTES, extract_reply, result_fields
+from wetware.base.steps import finish
+from wetware.sandbox.replies import MAX_REPLY_BYTES, extracting_reply, result_fields
 
 TOKEN = "0" * 32
+
+
+def extract_reply(output, token):
+    found = finish(extracting_reply(output, token))
+    return None if isinstance(found, int) else found
 
 
 def written(reply, after=b""):
@@ -53,3 +59,8 @@ def test_malformed_reply_is_not_extracted_from_the_captured_output(output):
 
 def test_repr_that_is_not_text_is_dropped():
     assert result_fields({"repr": 10**5000})["value_repr"] == ""
+
+
+def test_incomplete_reply_reports_the_size_at_which_it_is_worth_decoding_again():
+    output = written({"files": [["a", 9], ["b", 100]]})
+    assert finish(extracting_reply(output, TOKEN)) == len(output) + 109

@@ -11,7 +11,8 @@ import contextlib
 from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base import plain_data
+from wetware.base.plain_steps import decoding
+from wetware.base.steps import in_steps
 from wetware.cluster.core.policy import TENANT_PREFIX_ROOT, AccountLimits, tenant_prefix
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError
@@ -90,10 +91,11 @@ class AccountsServer(Accounts_Server):
 
     async def work_refusal(self, *, spec: Any, context: Any) -> Any:
         self._policy.decide(self._account)
-        try:
-            arguments = dict(plain_data.decode(bytes(spec)))
-        except (ValueError, TypeError, RecursionError):
-            raise LocalError("invalid request: `spec` must be a mapping, encoded as plain data") from None
+        arguments = None
+        with contextlib.suppress(ValueError):
+            arguments = await in_steps(decoding(spec), len(spec))
+        if not isinstance(arguments, dict):
+            raise LocalError("invalid request: `spec` must be a mapping, encoded as plain data")
         return {"reason": await self._refusal(str(self._account), arguments)}
 
     async def list(self, *, context: Any) -> Any:

@@ -13,11 +13,14 @@ from __future__ import annotations
 
 import binascii
 import json
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError
 
-__all__ = ["decode", "encode", "encode_converted"]
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+__all__ = ["collision_counter", "decode", "encode", "encode_converted", "from_json_object", "scan"]
 
 _SCALAR_TYPES = (str, int, float, bool, type(None))
 _SEQUENCE_TYPES = (list, tuple)
@@ -106,7 +109,7 @@ def decode(content: bytes) -> Any:
     try:
         text = content.decode("utf-8", "surrogatepass")
         try:
-            value, end = _decoder.scan_once(text, 0)
+            value, end = scan(text, 0)
         except StopIteration:
             end = -1
         return value if end == len(text) else _decoder.decode(text)  # which skips whitespace, or raises
@@ -114,7 +117,8 @@ def decode(content: bytes) -> Any:
         raise ValueError(f"not plain data: {error}") from None
 
 
-def _from_json_object(found: dict[str, Any]) -> Any:
+def from_json_object(found: dict[str, Any]) -> Any:
+    """Return the value for which a JSON object stands."""
     if len(found) == 1:
         if "$bytes" in found:
             return binascii.a2b_base64(found["$bytes"])
@@ -126,17 +130,31 @@ def _from_json_object(found: dict[str, Any]) -> Any:
 
 
 def _restore_map(pairs: list[tuple[object, object]]) -> dict[object, object]:
-    """Build a mapping. The hashes of numbers are predictable, and equal hashes take quadratic time."""
     if len(pairs) > _MAX_COLLISIONS_PER_KEY:
-        counts: dict[int, int] = {}
-        left = _MAX_COLLISIONS_PER_KEY * len(pairs)
+        count_collisions = collision_counter(len(pairs))
         for key, _ in pairs:
-            code = hash(key)
-            counts[code] = count = counts.get(code, 0) + 1
-            left -= count
+            count_collisions(key)
+    return dict(pairs)
+
+
+def collision_counter(keys: int) -> Callable[[object], int]:
+    """Return a function that counts a mapping's keys by their hash, and raises `ValueError` for too many.
+
+    The hashes of numbers are predictable, and equal hashes take quadratic time.
+    """
+    counts: dict[int, int] = {}
+    left = _MAX_COLLISIONS_PER_KEY * keys
+
+    def count_collisions(key: object) -> int:
+        nonlocal left
+        code = hash(key)
+        counts[code] = count = counts.get(code, 0) + 1
+        left -= count
         if left < 0:
             raise ValueError("too many keys of a mapping have the same hash: use text keys")
-    return dict(pairs)
+        return count
+
+    return count_collisions
 
 
 # shared, because `json.dumps` and `json.loads` would construct them on every call
@@ -145,7 +163,9 @@ _encode_json: Final = json.encoder.c_make_encoder(  # type: ignore[attr-defined]
     *(json.JSONEncoder().default, json.encoder.encode_basestring_ascii, None, ":", ","),
     *(False, False, True),  # sort_keys, skipkeys, allow_nan
 )
-_decoder: Final[Any] = json.JSONDecoder(object_hook=_from_json_object)
+_decoder: Final[Any] = json.JSONDecoder(object_hook=from_json_object)
+scan: Final[Callable[[str, int], tuple[object, int]]] = _decoder.scan_once
+"""Returns the value at an index, and its end. Raises `StopIteration` if a value is missing."""
 
 
 def _restore_key(key: Any) -> Any:

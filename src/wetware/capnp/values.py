@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
+from copy import copy
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
@@ -38,9 +39,13 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from wetware.base.steps import Steps
+    from wetware.capnp.wire.message_reader import MessageReader
+
 __all__ = [
     "StructReader",
     "convert_with_traversal_limit",
+    "converting_to_dict",
     "fill",
     "from_dict",
     "items",
@@ -258,7 +263,7 @@ def convert_with_traversal_limit(struct: StructReader, convert: Callable[[Struct
     if isinstance(message, Arena):
         return convert(struct)
     before, seen, elements = message.budget, message._seen, message.elements
-    allowed = message.budget = min(before, EXTRA_TRAVERSAL_WORDS + (sum(map(len, message.segments)) >> 1))
+    allowed = message.budget = _conversion_budget(message)
     message._seen = CONVERTING  # otherwise rereading a large list would hardly count against the limit
     message.elements = 0
     try:
@@ -266,6 +271,32 @@ def convert_with_traversal_limit(struct: StructReader, convert: Callable[[Struct
     finally:
         message.budget += before - allowed
         message._seen, message.elements = seen, elements
+
+
+def _conversion_budget(message: MessageReader) -> int:
+    return min(message.budget, EXTRA_TRAVERSAL_WORDS + (sum(map(len, message.segments)) >> 1))
+
+
+def converting_to_dict(message: MessageReader, kind: type[wire.StructReader]) -> Steps[dict[str, object]]:
+    """Like `to_dict` for a message's root, in steps."""
+    message = copy(message)  # others can read the original between the steps
+    message.budget, message._seen, message.elements = _conversion_budget(message), CONVERTING, 0
+    return cast("Steps[dict[str, object]]", _converting(message.root(kind)))
+
+
+def _converting(value: object) -> Steps[object]:
+    yield 1
+    if isinstance(value, StructReader):
+        found = {}
+        for name, inner in items(value):
+            found[name] = yield from _converting(inner)
+        return found
+    if isinstance(value, ListReader) and not isinstance(value, (ScalarList, BoolList)):
+        elements = []
+        for element in value:
+            elements.append((yield from _converting(element)))  # noqa: PERF401 - a comprehension cannot yield
+        return elements
+    return to_plain_value(value)
 
 
 def to_dict(struct: StructReader) -> dict[str, Any]:

@@ -16,8 +16,7 @@ Invariants:
    an error.
 4. A call keeps its slot until its reply is read or its cancellation is carried out.
 5. The end of the process cancels its calls, and releases the capabilities.
-6. Queued calls start in one step of the event loop, so a large call is not accepted while the queued ones
-   have more than `MAX_QUEUED_VALUES` to decode. The connection takes turns instead.
+6. The guest's connection has the same `sender`, so a call cannot overtake a large one by the other way.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ from wetware.capnp.server_base import ServerBase
 from wetware.capnp.wire.message_reader import Sender
 from wetware.errors import WetwareError
 from wetware.schema.host_object_capnp import HostObject, HostObject_CallResults_Promise
-from wetware.spawn.host_objects import UNMEASURED_ARGUMENT_BYTES, exported_method_names
+from wetware.spawn.host_objects import exported_method_names
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -54,7 +53,6 @@ MAX_OPEN_CALLS: Final = 64
 """The maximum number of open calls of one process."""
 MAX_CALL_BYTES: Final = 256 << 10
 """The maximum size of a call's method name and arguments together."""
-MAX_QUEUED_VALUES: Final = 1 << 16
 PAUSE_AT_UNREAD_BYTES: Final = 1 << 20
 MAX_UNREAD_BYTES: Final = 16 << 20
 
@@ -116,7 +114,7 @@ class DirectCalls:
     __slots__ = (
         *("_calls", "_cancelled", "_capabilities", "_clients", "_is_scheduled", "_lock", "_queued"),
         *("_replies", "_unread_bytes", "_usages", "_waiting", "on_traffic", "replies_read"),
-        *("_queued_values", "_sender"),
+        "sender",
     )
 
     def __init__(self, capabilities: Mapping[str, Any], usages: Sequence[Usage]) -> None:
@@ -128,8 +126,8 @@ class DirectCalls:
         self._queued: deque[_Call] = deque()
         self._cancelled: list[_Call] = []
         self._replies: dict[int, str] = {}
-        self._unread_bytes = self._queued_values = 0
-        self._sender: Sender | None = None  # most processes never make a large call
+        self._unread_bytes = 0
+        self.sender = Sender(NODE_COPIED_POINTERS)
         self._is_scheduled = False
         self._waiting: Waker | None = None
         self.replies_read = 0
@@ -143,11 +141,6 @@ class DirectCalls:
         with self._lock:
             if number in self._calls or len(self._calls) >= MAX_OPEN_CALLS:
                 return False
-            if len(arguments) > UNMEASURED_ARGUMENT_BYTES:
-                queued = self._queued_values if self._queued else 0
-                if queued > MAX_QUEUED_VALUES:
-                    return False
-                self._queued_values = queued + len(arguments) - len(arguments.translate(None, b",[{"))
             self._calls[number] = call = _Call(number, name, target, method, arguments)
             self._queued.append(call)
         self._schedule_delivery(waker)
@@ -193,9 +186,7 @@ class DirectCalls:
         """Return the size of the unread replies, and of the open calls' arguments, encoded and decoded."""
         with self._lock:
             arguments = sum(len(call.method) + len(call.arguments) for call in self._calls.values())
-        return (
-            self._unread_bytes + 2 * arguments + (0 if self._sender is None else self._sender.decoded_bytes)
-        )
+        return self._unread_bytes + 2 * arguments + self.sender.decoded_bytes
 
     def deliver(self) -> None:
         """Start the queued calls, and carry out cancellations."""
@@ -231,9 +222,7 @@ class DirectCalls:
             usage.bytes += len(call.arguments)
         if self.on_traffic is not None:
             self.on_traffic(len(call.method) + len(call.arguments))
-        if len(call.arguments) > UNMEASURED_ARGUMENT_BYTES:
-            call.sender = self._sender = self._sender or Sender(NODE_COPIED_POINTERS)
-            call.sender.on_growth = self.on_traffic
+        call.sender = self.sender
         if exported_method_names(call.target) is not None:
             call.pending = _exported_object_calls(runner).send(0, 0, call)  # type: ignore[arg-type]  # see `reader`
             call.pending.listen(partial(self._finish_exported, call))
@@ -287,7 +276,7 @@ class DirectCalls:
 
 
 def _send_as_message(client: HostObject, call: _Call) -> HostObject_CallResults_Promise:
-    hook = None if call.sender is None else hook_of(client)
+    hook = hook_of(client)
     if hook is None:
         return client.call(method=call.method, arguments=call.arguments)
     params = HostObject.CallParams.new(method=call.method, arguments=call.arguments)._m.reader()  # noqa: SLF001 - of the wire layer

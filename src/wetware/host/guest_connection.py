@@ -168,8 +168,11 @@ class GuestConnection:
             self._connection.trace(self._trace)
             answers = pipe.peer.connection.answers
             answers.watch = self._count_call
-            if answers.sender is not None:
-                answers.sender.on_growth = self._on_traffic
+            if self.process.direct_calls is not None:
+                answers.sender = self.process.direct_calls.sender
+            elif (sender := answers.sender) is not None:
+                sender.on_growth = self.process.buffers.add_source(lambda: sender.decoded_bytes)
+                sender.on_cpu = self.process.charge_cpu
             self._pipe = pipe
         if not pipe.feed(content) and not pipe.has_ended:
             self._backpressured = True
@@ -192,7 +195,6 @@ class GuestConnection:
             # The buffer of a partial message doubles as it fills, and most handlers copy their arguments.
             + 2 * (peer.partial_message_bytes + answers.bytes_in)
             + answers.bytes_kept
-            + (0 if answers.sender is None else answers.sender.decoded_bytes)
             + answers.running * _RUNNING_CALL_BYTES
             + (entries + len(connection.embargoes.entries)) * _TABLE_ENTRY_BYTES
         )

@@ -9,7 +9,7 @@ from wetware.base.completed import COMPLETED, CompletedAwaitable
 from wetware.errors import LocalError
 from wetware.host.bootstrap import Offer
 from wetware.process.entry import Entry
-from wetware.process.reasons import ExitReason
+from wetware.process.reasons import ExitReason, Limit
 from wetware.process.states import EXITED, PAUSED
 from wetware.process.stimuli import (
     CancelMonitor,
@@ -218,6 +218,25 @@ class Process:
         for source in (self.direct_calls, cast("GuestNetwork | None", self.fiber.network)):
             if source is not None:
                 source.on_traffic = self.buffers.add_source(source.held_bytes)
+        if (calls := self.direct_calls) is not None:
+            calls.sender.on_growth, calls.sender.on_cpu = calls.on_traffic, self.charge_cpu
+
+    def charge_cpu(self, nanoseconds: int) -> None:
+        """Count work of the event loop as this process's CPU time, and end the process beyond a limit."""
+        fiber, over = self.fiber, None
+        if not self.entry.live:
+            return
+        if isinstance(fiber, Fiber):
+            fiber.cpu_ns += nanoseconds
+            if fiber.state != "running":  # otherwise the scheduler counts it as a part of the time slice
+                over = self.executor.memory.charge(fiber.budgets, nanoseconds)
+        else:
+            fiber.charge_cpu(nanoseconds)
+        used, allowed = self.cpu_and_memory()[0], fiber.limits.cpu
+        if allowed is not None and used > allowed:
+            over = Limit("cpu", used, allowed)
+        if over is not None:  # later, because the caller may be in the middle of a message
+            asyncio.get_running_loop().call_soon(self.executor.apply, Kill(self.entry, over))
 
     def join_sandbox(self, root: Process) -> None:
         """Make this new process a subprocess of `root`. Raises `LimitError` or `ClosedError`."""
@@ -234,6 +253,7 @@ class Process:
         """Record the process's final resource usage, after the process has stopped executing."""
         if self.direct_calls is not None:
             self.direct_calls.close()
+            self.direct_calls.sender.on_cpu = None  # a reference cycle
         if self._buffers is not None:
             self._buffers.close()
         for usage in self.above if self._usage is None else (self._usage, *self.above):

@@ -9,7 +9,8 @@ from __future__ import annotations
 import contextlib
 import inspect
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import count, islice
 from typing import Final
 
 from wetware.base.records import record
@@ -22,6 +23,8 @@ MAX_TEXT_LENGTH: Final = 200
 MAX_ITEMS: Final = 20
 """The maximum number of items in a recorded list or mapping."""
 MAX_DEPTH: Final = 5
+MAX_CONTAINERS: Final = 500
+"""The maximum number of lists and mappings in one argument. The other limits allow millions of items."""
 _SCALAR_TYPES: Final = (str, bytes, int, float, type(None))
 _SECRET_NAME_PATTERN: Final = re.compile(
     r"pass(word|wd|phrase)|secret|token|credential|auth|cookie|(api|dial).?key|private", re.IGNORECASE
@@ -95,7 +98,13 @@ def sanitize_positional(
     return shown if len(arguments) <= MAX_ITEMS else (*shown, ELLIPSIS)
 
 
-def sanitize(value: object, name: str = "", depth: int = 0, max_length: int = MAX_TEXT_LENGTH) -> object:
+def sanitize(
+    value: object,
+    name: str = "",
+    depth: int = 0,
+    max_length: int = MAX_TEXT_LENGTH,
+    seen: Iterator[int] | None = None,
+) -> object:
     """Return a value for display, with large parts truncated, or a placeholder if `name` suggests a secret.
 
     Text and bytes are truncated to `max_length`.
@@ -107,14 +116,16 @@ def sanitize(value: object, name: str = "", depth: int = 0, max_length: int = MA
         return f"{value[:max_length]!r}{ELLIPSIS} ({len(value)} {unit})"
     if not isinstance(value, Mapping | list | tuple):
         return value if isinstance(value, _SCALAR_TYPES) else f"<{type(value).__name__}>"
-    if depth >= MAX_DEPTH:
+    seen = count() if seen is None or depth <= 1 else seen  # or one argument could hide the next
+    if depth >= MAX_DEPTH or next(seen) >= MAX_CONTAINERS:
         return ELLIPSIS
     if not isinstance(value, Mapping):
-        listed = [sanitize(item, "", depth + 1, max_length) for item in value[:MAX_ITEMS]]
+        listed = [sanitize(item, "", depth + 1, max_length, seen) for item in value[:MAX_ITEMS]]
         return listed if len(value) <= MAX_ITEMS else [*listed, ELLIPSIS]
-    header = str(value.get("key", ""))  # an HTTP header is a mapping of `key` and `value`
+    label = value.get("key", "")  # an HTTP header is a mapping of `key` and `value`
+    header = str(label if isinstance(label, _SCALAR_TYPES) else sanitize(label, "", MAX_DEPTH - 1))
     found = {
-        key: sanitize(item, header if key in {"value", "raw"} else str(key), depth + 1, max_length)
-        for key, item in list(value.items())[:MAX_ITEMS]
+        key: sanitize(item, header if key in {"value", "raw"} else str(key), depth + 1, max_length, seen)
+        for key, item in islice(value.items(), MAX_ITEMS)
     }
     return found if len(value) <= MAX_ITEMS else {**found, ELLIPSIS: ELLIPSIS}

@@ -17,6 +17,7 @@ Invariants:
    Any answer other than True refuses it. So do waiting calls whose arguments exceed `MAX_DECODED_BYTES`.
 6. Arguments are decoded only if a record, an approver or an HTTP rule may need them. A call whose arguments
    are too large for that is refused, so that it cannot hide them.
+7. Large arguments are decoded in steps, at their sender's cost, while that sender's later calls wait.
 """
 
 from __future__ import annotations
@@ -34,12 +35,14 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
 from wetware.base import plain_data
 from wetware.base.keyword_arguments import to_seconds
+from wetware.base.plain_steps import count_values, decoding
 from wetware.base.renamed import renamed_keywords
+from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly, in_steps
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.capnp.runtime import outcome
-from wetware.capnp.values import to_dict
+from wetware.capnp.values import converting_to_dict
 from wetware.capnp.wire.message import MessageBuilder
 from wetware.capnp.wire.message_reader import Sender
 from wetware.errors import LimitError, LocalError, WetwareError
@@ -53,7 +56,7 @@ from wetware.leashes.visible_leashes import LeashStatus
 from wetware.schema.channel_capnp import Receivable
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
-from wetware.spawn.decoded_arguments import DecodedArguments
+from wetware.spawn.decoded_arguments import DecodedArguments, measuring
 from wetware.spawn.host_objects import (
     MAX_ARGUMENT_BYTES,
     MAX_DECODED_BYTES,
@@ -64,6 +67,7 @@ from wetware.spawn.host_objects import (
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection
 
+    from wetware.base.steps import Steps
     from wetware.capnp.hooks import Content
     from wetware.capnp.rpc.membrane import Crossing
     from wetware.capnp.runtime import MethodInfo, Server
@@ -73,8 +77,12 @@ __all__ = ["Leash", "client_class", "leash", "leash_from_table"]
 
 Arguments: TypeAlias = "tuple[Any, Any]"
 """The positional and keyword arguments of a call."""
+Decoding: TypeAlias = "Steps[tuple[str, Arguments, int]]"
+"""Results in a call's method name and arguments, and their memory if the call may have to wait."""
 
 (_RECEIVING,) = Receivable.METHODS
+MAX_RECORDED_VALUES: Final = 1 << 16
+"""Records omit larger results. Decoded in steps, a record could arrive after its run has returned."""
 NO_CONTENT_STATUS: Final = 204
 MAX_APPROVAL_VALUE_LENGTH: Final = 20_000
 """The maximum number of characters or bytes of a value in an approval request."""
@@ -283,12 +291,56 @@ class Leash:
             raise UnimplementedError("a leashed channel delivers one value per call: use `take`")
         info = known or _method_info(*key)
         needed = self._record is not None or self._rules.may_need_approval or key[0] == Requester._id  # noqa: SLF001 - of a generated class
+        steps = self._decoding(crossing, info, with_arguments=needed)
+        if not (QUEUES and Place.is_taken(crossing.params.sender)):
+            try:
+                decoded = briefly(steps)
+            except UnfinishedError:
+                pass
+            else:
+                return self._decide(crossing, info, ruled, *decoded)
+        place = Place(crossing.params.sender)
+        task = asyncio.create_task(self._decide_in_turn(crossing, info, ruled, steps, place))
+        # Not inside the task: until the membrane's callback forwards this call, another could overtake it.
+        task.add_done_callback(lambda _: place.close())
+        return task
+
+    def _decoding(self, crossing: Crossing, info: MethodInfo | None, *, with_arguments: bool) -> Decoding:
         try:
-            name, arguments = _decode_call(crossing, info, with_arguments=needed)
+            name, arguments = yield from _decode_call(crossing, info, with_arguments=with_arguments)
         except LimitError as error:
             if self._record is not None and info is not None:
                 self._record(self._new_call_record(info.name, ([], {}), error=str(error), done=False))
             raise
+        return (
+            name,
+            arguments,
+            (yield from measuring((name, arguments))) if self._rules.may_need_approval else 0,
+        )
+
+    async def _decide_in_turn(
+        self, crossing: Crossing, info: MethodInfo | None, ruled: bool, steps: Decoding, place: Place
+    ) -> Content | None:
+        await place.wait()
+        sender, size = crossing.params.sender, sum(map(len, crossing.params.segments))
+        decoded = await in_steps(steps, size, None if sender is None else sender.on_cpu)
+        decision = self._decide(crossing, info, ruled, *decoded)
+        if not inspect.isawaitable(decision):
+            return decision
+        place.close()  # other calls do not wait for an approval
+        return await decision
+
+    def _decide(
+        self,
+        crossing: Crossing,
+        info: MethodInfo | None,
+        ruled: bool,
+        name: str,
+        arguments: Arguments,
+        size: int,
+    ) -> Content | Awaitable[Content | None] | None:
+        key = crossing.interface_id, crossing.method_id
+        known = self._methods.get(key)
         verdict: str | NeedsApproval = ""
         if ruled:
             if known is None:  # its bare name could equal one that the rules allow
@@ -302,7 +354,7 @@ class Leash:
             return self._forward_or_respond(
                 crossing, info, (name, arguments), verdict if isinstance(verdict, str) else ""
             )
-        return self._request_approval(crossing, info, (name, arguments), verdict)
+        return self._request_approval(crossing, info, (name, arguments), verdict, size)
 
     def _forward_or_respond(
         self, crossing: Crossing, info: MethodInfo | None, decoded: tuple[str, Arguments], why: str
@@ -325,7 +377,12 @@ class Leash:
         return _dry_run_results(info)
 
     async def _request_approval(
-        self, crossing: Crossing, info: MethodInfo | None, decoded: tuple[str, Arguments], ask: NeedsApproval
+        self,
+        crossing: Crossing,
+        info: MethodInfo | None,
+        decoded: tuple[str, Arguments],
+        ask: NeedsApproval,
+        size: int,
     ) -> Content | None:
         """Request approval for a call, and then forward or refuse it."""
         name, (positional, named) = decoded
@@ -337,7 +394,7 @@ class Leash:
             )
             return self._forward_or_respond(crossing, info, decoded, why)
         try:
-            with self._waiting.holding(decoded, crossing.params.sender):
+            with self._waiting.holding(size, crossing.params.sender):
                 if isinstance(ask.who, str):
                     answer = await local_approval_requests().ask(
                         ask.who,
@@ -441,18 +498,19 @@ def _decode_results(results: Content, info: MethodInfo) -> dict[str, Any]:
     reader = copy(results.reader())  # the caller reads the original, without this limit
     reader.sender = Sender(NODE_COPIED_POINTERS)
     try:
-        return to_dict(reader.root(info.results))
-    except LimitError:
+        return briefly(converting_to_dict(reader, info.results), MAX_RECORDED_VALUES)
+    except (LimitError, UnfinishedError):
         return {"results": "too large to record"}
 
 
 def _decode_plain_result(content: bytes) -> object:
-    return f"{len(content)} bytes" if len(content) > MAX_ARGUMENT_BYTES else plain_data.decode(content)
+    is_large = len(content) > MAX_ARGUMENT_BYTES or count_values(content) > MAX_RECORDED_VALUES
+    return f"{len(content)} bytes" if is_large else plain_data.decode(content)
 
 
 def _decode_call(
     crossing: Crossing, info: MethodInfo | None, *, with_arguments: bool
-) -> tuple[str, Arguments]:
+) -> Steps[tuple[str, Arguments]]:
     """Decode the method name and the arguments of a call.
 
     Calls to a Python object all use one RPC method, so their real name is taken from the parameters.
@@ -461,14 +519,15 @@ def _decode_call(
         return f"{crossing.interface_id:#x}.{crossing.method_id}", ([], {})
     params: Any = crossing.params.root(info.params)
     if info.interface_id != HostObject._id:  # noqa: SLF001 - of a generated class
-        return info.name, ([], to_dict(params) if with_arguments else {})
+        named = (yield from converting_to_dict(crossing.params, info.params)) if with_arguments else {}
+        return info.name, ([], named)
     if not with_arguments:
         return params.method, ([], {})
     content = params.arguments
     if len(content) > MAX_ARGUMENT_BYTES:  # the target will refuse it
         return params.method, ([f"{len(content)} bytes"], {})
     try:
-        positional, named = plain_data.decode(bytes(content))
+        positional, named = cast("Arguments", (yield from decoding(content)))
     except (WetwareError, ValueError, TypeError):  # the target will refuse it
         return params.method, ([], {})
     return params.method, (positional, named)

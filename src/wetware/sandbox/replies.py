@@ -5,16 +5,20 @@ Invariants:
 1. The guest is untrusted: an unreadable reply stays in the output, and is reported as an exceeded limit.
 2. `MAX_REPLY_BYTES` bounds the memory and time that the host spends decoding a reply.
 3. A file whose name would escape the directory in which the caller saves it is dropped.
+4. A reply is decoded in steps (`base/steps.py`), and at most twice, however slowly its files arrive.
 """
 
 from __future__ import annotations
 
 import contextlib
 import secrets
-from typing import TYPE_CHECKING, Any, Final
+import sys
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base import plain_data
+from wetware.base.plain_steps import decoding
 from wetware.base.snippet_request import MAX_VALUE_BYTES
+from wetware.base.steps import finish
 from wetware.errors import LocalError
 from wetware.process.reasons import Limit
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, check_name, create_archive
@@ -23,11 +27,13 @@ from wetware.wasm.python.program import SNIPPET_RUNNER_SOURCE
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from wetware.base.steps import Steps
+
 __all__ = [
     "SNIPPET_RUNNER_PROGRAM",
     "encode_request",
     "exceeded_limit",
-    "extract_reply",
+    "extracting_reply",
     "new_token",
     "result_fields",
     "with_length_prefix",
@@ -77,13 +83,22 @@ def exceeded_limit(reply: Mapping[str, Any] | None, output: bytearray, token: st
 def result_fields(reply: Mapping[str, Any] | None) -> dict[str, Any]:
     """Return the fields of a `Result` that come from the reply."""
     reply = reply or {}
-    shown = reply.get("display")
+    shown = reply.get("display", ())  # only `extracting_reply` makes a tuple, which it has checked
     return {
         "value": reply.get("value"),
         "value_repr": text if isinstance(text := reply.get("repr"), str) else "",
-        "display": tuple(filter(_is_valid_display_item, shown)) if isinstance(shown, list) else (),
+        "display": shown if isinstance(shown, tuple) else finish(_checking_display(shown)),
         "files": reply.get("files", {}),
     }
+
+
+def _checking_display(shown: object) -> Steps[tuple[object, ...]]:
+    valid = []
+    for forms in shown if isinstance(shown, list) else ():
+        if _is_valid_display_item(forms):
+            valid.append(forms)
+        yield 1
+    return tuple(valid)
 
 
 def _is_valid_display_item(forms: object) -> bool:
@@ -92,33 +107,40 @@ def _is_valid_display_item(forms: object) -> bool:
     )
 
 
-def extract_reply(output: bytearray, token: str, since: int = 0) -> dict[str, Any] | None:
-    """Remove the reply from the output, and return it; None if there is no complete, valid reply.
+def extracting_reply(output: bytearray, token: str) -> Steps[dict[str, Any] | int]:
+    """Remove the reply from the output, and return it. The output may grow meanwhile.
 
-    The reply's `files` are a mapping from names to bytes.
+    The reply's `files` are a mapping from names to bytes. If there is no complete, valid reply, return the
+    size that the output must reach before another attempt can succeed.
     """
-    begin = output.find(token.encode(), since)
-    if begin < 0:
-        return None
+    begin = output.find(token.encode())
     head = begin + len(token)
     content = head + _LENGTH_HEX_DIGITS
+    if begin < 0 or len(output) < content:
+        return len(output) + 1
     try:
         size = int(output[head:content], 16)
         if not 0 <= size <= MAX_REPLY_BYTES:
-            return None
+            return sys.maxsize
         end = content + size
-        if len(output) < max(content, end):
-            return None
-        reply = plain_data.decode(bytes(output[content:end]))
-        files = {}
+        if len(output) < end:
+            return end
+        reply = cast("dict[str, Any]", (yield from decoding(bytes(output[content:end]))))
+        files, arrived = {}, len(output)
         for name, size in reply.get("files", ()):
-            if not 0 <= size <= len(output) - end:
-                return None
+            if not isinstance(size, int) or size < 0:
+                return sys.maxsize
             with contextlib.suppress(BundleError):
                 check_name(name)
                 files[name] = bytes(output[end : end + size])
             end += size
+            yield 1
     except (ValueError, TypeError, AttributeError):
-        return None
+        return sys.maxsize
+    if arrived < end:
+        return end
+    if "display" in reply:
+        reply["display"] = yield from _checking_display(reply["display"])
     del output[begin:end]
-    return {**reply, "files": files}
+    reply["files"] = files
+    return reply

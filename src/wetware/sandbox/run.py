@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, Unpack
 from wetware.base import snippet_request
 from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.base.snippet_request import MAX_FILE_BYTES
+from wetware.base.steps import in_steps
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
@@ -27,7 +28,7 @@ from wetware.sandbox.replies import (
     SNIPPET_RUNNER_PROGRAM,
     encode_request,
     exceeded_limit,
-    extract_reply,
+    extracting_reply,
     new_token,
     result_fields,
     with_length_prefix,
@@ -168,7 +169,8 @@ async def _run(
     output, errors = running.output, running.errors
     reply: dict[str, Any] = {}
     if running.token:
-        found = extract_reply(output, running.token)
+        extracted = await in_steps(extracting_reply(output, running.token), len(output))
+        found = None if isinstance(extracted, int) else extracted
         if isinstance(reason, Exited):
             reason = exceeded_limit(found, output, running.token) or reason
         reply = found or {}

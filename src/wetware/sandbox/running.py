@@ -18,10 +18,11 @@ import inspect
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, cast
 
+from wetware.base.steps import UnfinishedError, briefly
 from wetware.errors import BrokenError
 from wetware.host.process import Process
 from wetware.process.reasons import NodeLost
-from wetware.sandbox.replies import extract_reply
+from wetware.sandbox.replies import extracting_reply
 from wetware.wasm.streams.outputs import Capture
 
 if TYPE_CHECKING:
@@ -174,7 +175,10 @@ class ActiveRun:
 
     def _flush_after_stop(self) -> None:
         if self.token:
-            extract_reply(self.output, self.token)
+            try:
+                briefly(extracting_reply(self.output, self.token))
+            except UnfinishedError:  # nobody needs the value of a stopped run
+                del self.output[self.output.find(self.token.encode()) :]
         with contextlib.suppress(Exception):  # do not mask the error that stopped the run
             self.flush_output()
 

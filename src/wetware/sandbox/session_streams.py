@@ -14,9 +14,10 @@ import asyncio
 from typing import TYPE_CHECKING, Any
 
 from wetware.base.snippet_request import MAX_FILE_BYTES
+from wetware.base.steps import Steps, UnfinishedError, briefly, in_steps
 from wetware.errors import BrokenError, ClosedError, RemoteError
 from wetware.host.process import Process
-from wetware.sandbox.replies import extract_reply
+from wetware.sandbox.replies import extracting_reply
 from wetware.sandbox.running import read_until_eof
 
 if TYPE_CHECKING:
@@ -55,6 +56,8 @@ class SessionStreams:
         self._waiter: asyncio.Future[None] | None = None
         self._sending: asyncio.Future[None] | None = None
         self._reply: dict[str, Any] | None = None
+        self._needed_bytes = 0
+        self._decoding: asyncio.Task[None] | None = None
 
     # --- requests
     def send_and_run(self, request: bytes) -> bool:
@@ -94,13 +97,37 @@ class SessionStreams:
         self._read_available()
         self.output.clear()
         self.errors.clear()
-        self._reply = None
+        if self._decoding is not None:
+            self._decoding.cancel()
+        self._reply = self._decoding = None
+        self._needed_bytes = 0
 
     def reply_if_complete(self) -> dict[str, Any] | None:
         """Return the snippet's reply if all of its output has arrived, otherwise None."""
-        if self._reply is None:  # it is removed from the output, so remember it for later calls
-            self._reply = extract_reply(self.output, self._token)
+        if self._reply is None and self._decoding is None and len(self.output) >= self._needed_bytes:
+            steps = extracting_reply(self.output, self._token)
+            try:
+                self._store_reply(briefly(steps))
+            except UnfinishedError:  # a task, so that the snippet's timeout does not discard the work
+                self._decoding = asyncio.create_task(self._decode(steps))
         return self._reply if self._token.encode() in self.errors else None
+
+    def _store_reply(self, found: dict[str, Any] | int) -> None:
+        if isinstance(found, int):
+            self._needed_bytes = found
+        else:
+            self._reply = found
+
+    async def _decode(self, steps: Steps[dict[str, Any] | int]) -> None:
+        self._store_reply(await in_steps(steps, len(self.output)))
+        self._decoding = None
+
+    async def decoded_reply(self) -> dict[str, Any] | None:
+        """Like `reply_if_complete`, but wait until a large reply that has arrived is decoded."""
+        while (reply := self.reply_if_complete()) is None and self._decoding is not None:
+            await asyncio.shield(self._decoding)
+            self._read_available()
+        return reply
 
     async def wait_for_reply(self, *, checked: bool) -> dict[str, Any] | None:
         """Wait for the snippet's reply.
@@ -109,10 +136,10 @@ class SessionStreams:
         limit is `max_output` bytes. Otherwise a higher limit applies, whose only purpose is to protect the
         host's memory.
         """
-        while (reply := self.reply_if_complete()) is None:
+        while (reply := await self.decoded_reply()) is None:
             if self.exit.done():
                 await self.read_to_end()
-                return self._reply or extract_reply(self.output, self._token)
+                return await self.decoded_reply() or self._reply
             size = len(self.output) + len(self.errors)
             if size > self._max_buffered:
                 return None

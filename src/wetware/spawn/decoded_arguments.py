@@ -9,18 +9,17 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from contextlib import contextmanager
+from contextlib import asynccontextmanager, contextmanager
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import AsyncIterator, Iterator
 
+    from wetware.base.steps import Place, Steps
     from wetware.capnp.wire.message_reader import Sender
 
-__all__ = ["DecodedArguments"]
+__all__ = ["DecodedArguments", "measuring"]
 
-_MAX_MEASURED_BYTES: Final = 256 << 20
-"""More than 4 MiB of arguments can decode to. It ends the measurement if a function has made them cyclic."""
 _MAX_SHARED_INTEGER: Final = 256
 _CONTAINER_TYPES: Final = (list, tuple)
 
@@ -30,29 +29,35 @@ class DecodedArguments:
 
     Attributes:
         size: their memory in bytes.
+        waiting: the number of calls that have their `turn`, or wait for it.
     """
 
-    __slots__ = ("_queue", "_released", "size")
+    __slots__ = ("_queue", "_released", "size", "waiting")
 
     def __init__(self) -> None:
-        self.size = 0
+        self.size = self.waiting = 0
         self._queue = asyncio.Lock()  # keeps the calls in order
         self._released = asyncio.Event()
 
-    async def wait_until_at_most(self, size: int, *, own_turn: bool) -> None:
-        """Wait until no more than `size` bytes are held, and optionally for a new iteration of the loop."""
-        async with self._queue:
-            if own_turn:
-                await asyncio.sleep(0)
-            while self.size > size:
-                self._released.clear()
-                await self._released.wait()
+    @asynccontextmanager
+    async def turn(self, max_size: int, place: Place) -> AsyncIterator[None]:
+        """Wait for the sender's earlier calls, the object's, and until at most `max_size` bytes are held."""
+        await place.wait()
+        self.waiting += 1
+        try:
+            if self.waiting > 1 or self.size > max_size:
+                place.close()  # the running calls may be waiting for the sender's next call to another object
+            async with self._queue:
+                while self.size > max_size:
+                    self._released.clear()
+                    await self._released.wait()
+                yield
+        finally:
+            self.waiting -= 1
 
     @contextmanager
-    def holding(self, arguments: object, sender: Sender | None, encoded_bytes: int = 0) -> Iterator[None]:
-        """Count `arguments` during a block, except for `encoded_bytes`, which their message pays for."""
-        size = max(0, _memory_of(arguments) - encoded_bytes)
-        del arguments  # the caller may keep only a converted copy
+    def holding(self, size: int, sender: Sender | None) -> Iterator[None]:
+        """Count `size` bytes during a block."""
         self.size += size
         if sender is not None:
             sender.charge(size)
@@ -65,10 +70,12 @@ class DecodedArguments:
             self._released.set()
 
 
-def _memory_of(decoded: object) -> int:
+def measuring(decoded: object) -> Steps[int]:
     """Estimate the bytes of a tree of lists, tuples and dictionaries."""
-    size, pending = 0, [decoded]
-    while pending and size < _MAX_MEASURED_BYTES:
+    size, count, pending = 0, 0, [decoded]
+    while pending:
+        if not (count := (count + 1) % 256):
+            yield 32  # measuring a value is much cheaper than converting it
         value = pending.pop()
         if value is None or (isinstance(value, int) and 0 <= value <= _MAX_SHARED_INTEGER):
             continue  # the interpreter has only one of each

@@ -14,6 +14,9 @@ Invariants:
 5. At most `MAX_CONCURRENT_CALLS` calls per object run at a time; the others wait. The arguments of a call are
    limited to `MAX_ARGUMENT_BYTES` bytes. Calls also wait while the decoded arguments of the running ones
    exceed `MAX_DECODED_BYTES`. Those arguments are charged to their senders (`decoded_arguments.py`).
+6. Large arguments are decoded and checked in steps, at their sender's cost. Meanwhile, later calls to the
+   same object wait, and so do that sender's calls to other exported objects.
+7. A result is encoded in one step, also at the sender's cost: between steps, the host's code could change it.
 """
 
 from __future__ import annotations
@@ -21,30 +24,37 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
+import time
 from collections.abc import Mapping
+from contextlib import closing
 from contextvars import Context, ContextVar, copy_context
 from types import FunctionType, coroutine
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from wetware.base import plain_data
 from wetware.base.allowance import UsageLimiter
+from wetware.base.plain_steps import SMALL_BYTES, decoding
 from wetware.base.renamed import renamed_keywords
+from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly, in_steps
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
 from wetware.schema.host_object_capnp import HostObject_Server
-from wetware.spawn.decoded_arguments import DecodedArguments
+from wetware.spawn.decoded_arguments import DecodedArguments, measuring
 from wetware.spawn.spec import capability_of
-from wetware.spawn.typed import convert_arguments
+from wetware.spawn.typed import are_exact_arguments, converting_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Coroutine, Generator
+
+    from wetware.base.steps import Steps
+    from wetware.capnp.wire.message_reader import Sender
+    from wetware.spawn.typed import Arguments
 
 __all__ = [
     "MAX_ARGUMENT_BYTES",
     "MAX_DECODED_BYTES",
     "REPORTED_ERRORS",
-    "UNMEASURED_ARGUMENT_BYTES",
     "as_capability",
     "call_number",
     "exported",
@@ -56,9 +66,10 @@ MAX_CONCURRENT_CALLS: Final = 64
 MAX_ARGUMENT_BYTES: Final = 4 << 20
 """The maximum size in bytes of one call's arguments, encoded as plain data."""
 MAX_DECODED_BYTES: Final = 64 << 20
-UNMEASURED_ARGUMENT_BYTES: Final = 4 << 10
+_CONTAINER_TYPES: Final = frozenset({list, tuple, dict})
 REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
 
+_T = TypeVar("_T")
 _log = logging.getLogger(__name__)
 _idempotency_key: Final[ContextVar[str]] = ContextVar("idempotency_key", default="")
 
@@ -192,17 +203,22 @@ class _ExportedObject(HostObject_Server):
             return _error_reply(AttributeError(f"there is no method {method[:80]!r}; there are: {known}"))
         if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)):
             return _error_reply(ValueError(f"the arguments are larger than {limit} bytes"))
-        # Wait before decoding, which can multiply the size of a call by 40.
-        own_turn = len(arguments) > UNMEASURED_ARGUMENT_BYTES and self._semaphore.locked()
-        if own_turn:  # many waiting calls can wake at once, and would all be decoded in one step
-            self._decoded = self._decoded or DecodedArguments()
-        await self._semaphore.acquire()
+        sender: Sender | None = getattr(call, "sender", None)
+        await self._semaphore.acquire()  # before decoding, which can multiply the size of a call by 40
         try:
-            if self._decoded is not None:
-                await self._decoded.wait_until_at_most(MAX_DECODED_BYTES, own_turn=own_turn)
             try:
-                positional, named = plain_data.decode(bytes(arguments))
-                args, kwargs = convert_arguments(function, positional, named)
+                held, size = self._decoded, 0
+                must_wait = (QUEUES and Place.is_taken(sender)) or (
+                    held is not None and (held.waiting or held.size > MAX_DECODED_BYTES)
+                )
+                if must_wait or len(arguments) > SMALL_BYTES:
+                    steps = _reading(function, arguments)
+                    (args, kwargs), size = await self._read(steps, len(arguments), sender, must_wait)
+                else:
+                    args, kwargs = plain_data.decode(bytes(arguments))
+                    if not are_exact_arguments(function, args, kwargs):
+                        converting = converting_arguments(function, (args, kwargs))
+                        args, kwargs = await self._read(converting, len(arguments), sender, must_wait)
                 for allowance in self.allowances:
                     allowance.consume(method)
             except LimitError as error:
@@ -213,14 +229,16 @@ class _ExportedObject(HostObject_Server):
                 _idempotency_key.set(number)
             result = function(*args, **kwargs)
             if inspect.isawaitable(result):
-                if len(arguments) > UNMEASURED_ARGUMENT_BYTES:
+                if size:
                     held = self._decoded = self._decoded or DecodedArguments()
-                    with held.holding((positional, named), getattr(call, "sender", None), len(arguments)):
-                        del positional, named  # only one copy is charged
+                    with held.holding(size, sender):
                         result = await result
                 else:
                     result = await result
-            return {"result": plain_data.encode_converted(result)}
+            begun = time.thread_time_ns() if type(result) in _CONTAINER_TYPES else 0
+            encoded = plain_data.encode_converted(result)
+            if begun and len(encoded) > SMALL_BYTES and sender is not None and sender.on_cpu is not None:
+                sender.on_cpu(time.thread_time_ns() - begun)
         except REPORTED_ERRORS as error:
             return _error_reply(error)
         except Exception:  # noqa: BLE001 - the function may raise anything
@@ -230,6 +248,26 @@ class _ExportedObject(HostObject_Server):
             )
         finally:
             self._semaphore.release()
+        return {"result": encoded}
+
+    async def _read(self, steps: Steps[_T], size: int, sender: Sender | None, must_wait: object) -> _T:
+        """Read a call's arguments: at once if they are few and no call is ahead, otherwise in its turn."""
+        if not must_wait:
+            try:
+                return briefly(steps)
+            except UnfinishedError:
+                pass
+        held = self._decoded = self._decoded or DecodedArguments()
+        with closing(Place(sender)) as place:
+            async with held.turn(MAX_DECODED_BYTES, place):
+                return await in_steps(steps, size, None if sender is None else sender.on_cpu)
+
+
+def _reading(function: Callable[..., Any], arguments: bytes | memoryview) -> Steps[tuple[Arguments, int]]:
+    """Return a call's checked arguments, and their memory beyond what their message pays for."""
+    sent = yield from decoding(arguments)
+    size = (yield from measuring(sent)) if len(arguments) > SMALL_BYTES else 0
+    return (yield from converting_arguments(function, sent)), max(0, size - len(arguments))
 
 
 @coroutine

@@ -3,7 +3,7 @@
 Supported are `Any`, the plain data types, parameterised `list`, `tuple`, `set` and `dict`, unions, `Literal`,
 enums (by value), and dataclasses and `TypedDict` (as mappings of their fields). A parameter without a type
 hint accepts anything. Dates, times, decimals and numeric arrays are restored from what `base/plain_values.py`
-makes of them.
+makes of them. The work is divided into steps (`base/steps.py`), because the caller chooses its size.
 """
 
 from __future__ import annotations
@@ -16,16 +16,25 @@ import sys
 import types
 import typing
 from functools import lru_cache
+from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
+from wetware.base.steps import finish
 
-__all__ = ["bind", "convert_arguments", "convert_value", "is_sent_converted"]
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+
+    from wetware.base.steps import Steps
+
+    Arguments = tuple[Sequence[Any], Mapping[str, Any]]
+
+__all__ = ["are_exact_arguments", "bind", "convert_value", "converting_arguments", "is_sent_converted"]
 
 
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes})
+_SCALARS_PER_VALUE: Final = 32
+"""So many scalars of the right type count as one value of a step."""
 _MAX_COLLISIONS_PER_ITEM: Final = 128
 _MAX_DECIMAL_DIGITS: Final = 4300
 _CONVERTED_TYPES: Final = {
@@ -53,20 +62,36 @@ _methods: Final[WeakKeyDictionary[object, _SignatureAndHints]] = WeakKeyDictiona
 """The declarations of bound methods, by their underlying function."""
 
 
-def convert_arguments(
-    function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
-) -> tuple[Sequence[Any], Mapping[str, Any]]:
-    """Return the positional and keyword arguments to call a function with. Raises like `bind`."""
+def are_exact_arguments(function: Callable[..., Any], positional: object, named: object) -> bool:
+    """Return True if the arguments are valid as they are. That is the usual case, and needs no steps."""
     parameters = _signature_and_hints(function).positional
+    if (
+        parameters is None
+        or named != {}
+        or type(positional) is not list
+        or len(positional) != len(parameters)
+    ):
+        return False
+    for value, (_, kind) in zip(positional, parameters, strict=True):
+        if kind is not Any and (type(value) is not kind or kind not in _SCALAR_TYPES):
+            return False
+    return True
+
+
+def converting_arguments(function: Callable[..., Any], sent: Any) -> Steps[Arguments]:
+    """Convert a pair of positional and keyword arguments for a call of a function. Raises like `bind`."""
+    (positional, named), parameters = sent, _signature_and_hints(function).positional
     if (
         parameters is not None
         and named == {}
         and type(positional) is list
         and len(positional) == len(parameters)
     ):
-        pairs = zip(positional, parameters, strict=True)
-        return [_convert_to_type(value, kind, name) for value, (name, kind) in pairs], named
-    bound = bind(function, positional, named)
+        converted = positional.copy()
+        for index, (name, kind) in enumerate(parameters):
+            converted[index] = yield from _convert_to_type(positional[index], kind, name)
+        return converted, named
+    bound = yield from _binding(function, positional, named)
     return bound.args, bound.kwargs
 
 
@@ -74,19 +99,25 @@ def bind(
     function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
 ) -> inspect.BoundArguments:
     """Bind and convert the arguments. Raises `TypeError` with a message that is safe for the caller."""
+    return finish(_binding(function, positional, named))
+
+
+def _binding(
+    function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
+) -> Steps[inspect.BoundArguments]:
     signature, declared, _ = _signature_and_hints(function)
     bound = signature.bind(*positional, **named)
     for name, value in bound.arguments.items():
         kind = declared.get(name, Any)
         match signature.parameters[name].kind:
             case inspect.Parameter.VAR_POSITIONAL:
-                bound.arguments[name] = tuple(_convert_to_type(item, kind, name) for item in value)
+                bound.arguments[name] = tuple((yield from _convert_each(value, repeat(kind), name)))
             case inspect.Parameter.VAR_KEYWORD:
-                bound.arguments[name] = {
-                    key: _convert_to_type(item, kind, key) for key, item in value.items()
-                }
+                for key, item in value.items():
+                    value[key] = yield from _convert_to_type(item, kind, key)
+                    yield 1
             case _:
-                bound.arguments[name] = _convert_to_type(value, kind, name)
+                bound.arguments[name] = yield from _convert_to_type(value, kind, name)
     return bound
 
 
@@ -115,7 +146,7 @@ def _type_hints(function: Callable[..., Any]) -> dict[str, Any]:
         ) from None
 
 
-def _convert_to_type(value: Any, kind: Any, name: str) -> Any:
+def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
     """Convert a value to the type `kind`. Raises `TypeError`, which refers to the value as `name`."""
     if type(value) is kind and kind in _SCALAR_TYPES:
         return value
@@ -125,12 +156,18 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Any:
     if kind is float and type(value) is int:
         return float(value)
     if type(kind) is types.UnionType:
-        return _convert_union(value, kind.__args__, kind, name)
-    origin, inner = typing.get_origin(kind), typing.get_args(kind)
+        return (yield from _convert_union(value, kind.__args__, kind, name))
+    origin: Any
+    if type(kind) is types.GenericAlias:
+        origin, inner = kind.__origin__, kind.__args__
+        if origin is list and inner and type(value) is list:
+            return (yield from _convert_each(value, repeat(inner[0]), name))
+    else:
+        origin, inner = (None, ()) if type(kind) is type else (typing.get_origin(kind), typing.get_args(kind))
     if origin in {typing.Union, types.UnionType}:
-        return _convert_union(value, inner, kind, name)
+        return (yield from _convert_union(value, inner, kind, name))
     if origin is typing.Annotated:
-        return _convert_to_type(value, inner[0], name)
+        return (yield from _convert_to_type(value, inner[0], name))
     if origin is typing.Literal:
         if any(value == choice and type(value) is type(choice) for choice in inner):
             return value
@@ -141,7 +178,7 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Any:
     if not isinstance(concrete, type):
         raise TypeError(f"the host's function declares {name} as {kind!r}, which is not a plain data type")
     if typing.is_typeddict(concrete) or dataclasses.is_dataclass(concrete):
-        return _convert_fields(value, concrete, name)
+        return (yield from _convert_fields(value, concrete, name))
     if issubclass(concrete, enum.Enum):
         try:
             return concrete(value)
@@ -150,21 +187,37 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Any:
     if concrete is float and isinstance(value, int) and not isinstance(value, bool):
         return float(value)
     if type(value) is not concrete and _is_converted_type(concrete):
-        return _restore_converted(value, concrete, name)
+        return (yield from _restore_converted(value, concrete, name))
     if isinstance(value, list):
-        return _convert_items(value, concrete, inner, name)
+        return (yield from _convert_items(value, concrete, inner, name))
     if (isinstance(value, bool) and concrete is not bool) or not isinstance(value, concrete):
         raise _type_error(value, kind, name)
     if isinstance(value, dict) and inner:
-        return {
-            _convert_to_type(k, inner[0], name): _convert_to_type(v, inner[1], name) for k, v in value.items()
-        }
+        converted = {}
+        for key, item in value.items():
+            fitted = key if inner[0] is type(key) else (yield from _convert_to_type(key, inner[0], name))
+            converted[fitted] = yield from _convert_to_type(item, inner[1], name)
+            yield 1
+        return converted
     return value
+
+
+def _convert_each(values: Iterable[object], kinds: Iterable[object], name: str) -> Steps[list[object]]:
+    converted: list[object] = []
+    for value, kind in zip(values, kinds, strict=False):
+        if type(value) is kind and kind in _SCALAR_TYPES:
+            converted.append(value)
+            if len(converted) % _SCALARS_PER_VALUE:
+                continue
+        else:
+            converted.append((yield from _convert_to_type(value, kind, name)))
+        yield 1
+    return converted
 
 
 def convert_value(value: object, kind: object, name: str) -> object:
     """Convert one argument to the type `kind`. Raises like `bind`."""
-    return _convert_to_type(value, kind, name)
+    return finish(_convert_to_type(value, kind, name))
 
 
 def _is_converted_type(kind: type) -> bool:
@@ -179,14 +232,14 @@ def is_sent_converted(hint: object) -> bool:
     )
 
 
-def _restore_converted(value: Any, kind: Any, name: str) -> object:
+def _restore_converted(value: Any, kind: Any, name: str) -> Steps[object]:
     wanted = "in ISO 8601 form"
     with contextlib.suppress(TypeError, ValueError, ArithmeticError, RecursionError):
         if kind.__module__ == "datetime":
             return kind.fromisoformat(value)
         if kind.__module__ == "numpy":
             wanted = "of numbers"  # in an array of text, every item is as large as the longest
-            if isinstance(value, list) and _has_only_numbers(value):
+            if isinstance(value, list) and (yield from _has_only_numbers(value)):
                 return sys.modules["numpy"].array(value)
         else:
             # Rounding or printing 1e999999999 takes gigabytes, and NaN makes comparisons raise.
@@ -198,18 +251,28 @@ def _restore_converted(value: Any, kind: Any, name: str) -> object:
     raise TypeError(f"{name} must be a {kind.__name__} {wanted}")
 
 
-def _has_only_numbers(value: object) -> bool:
-    return all(map(_has_only_numbers, value)) if isinstance(value, list) else isinstance(value, int | float)
+def _has_only_numbers(values: list[object]) -> Steps[bool]:
+    for index, value in enumerate(values):
+        if isinstance(value, list) or not index % _SCALARS_PER_VALUE:
+            yield 1
+        if not (
+            (yield from _has_only_numbers(value))
+            if isinstance(value, list)
+            else isinstance(value, int | float)
+        ):
+            return False
+    return True
 
 
-def _convert_union(value: Any, kinds: tuple[Any, ...], union: Any, name: str) -> Any:
+def _convert_union(value: Any, kinds: tuple[Any, ...], union: Any, name: str) -> Steps[Any]:
     if type(value) in kinds:  # otherwise `float | int` would turn an int into a float
         return value
     for kind in _plain_types_first(kinds):
         try:
-            return _convert_to_type(value, kind, name)
+            return (yield from _convert_to_type(value, kind, name))
         except TypeError:
-            continue
+            pass
+        yield 1  # with nested unions, even a small value can take very many attempts
     raise _type_error(value, union, name)
 
 
@@ -224,24 +287,25 @@ def _plain_types_first(kinds: tuple[Any, ...]) -> Iterator[object]:
     yield from later
 
 
-def _convert_items(value: list[Any], concrete: type, inner: tuple[Any, ...], name: str) -> Any:
+def _convert_items(value: list[Any], concrete: type, inner: tuple[Any, ...], name: str) -> Steps[Any]:
     if not issubclass(list, concrete) and concrete not in {tuple, set, frozenset}:
         raise _type_error(value, concrete, name)
     if concrete is tuple and inner and inner[-1] is not Ellipsis:
         if len(inner) != len(value):
             raise TypeError(f"{name} must have {len(inner)} items, not {len(value)}")
-        return tuple(_convert_to_type(item, kind, name) for item, kind in zip(value, inner, strict=True))
-    items = [_convert_to_type(item, inner[0], name) for item in value] if inner else value
+        return tuple((yield from _convert_each(value, inner, name)))
+    items = (yield from _convert_each(value, repeat(inner[0]), name)) if inner else value
     if concrete in {set, frozenset}:
-        return concrete(_to_set(items, name))
+        return concrete((yield from _to_set(items, name)))
     return tuple(items) if concrete is tuple else items
 
 
-def _to_set(items: list[object], name: str) -> set[object]:
+def _to_set(items: list[object], name: str) -> Steps[set[object]]:
     """Build a set. The hashes of numbers are predictable, and equal hashes take quadratic time."""
     found: set[object] = set()
     counts: dict[int, int] = {}
     for item in items:
+        yield 1
         if item not in found:
             found.add(item)
             code = hash(item)
@@ -255,11 +319,15 @@ _field_types: Final = lru_cache(256)(typing.get_type_hints)
 """Cached, because a list can have a million items, and resolving their hints compiles text."""
 
 
-def _convert_fields(value: Any, concrete: Any, name: str) -> Any:
+def _convert_fields(value: Any, concrete: Any, name: str) -> Steps[Any]:
     declared = _field_types(concrete)
-    if not isinstance(value, dict) or value.keys() - declared.keys():
+    if not isinstance(value, dict) or not value.keys() <= declared.keys():
         raise TypeError(f"{name} must be a mapping with the keys {', '.join(declared)}")
-    fitted = {key: _convert_to_type(item, declared[key], f"{name}.{key}") for key, item in value.items()}
+    fitted = value.copy()
+    for key, item in value.items():
+        if type(item) is not declared[key] or type(item) not in _SCALAR_TYPES:
+            fitted[key] = yield from _convert_to_type(item, declared[key], f"{name}.{key}")
+            yield 1
     if dataclasses.is_dataclass(concrete):
         return concrete(**fitted)  # type: ignore[operator]  # it is a class
     if missing := concrete.__required_keys__ - value.keys():

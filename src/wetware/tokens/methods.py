@@ -10,17 +10,22 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from wetware.base import plain_data
+from wetware.base.plain_steps import decoding
+from wetware.base.steps import in_steps
 from wetware.errors import LocalError
 from wetware.schema.host_object_capnp import HostObject_Server
-from wetware.spawn.typed import convert_arguments
+from wetware.spawn.typed import converting_arguments
 from wetware.tokens.errors import NotFoundError, NotPermittedError
 
 if TYPE_CHECKING:
+    from wetware.base.steps import Steps
     from wetware.schema.host_object_capnp import HostObject, HostObject_CallResults_Fields
+    from wetware.spawn.typed import Arguments
 
 __all__ = ["MethodServer", "Methods", "call_method"]
 
-Methods: TypeAlias = Mapping[str, Callable[..., Awaitable[object]]]  # type: ignore[explicit-any]  # checked at each call
+Method: TypeAlias = Callable[..., Awaitable[object]]  # type: ignore[explicit-any]  # checked at each call
+Methods: TypeAlias = Mapping[str, Method]
 
 _ERRORS: Final[Mapping[str, type[LocalError]]] = {
     kind.__name__: kind for kind in (NotFoundError, NotPermittedError, LocalError)
@@ -40,13 +45,17 @@ class MethodServer(HostObject_Server):
             if (function := self._methods().get(method)) is None:
                 raise NotPermittedError(f"this session has no method {method!r:.60}")
             try:
-                positional, named = convert_arguments(function, *plain_data.decode(bytes(arguments)))
+                positional, named = await in_steps(_reading(function, arguments), len(arguments))
             except (TypeError, ValueError) as error:
                 raise LocalError(f"invalid arguments for {method}: {error}") from None
             return {"result": plain_data.encode(await function(*positional, **named), large_numbers=True)}
         except LocalError as error:
             raised = next(name for name, kind in _ERRORS.items() if isinstance(error, kind))
             return {"raised": raised, "message": str(error).encode(errors="backslashreplace").decode()}
+
+
+def _reading(function: Method, arguments: memoryview) -> Steps[Arguments]:
+    return (yield from converting_arguments(function, (yield from decoding(arguments))))
 
 
 async def call_method(target: HostObject, method: str, /, **arguments: object) -> object:

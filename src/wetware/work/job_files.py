@@ -11,8 +11,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.base import plain_data
 from wetware.base.data_file_names import DATA_FILE_PREFIX
+from wetware.base.plain_steps import decoding
+from wetware.base.steps import in_steps
 from wetware.errors import LocalError, WetwareError
 
 if TYPE_CHECKING:
@@ -28,9 +29,9 @@ def storable_job_files(files: Mapping[str, bytes], *, data_only: bool) -> object
     return [files] if data_only else files
 
 
-def decode_job_files(content: bytes) -> dict[str, object]:
+async def decode_job_files(content: bytes) -> dict[str, object]:
     """Return the files in a blob, as `run` takes them. Raises `LocalError`."""
-    match plain_data.decode(content):
+    match await in_steps(decoding(content), len(content)):
         case dict(files):
             return files
         case [dict(files)]:

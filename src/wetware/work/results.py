@@ -9,6 +9,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.base import plain_data
+from wetware.base.plain_steps import encoding
+from wetware.base.steps import in_steps
 from wetware.capnp.wire.framing import frame
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Exited, Limit
@@ -108,7 +110,7 @@ def pack(
     )
 
 
-def encode_result_blob(
+async def encode_result_blob(
     value: Any, display: Sequence[Mapping[str, str | bytes]], files: Mapping[str, bytes] | None = None
 ) -> bytes:
     """Encode a result's value, images and files for storage in a blob.
@@ -118,7 +120,7 @@ def encode_result_blob(
     if _clearly_fits_in_record(value, display, files):
         return b""
     parts = {"value": value, "display": display, **({"files": files} if files else {})}
-    content = plain_data.encode(parts, large_numbers=True)
+    content = await in_steps(encoding(parts), MAX_INLINE_BYTES)
     return content if len(content) > MAX_INLINE_BYTES else b""
 
 
@@ -145,7 +147,7 @@ async def pack_result(
     """
     reason, large = result.reason, ""
     parts: dict[str, Any] = {"value": result.value, "display": result.display, "files": dict(result.files)}
-    if part := encode_result_blob(**parts):
+    if part := await encode_result_blob(**parts):
         parts = {}
         try:
             large = str(await blobs().put(part, pin=False, name=name))

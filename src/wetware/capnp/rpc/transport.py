@@ -27,6 +27,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base.native import mypyc_attr
+from wetware.base.steps import UnfinishedError, run_step
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.peer import Peer
 from wetware.capnp.rpc.exceptions import DisconnectedError
@@ -34,7 +35,7 @@ from wetware.capnp.rpc.socket_transport import SocketTransport, from_asyncio_tra
 from wetware.capnp.rpc.stream_protocol import StreamProtocol
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Generator
 
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.rpc.runner import Runner
@@ -114,6 +115,8 @@ class Link:
         )
         if seconds := options.seconds_per_turn:
             self.peer.turn_clock = lambda: time.perf_counter() / seconds
+            self.peer.run_step = self._run_step
+            runner.agenda.cpu_clock = time.thread_time
         self.closed: asyncio.Future[None] = runner.loop.create_future()
         self._flush_scheduled = False
         self._handling = False
@@ -162,6 +165,8 @@ class Link:
     def should_read(self) -> bool:
         """Whether the transport should keep reading."""
         held = self.peer.held
+        if held and self.peer.copying is not None and not self.blocked:
+            return False  # or the end of the stream would discard the message
         return not held or held <= (self.options.limits.send_bytes if self.blocked else _MAX_QUEUED_BYTES)
 
     def drained(self) -> None:
@@ -183,6 +188,14 @@ class Link:
         """Pause or resume reading according to `should_read`."""
 
     # --- turns
+
+    def _run_step(self, steps: Generator[int, None, None]) -> bool:
+        sender = self.peer.connection.answers.sender
+        try:
+            run_step(steps, None if sender is None else sender.on_cpu)
+        except UnfinishedError:
+            return False
+        return True
 
     def _wake(self) -> None:
         if not (self._flush_scheduled or self._handling):
@@ -214,6 +227,7 @@ class Link:
     def _process_queued_messages(self) -> None:
         self._work_scheduled = False
         if self.blocked:
+            self.update_flow_control()
             return
         self._handling = True
         try:
@@ -328,6 +342,8 @@ class StreamLink(Link):
 
     def eof_received(self) -> bool:
         """Handle the peer's half-close. The peer may still read pending output."""
+        while self.peer.copying is not None:  # TLS can report the end together with the last message
+            self.peer.process_queued(1)
         self.ended(f"{self.peer_name} has closed the connection")
         return False
 

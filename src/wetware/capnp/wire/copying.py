@@ -8,8 +8,9 @@ Invariants:
    of the pointer that it clears.
 3. A tree that is a whole message of one segment, as every `Person.new(...)` is, is copied as one block of
    bytes, since near pointers are relative and stay valid.
-4. Any other copy takes time for each pointer, and cannot be interrupted, so a source can limit their number.
+4. Any other copy takes time for each pointer, so a source can limit their number.
    The destination keeps the count, so that a stored value can be sent any number of times.
+5. With `later`, a function copies one object, and leaves its pointers to `copying_untrusted`.
 """
 
 
@@ -29,9 +30,15 @@ from wetware.capnp.wire.reader import StructReader
 from wetware.capnp.wire.segments import pack_pointer, unpack_pointer
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from wetware.base.steps import Steps
     from wetware.capnp.wire.message_reader import MessageReader
     from wetware.capnp.wire.segments import Segment
     from wetware.capnp.wire.struct_builder import StructBuilder
+
+    Pointers = Iterator[tuple[bytearray, int, Segment, int, int]]
+    Later = list[Pointers] | None
 
 __all__ = [
     "check_copied_pointers",
@@ -40,6 +47,7 @@ __all__ = [
     "copy_pointer",
     "copy_struct",
     "copy_untrusted",
+    "copying_untrusted",
     "reallocate_undersized_struct",
     "snapshot",
     "zero_struct_recursively",
@@ -72,7 +80,7 @@ def _count_pointers(m: Arena, source: MessageReader | Arena, count: int) -> None
         check_copied_pointers(source, m.copied_pointers)
 
 
-def copy_struct(m: Arena, s: bytearray, p: int, value: StructReader) -> None:
+def copy_struct(m: Arena, s: bytearray, p: int, value: StructReader, later: Later = None) -> None:
     """Copy a struct, and set the null pointer at byte `p` of segment `s` to point to the copy."""
     source = value._m
     if value._o == 16 and isinstance(source, Arena) and source is not m:
@@ -96,10 +104,12 @@ def copy_struct(m: Arena, s: bytearray, p: int, value: StructReader) -> None:
     pw = (value._e - value._p) >> 3
     t, o = allocate_and_point(m, s, p, (dw + pw) << 3, 0, dw | pw << 16)
     q = o + (dw << 3)
-    copy_fields(m, t, o, q, q + (pw << 3), value)
+    copy_fields(m, t, o, q, q + (pw << 3), value, later)
 
 
-def copy_fields(m: Arena, t: bytearray, o: int, q: int, e: int, value: StructReader) -> None:
+def copy_fields(
+    m: Arena, t: bytearray, o: int, q: int, e: int, value: StructReader, later: Later = None
+) -> None:
     """Copy as much of `value` as fits into a zeroed struct."""
     source, s, p = value._m, value._s, value._p
     n = min(p - value._o, q - o)
@@ -107,6 +117,9 @@ def copy_fields(m: Arena, t: bytearray, o: int, q: int, e: int, value: StructRea
     size = min(e - q, value._e - p)
     if size:
         _count_pointers(m, source, size >> 3)
+        if later is not None:
+            later.append(_pointers(t, q, s, p, 1, size, 0, value._d))
+            return
     for at in range(0, size, 8):
         copy_pointer(m, t, q + at, source, s, p + at, value._d)
 
@@ -162,6 +175,7 @@ def copy_pointer(
     s: Segment,
     p: int,
     depth: int = 64,
+    later: Later = None,
 ) -> None:
     """Copy the target of the pointer at byte `p` of segment `s`.
 
@@ -186,11 +200,11 @@ def copy_pointer(
     if kind == 2:
         kind = follow(source, s, p)[1] & 3
     if kind == 0:
-        copy_struct(m, t, at, struct_at(StructReader, source, s, p, depth))
+        copy_struct(m, t, at, struct_at(StructReader, source, s, p, depth), later)
     elif kind == 1:
         found = list_at(source, s, p, depth)
         if found is not None:
-            copy_list(m, t, at, source, found, depth - 1)
+            copy_list(m, t, at, source, found, depth - 1, later)
     else:
         cap = cap_at(source, s, p)
         if cap is not None:
@@ -208,7 +222,7 @@ def copy_untrusted(
         copy_pointer(m, t, at, source, s, p, depth)
         return
     before, seen = source.budget, source._seen
-    source.budget = allowed = _EXTRA_COPY_WORDS + (sum(map(len, source.segments)) >> 1)
+    source.budget = allowed = _copy_budget(source)
     source._seen = COPYING
     try:
         copy_pointer(m, t, at, source, s, p, depth)
@@ -218,6 +232,32 @@ def copy_untrusted(
     source.charge_traversal(s, p, used)
 
 
+def _copy_budget(source: MessageReader) -> int:
+    return _EXTRA_COPY_WORDS + (sum(map(len, source.segments)) >> 1)
+
+
+def copying_untrusted(m: Arena, source: MessageReader, s: Segment, p: int) -> Steps[None]:
+    """Like `copy_untrusted`, in steps, to the root of `m`. The reader `source` is of no use afterwards."""
+    source.budget, source._seen = _copy_budget(source), COPYING
+    later = [_pointers(m.segment, m.base, s, p, 1, 8, 0, source.nesting)]
+    while later:
+        if (found := next(later[-1], None)) is None:
+            later.pop()
+        else:
+            t, at, s, p, depth = found
+            copy_pointer(m, t, at, source, s, p, depth, later)
+            yield 1
+
+
+def _pointers(t: bytearray, to: int, s: Segment, o: int, n: int, step: int, dw: int, depth: int) -> Pointers:
+    """Copy the data of `n` structs, and yield the destination and the source of each of their pointers."""
+    for _ in range(n):
+        t[to : to + dw] = s[o : o + dw]
+        for j in range(dw, step, 8):
+            yield t, to + j, s, o + j, depth
+        to, o = to + step, o + step
+
+
 def copy_list(
     m: Arena,
     t: bytearray,
@@ -225,6 +265,7 @@ def copy_list(
     source: MessageReader | Arena,
     found: ListLocation,
     depth: int,
+    later: Later = None,
 ) -> None:
     """Copy a list, preserving its encoding."""
     s, o, n, step, dw, pw, code = found
@@ -237,6 +278,9 @@ def copy_list(
         to += 8
         if not pw:
             t[to : to + size] = s[o : o + size]
+            return
+        if later is not None:
+            later.append(_pointers(t, to, s, o, n, step, dw, depth))
             return
         for i in range(n):
             e = o + i * step
@@ -254,7 +298,9 @@ def copy_list(
         pack_pointer(t, at, (start - at - 8) >> 1 | 1, n << 3 | code)
         return
     t, to = allocate_and_point(m, t, at, (size + 7) & ~7, 1, n << 3 | code)
-    if code == 6:
+    if code == 6 and later is not None:
+        later.append(_pointers(t, to, s, o, 1, size, 0, depth))
+    elif code == 6:
         for i in range(0, size, 8):
             copy_pointer(m, t, to + i, source, s, o + i, depth)
     else:

@@ -62,13 +62,15 @@ class Sender:
         max_elements: the number of list elements that may be read from one call (`count_elements`).
         decoded_bytes: the memory of the decoded arguments of its suspended calls.
         on_growth: called with each increase of `decoded_bytes`.
+        on_cpu: called with the nanoseconds of each step of work on its large messages.
     """
 
-    __slots__ = ("decoded_bytes", "max_elements", "on_growth")
+    __slots__ = ("decoded_bytes", "max_elements", "on_cpu", "on_growth")
 
     def __init__(self, max_elements: int) -> None:
         self.max_elements = max_elements
         self.decoded_bytes = 0
+        self.on_cpu: Callable[[int], None] | None = None
         self.on_growth: Callable[[int], None] | None = None
 
     def charge(self, size: int) -> None:

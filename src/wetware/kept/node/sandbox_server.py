@@ -9,8 +9,9 @@ import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base import plain_data
+from wetware.base.plain_steps import decoding, encoding
 from wetware.base.snippet_request import MAX_FILE_BYTES, MAX_VALUE_BYTES
+from wetware.base.steps import in_steps
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp import to_dict
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
@@ -161,12 +162,11 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                     return {"outcome": (await call).outcome}
                 async with box.turn():
                     try:
+                        decoded = await in_steps(decoding(variables or b"{}"), len(variables))
                         running = box.python.run(
                             code.decode(errors="surrogatepass"),
                             stdin=given,
-                            values=dict(
-                                plain_data.decode(variables) if variables else (), __survive_exit__=True
-                            ),
+                            values=dict(cast("dict[str, object]", decoded), __survive_exit__=True),
                             files={
                                 name.decode(errors="surrogatepass"): each for name, each in contents.items()
                             },
@@ -177,7 +177,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                     result = await (box.python.streaming(running, relay.add) if output else running)
                     notice = await box.notice_after_snippet()
             await relay.finish()
-        return {"outcome": _outcome_fields(result, notice)}
+        return {"outcome": await _outcome_fields(result, notice)}
 
     # --- files and commands
     async def file(
@@ -326,7 +326,7 @@ def _bounded(what: str, parts: Iterable[memoryview], allowed: int) -> list[bytes
     return copies
 
 
-def _outcome_fields(result: Result, notice: str) -> wire.Outcome_Fields:
+async def _outcome_fields(result: Result, notice: str) -> wire.Outcome_Fields:
     shown = {"value": result.value, "repr": result.value_repr, "display": result.display}
     files: list[wire.File_Fields] = []
     left = _MAX_RESULT_FILE_BYTES
@@ -345,7 +345,7 @@ def _outcome_fields(result: Result, notice: str) -> wire.Outcome_Fields:
         "stdout": result.stdout_bytes,
         "stderr": stderr,
         "reason": exit_reason_fields(result.reason),
-        "shown": plain_data.encode(shown, large_numbers=True),
+        "shown": await in_steps(encoding(shown), MAX_VALUE_BYTES),
         "files": files,
         "cpu": result.cpu,
         "memory": result.memory,

@@ -252,6 +252,11 @@ class IsolatedGuest:
             self._cpu_ns = max(self._cpu_ns, self.worker.cpu_ns() - self._cpu_before)
         return self._cpu_ns + sum(each.cpu_ns for each in (self._server, self.sandbox) if each is not None)
 
+    def charge_cpu(self, nanoseconds: int) -> None:
+        """Add CPU time that the node has spent on the guest's calls."""
+        self._cpu_ns += nanoseconds
+        self._cpu_before -= nanoseconds
+
     @property
     def output_used(self) -> int:
         """The bytes that the guest has printed. Output written directly to files is counted at exit."""

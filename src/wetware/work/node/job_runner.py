@@ -15,10 +15,11 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from wetware.base import plain_data
 from wetware.base.job_protocol import JOB_INFO_VARIABLE
+from wetware.base.plain_steps import decoding
 from wetware.base.private_paths import scratch_folder
 from wetware.base.snippet_request import JOB_VARIABLE
+from wetware.base.steps import in_steps
 from wetware.errors import LocalError, NodeLostError, WetwareError
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
 from wetware.sandbox import tracing
@@ -344,9 +345,10 @@ class JobRunner(TaskRunner[Job]):
                 self._last_program = place.queue, use.blob, content
             use = replace(use, source=self._last_program[2])
         if task.large:
-            item = plain_data.decode(await read_single_file_blob(task.large, blobs_of(node.session)))
+            content = await read_single_file_blob(task.large, blobs_of(node.session))
+            item = await in_steps(decoding(content), len(content))
         if task.files:
-            own = decode_job_files(await read_single_file_blob(task.files, blobs_of(node.session)))
+            own = await decode_job_files(await read_single_file_blob(task.files, blobs_of(node.session)))
             # The queue's files come first, so that the file tree refuses a data file in their place.
             use = replace(use, spec={**use.spec, "files": {**(use.spec.get("files") or {}), **own}})
         return node, use, item

@@ -12,12 +12,16 @@ Invariants:
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
 __all__ = ["CallbackQueue"]
+
+_MAX_RUN_SECONDS: Final = 0.02
+_UNTIMED_CALLBACKS: Final = 2
+"""The clock is read only while more callbacks are queued, so an ordinary call does not pay for it."""
 
 
 def _do_nothing() -> None:
@@ -32,14 +36,16 @@ class CallbackQueue:
         busy: whether the queue is being run, or is about to be.
         wake: called when a callback is posted while the queue is not busy; must be safe in a destructor and
             in any thread.
+        cpu_clock: if set, limits the time of a run. All calls that waited for a promise are queued at once.
     """
 
-    __slots__ = ("busy", "due", "wake")
+    __slots__ = ("busy", "cpu_clock", "due", "wake")
 
     def __init__(self, wake: Callable[[], None] = _do_nothing) -> None:
         self.due: deque[tuple[Callable[[Any], object], Any]] = deque()
         self.busy = False
         self.wake = wake
+        self.cpu_clock: Callable[[], float] | None = None
 
     def post(self, do: Callable[[Any], object], what: Any) -> None:
         """Queue a call of the function `do` with the argument `what`."""
@@ -56,8 +62,15 @@ class CallbackQueue:
         if not items:
             return False
         was_busy, self.busy = self.busy, True
+        clock, ends = self.cpu_clock, 0.0
         try:
             while items and limit:
+                if clock is not None and (ends or len(items) > _UNTIMED_CALLBACKS):
+                    now = clock()
+                    ends = ends or now + _MAX_RUN_SECONDS
+                    if now > ends:
+                        self.wake()
+                        break
                 limit -= 1
                 do, what = items.popleft()
                 do(what)

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.capnp.errors import DecodeError
 from wetware.capnp.hooks import NO_PIPELINING
 from wetware.capnp.rpc.core import layout
+from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.core.wire import (
     CALLER,
     EXCEPTION,
@@ -201,6 +202,26 @@ class Decoder:
         handler(message, s, q)
         if message.budget < 0:
             raise traversal_limit_error()
+
+    def find_forwarded_content(self, m: RpcMessage) -> int:
+        """Locate content that may go to another connection, and return its number of capabilities, or -1.
+
+        Raises like `handle`.
+        """
+        if len(m.segment) < 8:
+            return -1
+        s, o, q, e = _struct(m, m.segment, 0)
+        which = s[o] | s[o + 1] << 8 if o < q < e else 0
+        s, o, q, e = _struct(m, s, q) if which in (2, 3) else _NULL_STRUCT
+        if which == 2 and e - q >= 16:
+            target = self._answers.target(self._target(m, s, q)).resolved().unwrapped()
+            return -1 if isinstance(target, LocalCap) else len(self._payload(m, s, q + 8))
+        if which == 3 and o < q < e:
+            number, _, kind = _UNPACK_U32_U16_U16(s, o)
+            question = self._questions.entries.get(number)
+            if kind == RESULTS and question is not None and question.is_forwarded:
+                return len(self._payload(m, s, q))
+        return -1
 
     # --- fast paths: each returns whether the message had the expected layout
 

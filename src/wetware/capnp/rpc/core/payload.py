@@ -10,12 +10,13 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.base.native import mypyc_attr
 from wetware.capnp.wire.anypointer import AnyPointerReader
-from wetware.capnp.wire.copying import copy_untrusted
+from wetware.capnp.wire.copying import copy_untrusted, copying_untrusted
 from wetware.capnp.wire.message import MessageBuilder, MessageReader, capability_index
 from wetware.capnp.wire.reader import struct_at
+from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Generator, Sequence
 
     from wetware.capnp.wire.message import Limits, R, Segment
 
@@ -32,7 +33,7 @@ class RpcMessage(MessageReader):
         size: the size of the message in bytes.
     """
 
-    __slots__ = ("pointer", "segment", "size")
+    __slots__ = ("_prepared", "pointer", "segment", "size")
 
     def __init__(self, segments: Sequence[Segment], caps: list[Any] | None, limits: Limits) -> None:
         # the base initializer, inlined for speed; the framer's segments are whole words
@@ -48,6 +49,7 @@ class RpcMessage(MessageReader):
         self.sender = None
         self.elements = 0
         self.pointer = 0
+        self._prepared: list[MessageBuilder | WetwareError] | None = None
 
     def get_root(self) -> AnyPointerReader:
         return AnyPointerReader(self, self.segment, self.pointer, self.nesting)
@@ -58,8 +60,25 @@ class RpcMessage(MessageReader):
     def cap_index(self, path: tuple[int, ...]) -> int | None:
         return capability_index(self, path, self.segment, self.pointer)
 
+    def preparing_copy(self, source: RpcMessage, caps: int) -> Generator[int, None, None]:
+        """Do the work of `copied` in advance, in steps. `source` is another reader for this content."""
+        copy = MessageBuilder()
+        source.caps = list(range(caps))  # indices, because a membrane may still replace the capabilities
+        try:
+            yield from copying_untrusted(copy, source, source.segment, source.pointer)
+        except WetwareError as error:
+            self._prepared = [error.with_traceback(None)]
+        else:
+            self._prepared = [copy]  # a list, so that a membrane's shallow copy of this message can empty it
+
     def copied(self) -> MessageBuilder:
         """Copy the content into a separate message, with its own capability table."""
+        if self._prepared:
+            prepared = self._prepared.pop()
+            if isinstance(prepared, WetwareError):
+                raise prepared
+            prepared.caps = [self.caps[index] for index in prepared.caps]
+            return prepared
         copy = MessageBuilder()
         copy_untrusted(copy, copy.segment, copy.base, self, self.segment, self.pointer, self.nesting)
         return copy

@@ -10,12 +10,14 @@ Invariants:
    write. It also drops the exports that `Finish` messages have released; for low latency, a driver can send
    the encoder's bytes first and call `release_finished_exports` afterwards.
 4. The agenda runs after each batch, so that the responses go out in the same write.
+5. With `run_step`, a large message that will be forwarded is first copied in steps. Later messages wait.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING
+from copy import copy
+from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.errors import DecodeError, MessageLimitError
 from wetware.capnp.rpc.core.connection import Connection
@@ -29,13 +31,15 @@ from wetware.capnp.wire.message import Limits as MessageLimits
 from wetware.errors import RemoteError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Generator
 
     from wetware.capnp.rpc.core.agenda import CallbackQueue
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.rpc.core.encode import Chunk
 
 __all__ = ["Peer"]
+
+_LARGE_MESSAGE_BYTES: Final = 32 << 10
 
 
 def _do_nothing() -> None:
@@ -64,6 +68,8 @@ class Peer:
         messages_in: the number of messages handled so far.
         held: the size in bytes of the received messages that are still queued.
         turn_clock: if set, returns the time in turns. A batch stops after one turn, and its rest is queued.
+        run_step: if set, advances a computation (`base/steps.py`), and returns whether it has finished.
+        copying: the unfinished copy of the first queued message.
     """
 
     __slots__ = (
@@ -72,10 +78,12 @@ class Peer:
         "_waiting",
         "agenda",
         "connection",
+        "copying",
         "encoder",
         "held",
         "messages_in",
         "on_message",
+        "run_step",
         "turn_clock",
     )
 
@@ -107,6 +115,8 @@ class Peer:
         self.messages_in = 0
         self.held = 0
         self.turn_clock: Callable[[], float] | None = None
+        self.run_step: Callable[[Generator[int, None, None]], bool] | None = None
+        self.copying: Generator[int, None, None] | None = None
         self.on_message: Callable[[RpcMessage], None] | None = None
 
     def receive_buffer(self) -> memoryview | None:
@@ -176,6 +186,9 @@ class Peer:
         turn_ends = 0.0 if clock is None else clock() + 1
         try:
             for message in rest:
+                if message.size > _LARGE_MESSAGE_BYTES and not self._prepare(message):
+                    self._requeue([message, *rest])
+                    break
                 if watch is not None:
                     watch(message)
                 try:
@@ -202,6 +215,24 @@ class Peer:
         if due and agenda.run():
             agenda.wake()
 
+    def _prepare(self, message: RpcMessage) -> bool:
+        """Take one step in copying a message that will be forwarded. Return whether it can be handled now."""
+        run_step, steps = self.run_step, self.copying
+        if run_step is None:
+            return True
+        if steps is None:
+            source = copy(message)
+            try:
+                caps = self._decoder.find_forwarded_content(source)
+            except RemoteError:  # handling the message reports it
+                return True
+            if caps < 0:
+                return True
+            steps = message.preparing_copy(source, caps)
+        is_done = run_step(steps)
+        self.copying = None if is_done else steps
+        return is_done
+
     def _requeue(self, messages: list[RpcMessage]) -> None:
         self._waiting.extendleft(reversed(messages))
         self.held += sum([_queued_size(message) for message in messages])
@@ -210,6 +241,7 @@ class Peer:
     def _drop_input(self) -> None:
         """Free the unhandled input of an ended connection, whose owner may keep this object for long."""
         self._waiting.clear()
+        self.copying = None
         self.held = 0
         self._framer.discard()
 

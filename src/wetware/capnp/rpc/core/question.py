@@ -32,6 +32,7 @@ class Question(Answer):
         id: the question id.
         exports: the descriptors of the capabilities in its params.
         finished: whether its `Finish` was sent.
+        is_forwarded: whether the call came from a connection, to which its results will go.
         returned: whether its `Return` was received.
         tail: whether this is a tail call, whose results the peer uses to answer one of its own calls.
     """
@@ -44,6 +45,7 @@ class Question(Answer):
         "exports",
         "finished",
         "id",
+        "is_forwarded",
         "returned",
         "tail",
     )
@@ -60,7 +62,7 @@ class Question(Answer):
         self.exports = exports
         self.finished = False
         self.returned = False
-        self.tail = False
+        self.tail = self.is_forwarded = False
 
     def _existing_pipelined_cap(self, path: Path) -> Cap | None:
         if self._pipes is not None:

@@ -18,6 +18,7 @@ import weakref
 from typing import TYPE_CHECKING
 
 from wetware.capnp.rpc.core.capability import Answer, failed_answer
+from wetware.capnp.rpc.core.payload import RpcMessage
 from wetware.capnp.rpc.core.question import Question
 from wetware.capnp.rpc.core.tables import IdAllocator
 from wetware.capnp.rpc.core.wire import (
@@ -80,11 +81,13 @@ class Questions:
         descriptors: Sequence[Descriptor] = ()
         number = self._ids.allocate()
         try:
+            is_forwarded = content.__class__ is RpcMessage
             content = wire.prepare(content)
             caps = content.caps
             if caps:
                 descriptors = connection.exports.describe_capabilities(caps)
             question = Question(connection, number, descriptors)
+            question.is_forwarded = is_forwarded
             wire.call(number, target, interface_id, method_id, content, descriptors, hints, send_to)
         except WetwareError as error:
             self._ids.free(number)

@@ -1,0 +1,106 @@
+"""Runs long computations on the event loop in short steps.
+
+A computation is a generator that yields the number of values that it has handled. Invariants:
+
+1. `briefly` runs it for a bounded number of values. If that is not enough, `in_steps` continues it.
+2. Computations on inputs of similar size run one after the other. So their partial results take little more
+   memory than the largest alone, a loop iteration runs few steps, and none waits for a far larger one.
+3. The CPU time of each step is reported, so that it can be charged.
+
+Tested in `tests/host/test_large_calls.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections import OrderedDict
+from collections.abc import Callable, Generator, Hashable
+from typing import Final, TypeAlias, TypeVar
+
+__all__ = ["BRIEF_VALUES", "QUEUES", "Place", "Steps", "UnfinishedError"]
+__all__ += ["briefly", "finish", "in_steps", "run_step"]
+
+_T = TypeVar("_T")
+Steps: TypeAlias = Generator[int, None, _T]
+
+BRIEF_VALUES: Final = 1024
+STEP_NS = 10_000_000
+QUEUES: Final[dict[Hashable, OrderedDict[Place, None]]] = {}
+"""The queues that are not empty. Callers test it before they build a key, to keep small calls cheap."""
+
+
+class UnfinishedError(Exception):
+    """The computation needs further steps."""
+
+
+def briefly(steps: Steps[_T], values: float = BRIEF_VALUES) -> _T:
+    """Return the result of a computation, or raise `UnfinishedError` after so many values."""
+    try:
+        while values > 0:
+            values -= next(steps)
+    except StopIteration as stop:
+        result: _T = stop.value
+        return result
+    raise UnfinishedError
+
+
+def finish(steps: Steps[_T]) -> _T:
+    """Return the result of a computation, however long it takes."""
+    return briefly(steps, float("inf"))
+
+
+def run_step(steps: Steps[_T], charge: Callable[[int], None] | None) -> _T:
+    """Like `briefly`, for about `STEP_NS`. `charge` gets the CPU time in nanoseconds."""
+    begun = time.thread_time_ns()
+    try:
+        while time.thread_time_ns() - begun < STEP_NS:
+            with contextlib.suppress(UnfinishedError):
+                return briefly(steps)
+        return briefly(steps)
+    finally:
+        if charge is not None:
+            charge(time.thread_time_ns() - begun)
+
+
+async def in_steps(steps: Steps[_T], size: int, charge: Callable[[int], None] | None = None) -> _T:
+    """Return the result of a computation on about `size` bytes, and let other tasks run meanwhile."""
+    with contextlib.suppress(UnfinishedError):
+        return briefly(steps)
+    with contextlib.closing(steps), contextlib.closing(Place(size.bit_length() // 2)) as place:
+        await place.wait()
+        while True:
+            await asyncio.sleep(0)
+            with contextlib.suppress(UnfinishedError):
+                return run_step(steps, charge)
+
+
+class Place:
+    """A place in the running loop's queue for `key`. Unlike a lock, it is taken before any task waits."""
+
+    __slots__ = ("_is_first", "_key")
+
+    def __init__(self, key: Hashable) -> None:
+        self._key, self._is_first = (asyncio.get_running_loop(), key), asyncio.Event()
+        if self._key not in QUEUES:
+            self._is_first.set()
+        QUEUES.setdefault(self._key, OrderedDict())[self] = None
+
+    @staticmethod
+    def is_taken(key: Hashable) -> bool:
+        """Return whether a new place would have to wait."""
+        return (asyncio.get_running_loop(), key) in QUEUES
+
+    async def wait(self) -> None:
+        """Wait until all earlier places are closed."""
+        await self._is_first.wait()
+
+    def close(self) -> None:
+        """Leave the queue. Idempotent."""
+        if (queue := QUEUES.get(self._key)) is not None:
+            queue.pop(self, None)
+            if not queue:
+                del QUEUES[self._key]
+            elif not self._key[0].is_closed():
+                next(iter(queue))._is_first.set()  # noqa: SLF001 - of this class

@@ -1,0 +1,177 @@
+"""Large calls, replies and forwarded messages are handled in steps, in order, at their sender's cost."""
+
+import asyncio
+import itertools
+import random
+from dataclasses import dataclass
+from unittest.mock import Mock
+
+import pytest
+
+from wetware import Node, leash
+from wetware.base import plain_data, plain_steps, steps
+from wetware.base.plain_steps import decoding, encoding
+from wetware.base.steps import finish, in_steps
+from wetware.host.direct_calls import DirectCalls
+from wetware.sandbox import interpreter, session_streams
+from wetware.spawn.host_objects import exported
+
+
+@dataclass
+class Row:
+    a: int
+
+
+@dataclass
+class Sum:
+    of: "Sum | Product"
+
+
+@dataclass
+class Product:
+    of: "Sum | Product"
+
+
+@pytest.fixture(autouse=True)
+def shortest_steps(monkeypatch):
+    monkeypatch.setattr(steps, "STEP_NS", 0)
+
+
+def send(calls, number, name, value):
+    assert calls.send(Mock(), number, name, "", plain_data.encode([[value], {}]))
+    calls.deliver()
+
+
+async def turns_until(is_done):
+    for turns in range(10_000):
+        if is_done():
+            return turns
+        await asyncio.sleep(0)
+    raise AssertionError("it is stuck")
+
+
+def random_value(rng, depth):
+    if not depth or rng.random() < 0.2:
+        return rng.choice([None, True, 12345, -1.5e-7, 1e999, "", '"],[{,', "é\\", b"ab,", [], {}])
+    items = [random_value(rng, depth - 1) for _ in range(rng.randrange(6))]
+    keys = rng.choice([None, None, "abcde", ["$map", "$bytes"], [1, (2, (3,)), "x", None]])
+    return items if keys is None else dict(zip(keys, items, strict=False))
+
+
+def outcome(decode, content):
+    try:
+        return repr(decode(content))
+    except ValueError:
+        return "invalid"
+
+
+@pytest.mark.seeds(range(100), quick=2)
+def test_steps_give_the_results_of_the_plain_codec_also_for_damaged_data(seed, monkeypatch):
+    rng = random.Random(seed)
+    monkeypatch.setattr(plain_steps, "SMALL_BYTES", 0)
+    monkeypatch.setattr(plain_steps, "count_values", lambda _: 1 << 20)
+    monkeypatch.setattr(plain_steps, "BRIEF_VALUES", 2)
+    for _ in range(100):
+        monkeypatch.setattr(plain_steps, "WINDOW_CHARACTERS", rng.randrange(1, 80))
+        content = plain_data.encode(value := random_value(rng, 4))
+        assert finish(encoding(value)) == content
+        assert finish(decoding(content)) == value
+        for inserted in (b"", b" ", b",", b"]", b'"', b"}"):
+            at = rng.randrange(len(content) + 1)
+            damaged = content[:at] + inserted + content[at + rng.randrange(2) :]
+            assert outcome(lambda each: finish(decoding(each)), damaged) == outcome(
+                plain_data.decode, damaged
+            )
+
+
+def test_deep_nesting_and_colliding_keys_are_refused_in_steps_too():
+    for content in (b"[" * 100_000, plain_data.encode({each * (2**61 - 1): 0 for each in range(1500)})):
+        with pytest.raises(ValueError, match=r"recursion|same hash"):
+            finish(decoding(content))
+
+
+@pytest.mark.parametrize("leashes", [0, 1, 2])
+async def test_large_call_keeps_its_order_and_delays_only_its_sender(leashes):
+    def save(rows: list[Row]):
+        seen.append(len(rows))
+
+    def grant():
+        held = exported(save)
+        for _ in range(leashes):
+            held = leash(held, record=lambda _: None).client
+        return held
+
+    seen, charges = [], []
+    own, other = DirectCalls({"f": grant(), "g": grant()}, ()), DirectCalls({"f": grant()}, ())
+    own.sender.on_cpu = charges.append
+    send(own, 0, "f", [{"a": 1}] * 10_000)
+    send(other, 0, "f", [])
+    for number in range(1, 60):  # one in each iteration, so that they meet every stage of the large call
+        send(own, number, "fg"[number % 2], [{"a": 1}] * number)
+        await asyncio.sleep(0)
+    await turns_until(lambda: len(seen) == 61)
+    assert seen == [0, 10_000, *range(1, 60)]
+    assert len(charges) >= 10
+    assert not steps.QUEUES
+
+
+async def test_small_call_with_an_endless_check_can_be_cancelled():
+    def evaluate(_term: Sum | None):
+        return 42
+
+    term, calls = 0, DirectCalls({"f": exported(evaluate)}, ())
+    for _ in range(50):
+        term = {"of": term}
+    send(calls, 1, "f", term)
+    send(calls, 2, "f", None)
+    calls.cancel(Mock(), 1)
+    calls.deliver()
+    await turns_until(lambda: calls.take_reply(Mock(), 2) == "r42")
+
+
+async def test_inputs_of_similar_size_are_decoded_one_at_a_time():
+    def work(name):
+        yield steps.BRIEF_VALUES
+        for _ in range(2):
+            order.append(name)
+            yield steps.BRIEF_VALUES
+
+    order = []
+    await asyncio.gather(
+        in_steps(work("a"), 1 << 22), in_steps(work("b"), 1 << 22), in_steps(work("c"), 9000)
+    )
+    assert "".join(order) == "acacbb"
+
+
+@pytest.mark.parametrize("limit", ["cpu", "total_cpu"])
+@pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
+async def test_checking_a_call_counts_as_the_callers_cpu_time(isolation, limit, monkeypatch):
+    async def save(_rows: list[Row]):
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(steps, "time", Mock(thread_time_ns=itertools.count(0, 50 * 10**9).__next__))
+    async with Node() as node:
+        spec = {"capabilities": {"save": save}, "isolation": isolation, "limits": {limit: 60, "deadline": 50}}
+        result = await node.run("await save([{'a': 1}] * 5000)", **spec)
+    assert result.reason.which == limit.replace("_", "-")
+    assert result.cpu > 60
+
+
+async def test_timeout_during_the_decoding_of_a_reply_loses_neither_it_nor_the_session(monkeypatch):
+    def timeout(*_arguments):
+        timeouts.append(asyncio.timeout(None))
+        return timeouts[-1]
+
+    async def late(*arguments):
+        timeouts[-1].reschedule(0)
+        return await in_steps(*arguments)
+
+    timeouts = []
+    async with Node() as node, node.interpreter() as session:
+        monkeypatch.setattr(interpreter, "timeout_excluding_approval_waits", timeout)
+        monkeypatch.setattr(interpreter, "INTERRUPT_GRACE_SECONDS", 0)
+        monkeypatch.setattr(session_streams, "in_steps", late)
+        result = await session.run("open('a', 'w').write('x'); rows = [[1]] * 50_000; rows")
+        assert (result.ok, result.value, result.files) == (True, [[1]] * 50_000, {"a": b"x"})
+        assert timeouts[-1].expired()
+        assert (await session.run("len(rows)")).value == 50_000
