@@ -4,6 +4,7 @@ import asyncio
 import itertools
 import random
 from dataclasses import dataclass
+from decimal import Decimal
 from unittest.mock import Mock
 
 import pytest
@@ -115,6 +116,20 @@ async def test_large_call_keeps_its_order_and_delays_only_its_sender(leashes):
     assert not steps.QUEUES
 
 
+async def test_large_result_is_encoded_in_steps_as_it_was_returned():
+    rows, charges = [[1] for _ in range(10_000)], []
+    calls = DirectCalls({"f": exported(lambda _: rows)}, ())
+    calls.sender.on_cpu = charges.append
+    send(calls, 1, "f", None)
+    rows[-1].clear()
+    await turns_until(lambda: calls.oldest_answered_call(Mock()))
+    assert plain_data.decode(calls.take_reply(Mock(), 1)[1:].encode()) == [[1]] * 10_000
+    assert len(charges) >= 10
+    rows.append(Decimal("1.5"))
+    send(calls, 2, "f", None)
+    assert calls.take_reply(Mock(), 2).endswith('[],"1.5"]')
+
+
 async def test_small_call_with_an_endless_check_can_be_cancelled():
     def evaluate(_term: Sum | None):
         return 42
@@ -164,6 +179,9 @@ async def test_timeout_during_the_decoding_of_a_reply_loses_neither_it_nor_the_s
 
     async def late(*arguments):
         timeouts[-1].reschedule(0)
+        while not session._streams.errors:  # the rest of the reply
+            await asyncio.sleep(0.01)
+            session._streams._read_available()
         return await in_steps(*arguments)
 
     timeouts = []

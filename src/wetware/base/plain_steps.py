@@ -8,9 +8,10 @@ Tested in `tests/host/test_large_calls.py`.
 from __future__ import annotations
 
 import contextlib
+import io
 import re
-from itertools import chain, islice
-from typing import TYPE_CHECKING, Final, cast
+from itertools import islice
+from typing import TYPE_CHECKING, Final, NoReturn, cast
 
 from wetware.base import plain_data
 from wetware.base.steps import BRIEF_VALUES
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 
     from wetware.base.steps import Steps
 
-__all__ = ["SMALL_BYTES", "count_values", "decoding", "encoding"]
+__all__ = ["SMALL_BYTES", "count_values", "decoding", "encoding", "encoding_of_copy"]
 
 SMALL_BYTES = 4 << 10
 """Content up to this size is decoded in one piece."""
@@ -30,8 +31,10 @@ _MAX_FAILURES_PER_WINDOW: Final = 6
 """Otherwise each level of deeply nested lists would parse the same window again."""
 _BATCH_ITEMS: Final = 128
 _MAX_BATCH_DEPTH: Final = 6
+_MAX_UNCOPIED_VALUES: Final = 1 << 14
 _BYTES_PER_VALUE: Final = 256
 _CONTAINER_TYPES: Final = (list, tuple, dict)
+_SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
 _NEXT_CHARACTER: Final = re.compile(r"[^ \t\n\r]|\Z")
 
 
@@ -108,11 +111,15 @@ class _Parser:
         last = self._take(closing) if self.peek() == closing else ","
         while last == ",":
             if opening == "[":
-                items += self._rest_of_window() or [(yield from self.value())]
+                items += cast("list[object]", self._rest_of_window("[", "]")) or [(yield from self.value())]
             elif self.peek() == '"':
-                key = str(self._scalar())
+                begin, key = self._at, str(self._scalar())
                 self._take(":")
-                fields[key] = yield from self.value()
+                # Alone, a key with "$" would be taken for the form of another type.
+                if key[:1] != "$" and (many := self._rest_of_window("{" + self._text[begin : self._at], "}")):
+                    fields |= cast("dict[str, object]", many)
+                else:
+                    fields[key] = yield from self.value()
             else:
                 raise self.error("a key")
             last = self._take(",", closing)
@@ -120,20 +127,20 @@ class _Parser:
             return (yield from _restoring_map(cast("Collection[tuple[object, object]]", fields["$map"])))
         return items if opening == "[" else plain_data.from_json_object(fields)
 
-    def _rest_of_window(self) -> list[object]:
-        """Decode many items at once. If their end is guessed wrongly, they do not form a valid list."""
+    def _rest_of_window(self, before: str, after: str) -> object:
+        """Decode many items at once. If their end is guessed wrongly, they are invalid: return None."""
         if self._is_new_window:
             self._is_new_window = False
             closing = {"[": "]", "{": "}", '"': '"'}.get(self.peek(), "")
             begin = self._at - self._start
             if (end := self._window.rfind(closing + ",", begin)) > begin:
                 part = self._window[begin : end + len(closing)]
-                with contextlib.suppress(StopIteration, ValueError):
-                    items, size = plain_data.scan(f"[{part}]", 0)
-                    if size == len(part) + 2:
+                with contextlib.suppress(StopIteration, TypeError, ValueError):
+                    items, size = plain_data.scan(whole := before + part + after, 0)
+                    if size == len(whole):
                         self._at += len(part)
-                        return cast("list[object]", items)
-        return []
+                        return items
+        return None
 
 
 def _restoring_map(pairs: Collection[tuple[object, object]]) -> Steps[object]:
@@ -154,47 +161,78 @@ def _restoring_key(key: list[object]) -> Steps[object]:
     return tuple(key)
 
 
-def encoding(value: object) -> Steps[bytes]:
-    """Like `plain_data.encode` with `large_numbers`. Nothing else may change `value` meanwhile."""
+def encoding_of_copy(value: object) -> tuple[Steps[bytes], int] | None:
+    """Copy large plain data, and return its `encoding` and the copy's size; None for any other value.
+
+    Pickling is the only deep copy that is much faster than the encoding itself.
+    """
+    if _count_if_small([value], _MAX_UNCOPIED_VALUES):
+        return None
+    import pickle  # most programs never get here
+
+    class BuiltinsPickler(pickle.Pickler):
+        def reducer_override(self, _value: object) -> NoReturn:
+            raise pickle.PicklingError
+
+    def steps() -> Steps[bytes]:
+        yield BRIEF_VALUES if file.tell() > SMALL_BYTES else 0
+        copied = pickle.loads(file.getbuffer())  # noqa: S301 - made here, of built-in types only
+        return (yield from encoding(copied, large_numbers=False))
+
+    try:
+        BuiltinsPickler(file := io.BytesIO(), 5).dump(value)
+    except (pickle.PicklingError, RecursionError):
+        return None
+    return steps(), file.tell()
+
+
+def encoding(value: object, *, large_numbers: bool = True) -> Steps[bytes]:
+    """Like `plain_data.encode`. Nothing else may change `value` meanwhile."""
     output = bytearray()
     try:
-        yield from _appending([value], output)
+        yield from _appending([value], output, large_numbers)
     except RecursionError:
         raise LocalError("the data is nested too deeply, or contains itself") from None
     return bytes(output)
 
 
-def _appending(values: Iterable[object], output: bytearray) -> Steps[None]:
+def _appending(values: Iterable[object], output: bytearray, large_numbers: bool) -> Steps[None]:
     """Append values, with commas between them."""
     rest, begin = iter(values), len(output)
     while batch := list(islice(rest, _BATCH_ITEMS)):
-        for part in [batch] if _count_if_small(batch) else [[each] for each in batch]:
+        whole = _count_if_small(batch, 4 * BRIEF_VALUES)
+        for part in [batch] if whole else [[each] for each in batch]:
             output += b"," if len(output) > begin else b""
-            yield (count := _count_if_small(part)) or BRIEF_VALUES
+            yield (count := whole or _count_if_small(part, 4 * BRIEF_VALUES)) or _BATCH_ITEMS
             if count:
-                output += plain_data.encode(part, large_numbers=True)[1:-1]
+                output += plain_data.encode(part, large_numbers=large_numbers)[1:-1]
             elif not isinstance(value := part[0], dict):
                 output += b"["
-                yield from _appending(cast("Iterable[object]", value), output)
+                yield from _appending(cast("Iterable[object]", value), output, large_numbers)
                 output += b"]"
             elif {*map(type, value)} == {str} and (len(value) > 1 or not min(value).startswith("$")):
                 for index, (key, item) in enumerate(value.items()):
                     output += (b"," if index else b"{") + plain_data.encode(key) + b":"
-                    yield from _appending([item], output)
+                    yield from _appending([item], output, large_numbers)
                 output += b"}"
             else:
                 output += b'{"$map":['
-                yield from _appending(value.items(), output)
+                yield from _appending(value.items(), output, large_numbers)
                 output += b"]}"
 
 
-def _count_if_small(level: list[object]) -> int:
-    """Return the number of nested values, or 0 if there are too many for one piece."""
+def _count_if_small(level: list[object], allowed: int) -> int:
+    """Return the number of nested values, or 0 if they exceed `allowed` or are nested deeply."""
     count = len(level)
     for _ in range(_MAX_BATCH_DEPTH):
-        if not (nested := [each for each in level if isinstance(each, _CONTAINER_TYPES)]):
+        inner: list[object] = []
+        for each in level:
+            if isinstance(each, _CONTAINER_TYPES):
+                if (count := count + len(each)) > allowed:
+                    return 0
+                inner += each
+                inner += each.values() if isinstance(each, dict) else ()
+        if _SCALAR_TYPES.issuperset(map(type, inner)):
             return count
-        if (count := count + sum(map(len, nested))) > 4 * BRIEF_VALUES:
-            break
-        level = [*chain(*nested, *[each.values() for each in nested if isinstance(each, dict)])]
+        level = inner
     return 0

@@ -604,16 +604,14 @@ class Interpreter:
     async def _interrupt(self, why: ExitReason) -> dict[str, Any] | None:
         """Interrupt the snippet and return its reply, or None if the process had to be killed."""
         try:
-            # Decoding a large reply can take longer than the grace period.
-            if (reply := await self._streams.decoded_reply()) is not None:
-                return reply
-            async with asyncio.timeout(INTERRUPT_GRACE_SECONDS):
-                await self._streams.send(encode_request({"interrupt": True}))
-                reply = await self._streams.wait_for_reply(checked=False)
+            try:
+                async with asyncio.timeout(INTERRUPT_GRACE_SECONDS):
+                    await self._streams.send(encode_request({"interrupt": True}))
+                    reply = await self._streams.wait_for_reply(checked=False)
+            except TimeoutError:  # the snippet may have replied in time, with much to decode
+                reply = await self._streams.decoded_reply()
             if reply is not None:
                 return reply
-        except TimeoutError:
-            pass
         except asyncio.CancelledError:
             await self._kill(why)
             raise

@@ -16,7 +16,7 @@ Invariants:
    exceed `MAX_DECODED_BYTES`. Those arguments are charged to their senders (`decoded_arguments.py`).
 6. Large arguments are decoded and checked in steps, at their sender's cost. Meanwhile, later calls to the
    same object wait, and so do that sender's calls to other exported objects.
-7. A result is encoded in one step, also at the sender's cost: between steps, the host's code could change it.
+7. So it is with a large result of plain data. It is copied first, because the host's code could change it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,6 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
-import time
 from collections.abc import Mapping
 from contextlib import closing
 from contextvars import Context, ContextVar, copy_context
@@ -33,7 +32,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from wetware.base import plain_data
 from wetware.base.allowance import UsageLimiter
-from wetware.base.plain_steps import SMALL_BYTES, decoding
+from wetware.base.plain_steps import SMALL_BYTES, decoding, encoding_of_copy
 from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly, in_steps
 from wetware.capnp.client import Client
@@ -235,10 +234,12 @@ class _ExportedObject(HostObject_Server):
                         result = await result
                 else:
                     result = await result
-            begun = time.thread_time_ns() if type(result) in _CONTAINER_TYPES else 0
-            encoded = plain_data.encode_converted(result)
-            if begun and len(encoded) > SMALL_BYTES and sender is not None and sender.on_cpu is not None:
-                sender.on_cpu(time.thread_time_ns() - begun)
+            if type(result) not in _CONTAINER_TYPES or (copied := encoding_of_copy(result)) is None:
+                return {"result": plain_data.encode_converted(result)}
+            del args, kwargs, result  # only the copy is charged
+            held = self._decoded = self._decoded or DecodedArguments()
+            with closing(Place(sender)), held.holding(copied[1], sender):
+                return {"result": await in_steps(*copied, None if sender is None else sender.on_cpu)}
         except REPORTED_ERRORS as error:
             return _error_reply(error)
         except Exception:  # noqa: BLE001 - the function may raise anything
@@ -248,7 +249,6 @@ class _ExportedObject(HostObject_Server):
             )
         finally:
             self._semaphore.release()
-        return {"result": encoded}
 
     async def _read(self, steps: Steps[_T], size: int, sender: Sender | None, must_wait: object) -> _T:
         """Read a call's arguments: at once if they are few and no call is ahead, otherwise in its turn."""
