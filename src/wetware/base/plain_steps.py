@@ -161,12 +161,14 @@ def _restoring_key(key: list[object]) -> Steps[object]:
     return tuple(key)
 
 
-def encoding_of_copy(value: object) -> tuple[Steps[bytes], int] | None:
+def encoding_of_copy(value: Collection[object]) -> tuple[Steps[bytes], int] | None:
     """Copy large plain data, and return its `encoding` and the copy's size; None for any other value.
 
     Pickling is the only deep copy that is much faster than the encoding itself.
     """
-    if _count_if_small([value], _MAX_UNCOPIED_VALUES):
+    items = value.values() if isinstance(value, dict) else value
+    is_flat = len(items) <= _MAX_UNCOPIED_VALUES and _SCALAR_TYPES.issuperset(map(type, items))  # a shortcut
+    if is_flat or _count_if_small([value], _MAX_UNCOPIED_VALUES):
         return None
     import pickle  # most programs never get here
 
