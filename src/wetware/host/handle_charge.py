@@ -134,5 +134,8 @@ class HandleCharge:
         # Later, because a garbage collection can run on any thread, and while the node's memory is locked.
         if self._fixed:
             self._process.handle_charge = None
+            if asyncio._get_running_loop() is self._loop:  # noqa: SLF001 - documented
+                self._loop.call_soon(self._end)  # which saves three system calls
+                return
             with contextlib.suppress(RuntimeError):  # the loop is closed
                 self._loop.call_soon_threadsafe(self._end)
