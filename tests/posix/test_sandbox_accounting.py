@@ -95,3 +95,24 @@ async def test_idle_programs_fill_an_isolated_sandbox_without_ending_it():
         result = await node.run(PARENT + fill + finish, files=program(50_000), isolation="process")
     assert set(result.value) == {0}
     assert 40 <= len(result.value) < (256 << 20) // PULLEY_STACK_BYTES
+
+
+RECURSE_AND_START_THREADS = """
+import contextlib, json, threading
+with contextlib.suppress(RecursionError):
+    json.loads("[" * 200_000)
+done = threading.Event()
+with contextlib.suppress(RuntimeError):
+    for _ in range(70):
+        threading.Thread(target=done.wait).start()
+count = threading.active_count() - 1
+done.set()
+count
+"""
+
+
+@pytest.mark.slow
+async def test_interpreted_root_keeps_its_deep_stack_and_its_threads():
+    async with Node(interpreted=True) as node:
+        result = await node.run(RECURSE_AND_START_THREADS, limits={"deadline": 200})
+    assert result.value == 70, result

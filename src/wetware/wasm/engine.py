@@ -73,10 +73,12 @@ stack. Only recursions through Python code reach further segments, and they need
 of the native stack counts against the memory limit (`stacks.py`).
 """
 PULLEY_STACK_BYTES: Final = 4 * MIB
-"""Replaces `PYTHON_STACK_BYTES` if programs are interpreted.
+"""Replaces `PYTHON_STACK_BYTES` for interpreted core modules that run as subprocesses.
 
-Pulley allocates its stack itself, where we cannot measure it, so a subprocess or a thread pays for all of it.
+Pulley allocates its stack itself, where we cannot measure it, so such a subprocess pays for all of it.
 Each store also reserves a second, unused one, which a worker's `RLIMIT_DATA` of twice the limit covers.
+Python subprocesses share their root's engine and stack size. Outside a worker they pay only this much, or
+three of them would fill a sandbox.
 """
 PORTABLE_TARGET: Final = "pulley64"
 """The portable bytecode target, which runs on any 64-bit machine."""
@@ -142,10 +144,11 @@ class Engine(NativeEngine):
         command: Whether to use the `COMMAND` configuration.
         memories: The allocator of image-backed memories for Python interpreters (`image_memory.py`). These
             interpreters also get a larger stack. None for zero-initialized memories.
-        threads: Whether the engine may start threads for compilation.
+        threads: Whether the engine may start threads for compilation. No engine in a worker may.
+        subprocesses: Whether it runs only core modules as subprocesses (`PULLEY_STACK_BYTES`).
 
     Attributes:
-        pulley_stack_bytes: The size of the stack that Pulley allocates for a store; 0 for native code.
+        pulley_stack_bytes: The charge for the stack that Pulley allocates for a store; 0 for native code.
         target: The machine that the engine compiles for, as text for cache keys.
     """
 
@@ -163,6 +166,7 @@ class Engine(NativeEngine):
         command: bool = False,
         memories: Memories | None = None,
         threads: bool = True,
+        subprocesses: bool = False,
     ) -> None:
         self.interpreted = interpreted
         self.command = command
@@ -173,9 +177,11 @@ class Engine(NativeEngine):
         self._deferred_stores: deque[Store] = deque()
         self.target = f"{PORTABLE_TARGET} images=0" if interpreted else describe_target_machine()
         python, machine = memories is not None, os.uname().machine
-        deep_stack = PULLEY_STACK_BYTES if interpreted else PYTHON_STACK_BYTES
+        deep_stack = PULLEY_STACK_BYTES if interpreted and subprocesses else PYTHON_STACK_BYTES
         wasm_stack = deep_stack if python else MAX_WASM_STACK_BYTES
-        self.pulley_stack_bytes = wasm_stack if interpreted else 0
+        # In a worker, untouched pages count towards `RLIMIT_DATA`, and Pulley aborts if that refuses them.
+        charged = min(wasm_stack, PULLEY_STACK_BYTES) if threads else wasm_stack
+        self.pulley_stack_bytes = charged if interpreted else 0
         settings = EngineSettings(
             target=f"{machine}-unknown-linux-gnu" if portable else PORTABLE_TARGET if interpreted else "",
             features=PROCESSOR_FEATURES[machine] if portable else (),
@@ -189,7 +195,9 @@ class Engine(NativeEngine):
         self._stacks = Stacks(settings.stack_bytes)
         super().__init__(settings, self.memories.new_memory, self._stacks.new_stack)
 
-    def create_companion_engine(self, memories: Memories, *, command: bool = False) -> Engine:
+    def create_companion_engine(
+        self, memories: Memories, *, command: bool = False, subprocesses: bool = False
+    ) -> Engine:
         """Create a second engine (a "companion") that is tied to this one, but has its own memory allocator.
 
         The epochs of both engines advance together, and both engines are closed together. If this is a worker
@@ -201,6 +209,7 @@ class Engine(NativeEngine):
             command=command,
             memories=memories,
             threads=self.threads,
+            subprocesses=subprocesses,
         )
         self._companions += (other,)
         return other

@@ -152,7 +152,8 @@ class Threads:
         estimate = fiber.program.instance_bytes
         size = estimate if estimate > 2 * INSTANCE_BYTES else INSTANCE_BYTES
         size += fiber.program.counts[1] * elements * TABLE_ELEMENT_BYTES
-        size += fiber.program.engine.pulley_stack_bytes
+        if fiber.program.is_subprocess:
+            size += fiber.program.engine.pulley_stack_bytes
         if (
             self.count >= MAX_THREADS
             or not self.memory.size

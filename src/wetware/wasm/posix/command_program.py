@@ -42,7 +42,7 @@ class CommandEngine:
     """
 
     def __init__(self, engine: Engine) -> None:
-        self.engine = engine.create_companion_engine(Memories())
+        self.engine = engine.create_companion_engine(Memories(), subprocesses=True)
         self.linker = Linker(self.engine)
         for (module, name), function in host_functions().items():
             self.linker.define(module.encode(), name.encode(), function)
