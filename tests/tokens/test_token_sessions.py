@@ -10,6 +10,7 @@ from cluster_of_nodes import until
 from tiny_wheels import make_wheel
 
 from wetware import Cluster, Node, Policy, connect
+from wetware.base import plain_data
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
@@ -21,6 +22,7 @@ from wetware.tokens import pacing, service
 from wetware.tokens.client import TokenAdmin, TokenClient
 from wetware.tokens.credentials import Credential
 from wetware.tokens.errors import InvalidTokenError, NotFoundError, NotPermittedError
+from wetware.tokens.registry import Registry
 from wetware.tokens.templates import Template
 
 ENTRIES = {
@@ -264,3 +266,14 @@ def test_invalid_templates_are_refused():
 def test_older_node_is_not_mistaken_for_a_missing_grant():
     with pytest.raises(LocalError, match="too old"):
         TokenAdmin(SimpleNamespace(name="node", session=SimpleNamespace(local=SimpleNamespace(revision=1))))
+
+
+async def test_templates_that_format_6_accepted_still_open(world):
+    store = world.node.features.kv.store
+    for name, table in {"brief": {"idle": True}, "unusable": {"env": {"A=B": "c"}}}.items():
+        await InternalRecords(store.service).put(
+            f"gateway/templates/{name}", plain_data.encode(SHARED | table)
+        )
+    registry = Registry(store, world.policy())
+    assert {"brief", "unusable"} <= set(await registry.template_names("ada"))
+    assert (await registry.template("ada", "brief")).sandbox_spec["idle"] == 1

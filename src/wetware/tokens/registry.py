@@ -89,7 +89,9 @@ class Registry:
     async def template_names(self, account: str) -> list[str]:
         """Return the names of the templates that an account may use."""
         tables = await self.templates()
-        return [name for name in tables if Template.parse(tables[name]).permits(account, self._policy)]
+        # Only `accounts` is read, or one template that no longer passes the checks would hide all others.
+        users = {name: Template.parse({"accounts": table.get("accounts")}) for name, table in tables.items()}
+        return [name for name in users if users[name].permits(account, self._policy)]
 
     async def template(self, account: str, name: str) -> Template:
         """Return a template, or the default one for "". Raises `NotFoundError` unless it is permitted."""
@@ -108,7 +110,10 @@ class Registry:
         names = (name, DEFAULT_TEMPLATE) if name in E2B_TEMPLATES else (name,)
         for each in filter(_NAME.fullmatch, names):
             if found := await self._records.get_all([_TEMPLATES + each]):
-                return Template.parse(plain_data.decode(found[0].value))
+                table = plain_data.decode(found[0].value)
+                if table.get("idle") is True:  # format 6 read this as one second
+                    table["idle"] = 1
+                return Template.parse(table)
         if DEFAULT_TEMPLATE not in names:
             return None
         return Template.parse(BUILT_IN_TEMPLATE).with_extras(E2B_TEMPLATES.get(name, ()))
