@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from typing import TYPE_CHECKING, Final, Literal, TypeVar, overload
+from typing import TYPE_CHECKING, Final, Literal, TypeVar, cast, overload
 
 from wetware.agents.frameworks import requires_extra
 from wetware.blocking import run_on_background_node
@@ -31,6 +31,7 @@ with requires_extra("inspect"):
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Mapping
 
+    from wetware.base.limit_table import LimitSpec
     from wetware.node import Node
     from wetware.sandbox.interpreter import Interpreter
 
@@ -79,13 +80,14 @@ class WetwareSandboxEnvironment(SandboxEnvironment):
         if not isinstance(config, WetwareConfig):
             raise LocalError(f"invalid sandbox configuration {config!r}: pass a `WetwareConfig`")
         node, loop = await asyncio.to_thread(run_on_background_node, _node_and_loop)
+        limits = {"files": SandboxEnvironmentLimits.MAX_READ_FILE_SIZE, **config.limits}
         python = node.interpreter(
             idle=math.inf,
             packages=config.packages,
             http=config.http or None,
             tcp=config.tcp or None,
             isolation=config.isolation,
-            limits={"files": SandboxEnvironmentLimits.MAX_READ_FILE_SIZE, **config.limits},
+            limits=cast("LimitSpec", limits),  # the node checks the names
             step_limits={"deadline": config.timeout, "output": SandboxEnvironmentLimits.MAX_EXEC_OUTPUT_SIZE},
         )
         made = cls(python, loop)
