@@ -8,6 +8,8 @@ import asyncio
 import ctypes
 import gc
 
+from wetware.wasm.engine import PULLEY_STACK_BYTES, PYTHON_STACK_BYTES
+
 TOLERANCE_BYTES = 768 << 10
 """What any process may take without a charge: its store, its input and its channel."""
 MARKER = b"held"
@@ -36,9 +38,16 @@ def charged_bytes(fiber):
 
 
 def exempt_stack_bytes(root):
-    """Return what Pulley allocates without a charge: the root's stack, and an unused one per store."""
-    stores = sum(1 + (each.threads.count if each.threads else 0) for each in fibers_of(root))
-    return (1 + stores) * getattr(root.program.engine, "pulley_stack_bytes", 0)
+    """Return what Pulley allocates without a charge: the root's stacks, and an unused one per store."""
+
+    def stores(fiber):
+        return 1 + (fiber.threads.count if fiber.threads else 0)
+
+    charge = getattr(root.program.engine, "pulley_stack_bytes", 0)
+    root_stack = PYTHON_STACK_BYTES if charge == PULLEY_STACK_BYTES else charge
+    return 2 * stores(root) * root_stack + charge * sum(
+        stores(each) for each in fibers_of(root) if each is not root
+    )
 
 
 def fibers_of(root):
