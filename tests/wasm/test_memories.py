@@ -129,7 +129,9 @@ def test_out_of_bounds_read_traps_in_ww_run(inside, tmp_path):
 def test_access_beyond_an_image_memory_traps_also_after_growth_and_reuse(tmp_path, monkeypatch, worker):
     (tmp_path / "image").write_bytes(os.urandom(32 * WASM_PAGE))
     image, budget = MemoryImage(tmp_path / "image"), SimpleNamespace(memory_bytes=400 * WASM_PAGE)
-    program = SimpleNamespace(image_of=lambda _fiber: image, budget=lambda _memory: budget)
+    program = SimpleNamespace(
+        image_of=lambda _fiber: image, budget=lambda _memory: budget, is_subprocess=False
+    )
     fiber = SimpleNamespace(program=program, limits=Limits(), for_host=False, threads=None, stacks=None)
     fiber.image_memory, fiber.charge_memory = None, lambda _size: True
     monkeypatch.setitem(CURRENT_FIBERS, get_ident(), fiber)
