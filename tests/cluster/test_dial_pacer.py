@@ -1,6 +1,7 @@
 """A burst of outgoing connections is spread over time."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 import virtual_time
@@ -48,7 +49,7 @@ def test_client_connects_directly_to_more_nodes_than_fit_into_one_timeout():
             connected.append(peer)
 
     async def main():
-        client = ClusterClient(None, None, None, None, None)
+        client = ClusterClient(Mock(local=Mock(restricts_nodes=False)), None, None, None, None)
         client._search = Search()
         await asyncio.gather(*map(client._connect_directly, range(200)))
 

@@ -44,7 +44,7 @@ def test_module_that_ends_after_a_block_opcode_is_left_for_the_engine_to_refuse(
 
 
 def test_function_is_not_unrolled_beyond_the_size_limit_of_the_engine(monkeypatch):
-    source = binary(f"(module {LARGE} (func {'(loop)' * 10}))")
+    source = binary(f"(module {LARGE} (func {'(loop nop)' * 10}))")
     assert prepare(source) != source
     monkeypatch.setattr(unrolling, "MAX_FUNCTION_BYTES", 100)
     assert prepare(source) == source

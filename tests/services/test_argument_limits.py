@@ -138,7 +138,8 @@ async def test_host_calls_wait_in_order_while_decoded_arguments_are_large(monkey
     calls = asyncio.gather(
         *[server.invoke("", plain_data.encode([each, {}]), "") for each in enumerate(values)]
     )
-    await asyncio.sleep(0)
+    for _ in range(1000):  # more loop iterations than the decoding can have steps
+        await asyncio.sleep(0)
     assert started == [0, 1, 2]
     gate.set()
     assert await calls == [{"result": b"null"}] * 5
