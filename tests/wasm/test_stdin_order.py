@@ -17,7 +17,7 @@ async def test_neither_a_write_nor_eof_overtakes_a_write_that_waits(turns):
     pipe = PipeInput()
     stdin = InputWriter(pipe)
     view = SimpleNamespace(owner=None, client_session=None, guests=SimpleNamespace(owner_of=lambda _: None))
-    process = ProcessFacade(view, SimpleNamespace(stdin=stdin, entry=None))
+    process = ProcessFacade(view, SimpleNamespace(stdin=stdin, entry=None, root=None, payers=()))
     first = asyncio.create_task(process.write_stdin(content=FIRST, context=None))
     await asyncio.sleep(0)
     received = pipe.read(GUEST, INPUT_BUFFER_BYTES)
