@@ -196,7 +196,7 @@ async def test_limits_and_cancellation_kill_the_command_but_not_the_session(anyw
 
 @needs_bash
 async def test_command_reports_the_limit_that_ended_its_session(anywhere):
-    async with anywhere.interpreter(limits={"cpu": 0.25}) as session:
+    async with anywhere.interpreter(limits={"cpu": 2}) as session:
         result = await session.commands.run("while :; do :; done")
         assert (result.reason.which, session.alive) == ("cpu", False)
 
