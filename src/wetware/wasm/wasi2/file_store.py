@@ -47,14 +47,13 @@ from wetware.wasm.wasi2.file_types import (
     ENOLCK,
     MAX_PATH_BYTES,
     MAX_TRANSFER_BYTES,
-    UNLOCKED,
-    WRITE_LOCK,
     FileError,
     FileUser,
     Stat,
 )
 from wetware.wasm.wasi2.host_files import HostFiles, as_file_error
 from wetware.wasm.wasi2.kernel_stat import KernelStatLookup
+from wetware.wasm.wasi2.lock_directories import LockDirectories
 from wetware.wasm.wasi2.nested_grants import NestedGrants
 from wetware.wasm.wasi2.tree_paths import MAX_LINKS
 
@@ -68,11 +67,6 @@ if TYPE_CHECKING:
 
 __all__ = ["FileStore", "FileStores"]
 
-_LOCK_SUFFIX: Final = ".lock"
-_MAX_LOCKS: Final = 1024
-_SQLITE_MAGIC: Final = b"SQLite format 3\0"
-_SQLITE_LOCK_BYTES: Final = 1 << 30, 512
-"""The start and length of the range that SQLite locks."""
 _CREATE_FLAG, _DIRECTORY_FLAG, _EXCLUSIVE_FLAG, _TRUNCATE_FLAG = 1, 2, 4, 8
 _IS_ROOT: Final = os.geteuid() == 0
 _FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
@@ -127,7 +121,6 @@ class FileStore:
         "_paths",
         "_region",
         "_unwritten",
-        "_uses_lock_directories",
         "folders",
         "lock",
         "refused",
@@ -143,8 +136,7 @@ class FileStore:
         self._kernel_stat: KernelStatLookup | None = KernelStatLookup(directories)
         self._inodes_verified = False
         self._paths: dict[int, tuple[int, str]] = {}  # of open files: directory and path
-        self._locks: dict[tuple[int, str], int] = {}  # SQLite's lock directories, and their databases
-        self._uses_lock_directories = True
+        self._locks = LockDirectories(self._paths)
         self._created: set[int] = set()  # the descriptors whose `open` created the file
         self._unwritten: set[int] = set()  # those that are open for writing, until their first change
         self._nested = NestedGrants(directories)
@@ -496,9 +488,11 @@ class FileStore:
     def lock_range(self, descriptor: int, kind: int, start: int, length: int) -> None:
         """Lock or unlock bytes like `F_SETLK`."""
         # This SQLite makes no lock directories, so any directory with such a name is the program's own.
-        self._uses_lock_directories = False
-        while self._locks:
-            self._lock_database(self._locks.popitem()[1], UNLOCKED)
+        self._locks.disable(self)
+        self.lock_host_range(descriptor, kind, start, length)
+
+    def lock_host_range(self, descriptor: int, kind: int, start: int, length: int) -> None:
+        """Like `lock_range`, for a lock that the host takes on the program's behalf."""
         self._host_file(descriptor, ENOLCK).lock_range(descriptor, kind, start, length)
 
     def conflicting_lock(self, descriptor: int, kind: int, start: int, length: int) -> int:
@@ -538,42 +532,16 @@ class FileStore:
         """Call `path_create_directory`, `path_remove_directory` or `path_unlink_file`."""
         with self._changing(directory, 0, path, place=name != "path_create_directory") as (folder, _, entry):
             self._call(name, folder, *self._copy_path_in(entry))
-        if (database := self._locks.pop((directory, path), None)) is not None:
-            self._lock_database(database, UNLOCKED)
+        self._locks.release(self, directory, path)
         if name != "path_create_directory":
             return
-        if (database := self._database_of_lock(directory, path)) is not None:
-            if not self._lock_database(database, WRITE_LOCK):
+        database = self._locks.database_of(self, directory, path) if directory in self.roots else None
+        if database is not None:
+            if not self._locks.acquire(self, directory, path, database):
                 self.create_or_remove("path_remove_directory", directory, path)
                 raise FileError(abi.EEXIST)
-            self._locks[directory, path] = database
         elif self.user.umask != DEFAULT_UMASK:
             self.set_creation_mode(directory, 0o777, path)
-
-    def _database_of_lock(self, directory: int, path: str) -> int | None:
-        """Return the open SQLite database `NAME` for which `NAME.lock` is the lock directory, if any.
-
-        SQLite uses lock directories in other WASI programs, and in sessions saved by earlier versions.
-        """
-        if self._uses_lock_directories and path.endswith(_LOCK_SUFFIX) and directory in self.roots:
-            for descriptor, opened in self._paths.items():
-                if opened == (directory, path.removesuffix(_LOCK_SUFFIX)) and len(self._locks) < _MAX_LOCKS:
-                    with contextlib.suppress(FileError):
-                        if self.read(descriptor, len(_SQLITE_MAGIC), 0) in (_SQLITE_MAGIC, b""):
-                            return descriptor
-        return None
-
-    def _lock_database(self, descriptor: int, kind: int) -> bool:
-        """Take or release the byte-range lock that corresponds to an SQLite lock directory.
-
-        Other SQLite processes respect that byte-range lock. Return False if another process holds the lock.
-        """
-        try:
-            if descriptor in self._paths:
-                self._host_file(descriptor, ENOLCK).lock_range(descriptor, kind, *_SQLITE_LOCK_BYTES)
-        except FileError as error:
-            return error.code != "would-block"
-        return True
 
     def read_link(self, directory: int, path: str) -> str:
         self._call(
@@ -620,9 +588,9 @@ class FileStore:
     def release(self) -> None:
         """Delete the store, because the process has ended."""
         self._check_locked()
-        while self._locks:  # or a process that ends in a transaction would leave its database locked
+        while self._locks.held:  # or a process that ends in a transaction would leave its database locked
             with contextlib.suppress(FileError):
-                self.create_or_remove("path_remove_directory", *self._locks.popitem()[0])
+                self.create_or_remove("path_remove_directory", *self._locks.held.popitem()[0])
         self._host.release()
         self._region = self._kernel_stat = None
         self._instance.store.close()
