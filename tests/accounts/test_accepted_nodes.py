@@ -127,6 +127,18 @@ async def test_failover_keeps_to_the_nodes_that_the_first_node_accepts(world, mo
         await client.reached()
 
 
+@pytest.mark.parametrize("grant", [None, Grant()])
+async def test_client_avoids_a_denied_node_if_all_others_are_accepted(world, monkeypatch, grant):
+    world.first.policy.update(Policy("allow", Grant(everything=True), {world.stranger.me: grant}))
+    discover_only(monkeypatch, world, world.first)
+    client = await world.login()
+    discover_only(monkeypatch, world, world.stranger)
+    client._timeout = 0.3
+    await stop(client, world.second, world.first)
+    with pytest.raises(UnreachableError):
+        await client.reached()
+
+
 async def test_pinned_client_logs_in_only_to_a_trusted_node(world, monkeypatch):
     discover_only(monkeypatch, world, world.stranger, world.second, world.first)
     for addresses in ((), (world.stranger.address, world.first.address)):

@@ -213,8 +213,12 @@ class Policy:
 
     @property
     def restricts_nodes(self) -> bool:
-        """Whether a member must be listed in order to act as a node."""
-        return self.rule != "allow" or "peering" not in self.default
+        """Whether any member may be refused as a node, so that a client cannot trust an unknown one."""
+        return (
+            self.rule != "allow"
+            or "peering" not in self.default
+            or not all(map(self.accepts_node, self.accounts))
+        )
 
     def requires_more_isolation_than(self, other: Policy) -> bool:
         """Return whether any account, listed or not, must have more isolation than under `other`."""
