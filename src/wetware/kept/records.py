@@ -149,6 +149,8 @@ class SandboxInfo(JsonRecord):
         awake: Whether it has a process.
         memory: Its memory limit in bytes, as of its creation.
         notice: Describes a loss of unsaved state that no request has reported yet; usually empty.
+        unsaved_since: When its oldest unsaved change was made, or 0. It appears within a few seconds.
+        save_error: Why its last save failed, until one succeeds; usually empty.
     """
 
     id: str
@@ -163,6 +165,8 @@ class SandboxInfo(JsonRecord):
     awake: bool
     memory: int
     notice: str
+    unsaved_since: float = 0.0
+    save_error: str = ""
 
 
 class CommandInfo(NamedTuple):

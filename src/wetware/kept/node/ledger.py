@@ -122,6 +122,8 @@ class Record(SandboxOptions):
     memory: int = 0
     snippets: int = 0
     notice: str = ""
+    unsaved_since: float = 0.0
+    save_error: str = ""
     later_fields: Mapping[str, object] = field(default_factory=dict)
 
     def encode(self) -> bytes:
@@ -138,10 +140,11 @@ class Record(SandboxOptions):
 
     def _check_values(self) -> None:
         super()._check_values()
+        times = self.created, self.expires, self.saved, self.unsaved_since
         if not (
-            all(0 <= each <= _MAX_UNIX_TIME for each in (self.created, self.expires, self.saved))
+            all(0 <= each <= _MAX_UNIX_TIME for each in times)
             and all(isinstance(each, int) for each in (self.paused, self.running, self.memory, self.snippets))
-            and all(isinstance(each, str) for each in (self.name, self.notice))
+            and all(isinstance(each, str) for each in (self.name, self.notice, self.save_error))
         ):
             raise LocalError("a field has an invalid value")
 
@@ -174,7 +177,7 @@ class Record(SandboxOptions):
     def without_holder(self) -> Self:
         """Return the record as it is once the sandbox has no holder."""
         lost = "its node or its client was lost" if self.name else "its node was lost"
-        return self.after_loss(lost) if self.running else self
+        return replace(self.after_loss(lost) if self.running else self, unsaved_since=0.0, save_error="")
 
 
 class Entry(NamedTuple):
