@@ -290,10 +290,11 @@ async def test_session_resumes_on_another_node(node, tmp_path):
         ]
 
 
-async def test_chain_of_saves_stores_only_changed_pages(node, tmp_path, monkeypatch):
+@pytest.mark.parametrize("isolation", ["shared", "process"])
+async def test_chain_of_saves_stores_only_changed_pages(node, tmp_path, monkeypatch, isolation):
     """Each state shares the unchanged pages of all earlier ones."""
     monkeypatch.setattr(memory_image, "MAX_OVERLAY_FILES", 8)
-    async with node.interpreter() as python:
+    async with node.interpreter(isolation=isolation) as python:
         await python.run("table = bytearray(b'x' * (8 << 20)); number = 0")
         first = await python.save()
         before = await used(tmp_path)
@@ -305,6 +306,16 @@ async def test_chain_of_saves_stores_only_changed_pages(node, tmp_path, monkeypa
     for start, number in ((first, 0), (saved, 12)):
         async with node.interpreter(start=str(start)) as python:
             assert (await python.run("[number, len(table), table[-1]]")).value == [number, 8 << 20, ord("x")]
+
+
+async def test_isolated_save_has_pages_that_returned_to_their_first_content(node):
+    async with node.interpreter(isolation="process") as python:
+        await python.run("table = bytearray(b'x') * (8 << 20)")
+        await python.save()
+        await python.run("memoryview(table)[:] = bytes(8 << 20)")
+        saved = await python.save()
+    async with node.interpreter(start=saved) as python:
+        assert (await python.run("table.count(0)")).value == 8 << 20
 
 
 async def used(folder):
@@ -373,11 +384,11 @@ async def test_compromised_worker_cannot_forge_saved_state(node):
         program, file = python._process.fiber.program, create_snapshot_file(Limits(memory="64MiB"))
         for sizes in [(1 << 40, 8, 8), (8, 1 << 30, 8)]:
             with pytest.raises(MessageError):
-                WorkerSnapshot(program, file, struct.pack("<3Q", *sizes))
+                WorkerSnapshot(program, file, struct.pack("<3Q", *sizes), [])
         with pytest.raises(LocalError, match="cannot be saved: no room"):
-            WorkerSnapshot(program, file, b" " * 32 + b"no room")
+            WorkerSnapshot(program, file, b" " * 32 + b"no room", [])
         with pytest.raises(InvalidSessionError):
-            WorkerSnapshot(program, file, struct.pack("<3Q", PAGE_BYTES, 100, 100)).state()
+            WorkerSnapshot(program, file, struct.pack("<3Q", PAGE_BYTES, 100, 100), []).state()
         with pytest.raises(PermissionError):
             os.ftruncate(file.descriptor, 0)
 

@@ -1,5 +1,6 @@
 """Reused memories contain only the image, followed by zeros."""
 
+import os
 import random
 
 import pytest
@@ -87,6 +88,16 @@ def test_new_image_matches_its_source_memory(pages, image, monkeypatch, resident
         write(memory, rng, 500)
         assert memory.reset(pages)
     assert held(memory_of(image)) != wanted
+
+
+def test_chain_of_snapshots_keeps_few_hidden_pages(pages, image):
+    memory, rng = memory_of(image), random.Random(3)
+    for first in range(20):  # each snapshot leaves one page of the previous one visible
+        memory.mapping.write(first * PAGE_BYTES, rng.randbytes((PAGES - first) * PAGE_BYTES))
+        made = MemoryCopy(memory).image()
+        files = {run.file for run in made.runs}
+        assert sum(os.fstat(file.descriptor).st_size for file in files) <= 1.5 * image.size
+        assert held(memory_of(made)) == held(memory)
 
 
 def test_memory_cannot_grow_beyond_its_reserved_address_range(image):

@@ -50,6 +50,7 @@ __all__ = [
     "ImageMemory",
     "MemoryCopy",
     "MemoryImage",
+    "changed_pages",
     "idle_memory_of",
 ]
 
@@ -77,7 +78,7 @@ class _LatestSnapshot:
         self.image = image
 
 
-def _changed_pages(parts: Iterable[MemoryRange], image: MemoryImage) -> Iterator[MemoryRange]:
+def changed_pages(parts: Iterable[MemoryRange], image: MemoryImage) -> Iterator[MemoryRange]:
     """Yield the pages in `parts` that differ from `image`. Pages beyond the image are compared with zeros."""
     content = image.read()
     for part in parts:
@@ -114,7 +115,7 @@ class MemoryCopy:
     def image(self) -> MemoryImage:
         """Build the image of the memory as it was copied. May run on any thread. Raises `OSError`."""
         made = self._previous_image.with_changed_pages(
-            self._size, _changed_pages(self._parts, self._previous_image)
+            self._size, changed_pages(self._parts, self._previous_image)
         )
         self._latest.image = made
         return made
@@ -195,7 +196,7 @@ class ImageMemory(Memory):
 
     def write_changes(self, file: int) -> list[tuple[int, int]]:
         """Write the pages that differ from the latest snapshot to a file, like `write_ranges`."""
-        return write_ranges(file, _changed_pages(self.dirty_pages(DIRTY_PAGE_SCANNER), self.latest.image))
+        return write_ranges(file, changed_pages(self.dirty_pages(DIRTY_PAGE_SCANNER), self.latest.image))
 
     def write_to_path(self, path: Path) -> None:
         """Atomically write the whole memory to a file. Raises `OSError`."""

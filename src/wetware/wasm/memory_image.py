@@ -9,13 +9,15 @@ Invariants:
 1. An image is immutable. Its pages last as long as the image does, even if its files are renamed or deleted.
 2. Each mapped run of pages costs every process memory maps, which the kernel limits. So only the
    `MAX_MAPPED_RUNS` largest runs are mapped, and the others are copied.
+3. A file is kept, and saved, as long as one of its pages is visible. So overlay files are merged if there are
+   more than `MAX_OVERLAY_FILES`, or if more than a third of their pages are hidden.
 """
 
 from __future__ import annotations
 
 import os
 from collections import Counter
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 from wetware.base.linux import memfd_create, seal_content
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
@@ -32,6 +34,7 @@ __all__ = [
     "differing_ranges",
     "merge_nearby_page_ranges",
     "visible_page_runs",
+    "wasteful_files",
     "write_ranges",
 ]
 
@@ -45,6 +48,7 @@ MAX_GAP_BYTES: Final = 4 * PAGE_BYTES
 
 _COMPARISON_BLOCK_BYTES: Final = 8 * PAGE_BYTES
 """The block size for the first, coarse comparison."""
+_File = TypeVar("_File")
 
 
 class PageRun(NamedTuple):
@@ -185,9 +189,11 @@ class MemoryImage:
             size: The memory's size in bytes.
             changed: The pages that differ from this image, sorted by offset.
         """
-        return MemoryImage(
-            self.file, visible_page_runs(self._compacted_runs(), _store_in_new_file(changed)), size, lazy=True
-        )
+        runs = visible_page_runs(self.runs, _store_in_new_file(changed))
+        if merged := _files_to_merge(runs):
+            moved = MemoryImage(self.file, runs, size, lazy=True).overlay_ranges(merged)
+            runs = visible_page_runs(runs, _store_in_new_file(moved))
+        return MemoryImage(self.file, runs, size, lazy=True)
 
     def overlay_ranges(self, files: Collection[OwnedFile] | None = None) -> list[MemoryRange]:
         """Return the page ranges that overlay the base file: all of them, or only those stored in `files`."""
@@ -197,16 +203,6 @@ class MemoryImage:
             for run in self.runs
             if files is None or run.file in files
         ]
-
-    def _compacted_runs(self) -> list[PageRun]:
-        """Return the overlay's page ranges, after merging small files to stay within `MAX_OVERLAY_FILES`."""
-        sizes: Counter[OwnedFile] = Counter()
-        for run in self.runs:
-            sizes[run.file] += run.size
-        if len(sizes) < MAX_OVERLAY_FILES:
-            return self.runs
-        small = {file for file, _ in sizes.most_common()[MAX_OVERLAY_FILES // 2 :]}
-        return visible_page_runs(self.runs, _store_in_new_file(self.overlay_ranges(small)))
 
     def _map_files(self, target: Mapping) -> None:
         """Map the image's files copy-on-write. `copy_overlay_pages` adds the other ranges."""
@@ -231,6 +227,27 @@ class MemoryImage:
         """
         copies = [(run.begin, run.begin, run.size) for run in self._copied_runs if run.end > since]
         CopyPlan(target, self.content, copies).run()
+
+
+def wasteful_files(sizes: dict[_File, int], live: dict[_File, int]) -> set[_File]:
+    """Return the files to rewrite so that at most a third of all bytes are dead.
+
+    A save and the one that replaces it then take at most three times the live data together.
+    """
+    if 2 * sum(sizes.values()) <= 3 * sum(live.values()):
+        return set()
+    return {file for file, size in sizes.items() if 2 * size > 3 * live[file]}
+
+
+def _files_to_merge(runs: Iterable[PageRun]) -> set[OwnedFile]:
+    """Return the overlay files whose visible pages must move to a new file (invariant 3)."""
+    live: Counter[OwnedFile] = Counter()
+    for run in runs:
+        live[run.file] += run.size
+    merged = wasteful_files({file: os.fstat(file.descriptor).st_size for file in live}, live)
+    if len(live) > MAX_OVERLAY_FILES:
+        merged.update(file for file, _ in live.most_common()[MAX_OVERLAY_FILES // 2 :])
+    return merged
 
 
 def differing_ranges(part: MemoryRange, other: Region, other_at: int) -> Iterator[MemoryRange]:

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from wetware.process.budget import Budgets
     from wetware.wasm.dirty_pages import OwnedFile
     from wetware.wasm.isolation.code import WorkerCode
-    from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot
+    from wetware.wasm.isolation.worker_snapshot import LatestMemory, WorkerSnapshot
     from wetware.wasm.limits import Limits
     from wetware.wasm.node_memory import NodeMemory
     from wetware.wasm.program import Program
@@ -224,6 +224,7 @@ class IsolatedGuest:
         self._resident_before = 0
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._spare_snapshot_files: list[OwnedFile] = []
+        self._latest_memory: LatestMemory = []
         self._snapshot_request: tuple[OwnedFile, Callable[[WorkerSnapshot | Exception], object]] | None = None
 
     def connect(self, channel: Channel, *, listening: bool, late: bool = False) -> None:
@@ -457,7 +458,7 @@ class IsolatedGuest:
         (file, callback), self._snapshot_request = self._snapshot_request, None
         program: Any = self.program
         try:
-            snapshot = WorkerSnapshot(program, file, content)
+            snapshot = WorkerSnapshot(program, file, content, self._latest_memory)
         except LocalError as error:
             recycle_snapshot_file(file, self._spare_snapshot_files)
             callback(error)
@@ -542,7 +543,7 @@ class IsolatedGuest:
             if part is not None:
                 part.close()
         self.network = self._snapshot_request = self.sandbox = self.open_sandbox = None
-        self._spare_snapshot_files = []
+        self._spare_snapshot_files, self._latest_memory = [], []
         self._code = None  # that of a resumed session holds its pages, its files, and descriptors
         for carrier in self._relays:
             carrier.close()

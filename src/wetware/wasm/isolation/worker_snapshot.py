@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base.linux import memfd_create, seal_size
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
-from wetware.wasm.image_memory import idle_memory_of
+from wetware.wasm.image_memory import changed_pages, idle_memory_of
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U64, MessageError
 from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, visible_page_runs
@@ -40,11 +40,20 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
     from wetware.wasm.python.program import PythonProgram
 
-__all__ = ["SnapshotWriter", "WorkerSnapshot", "create_snapshot_file", "recycle_snapshot_file"]
+__all__ = [
+    "LatestMemory",
+    "SnapshotWriter",
+    "WorkerSnapshot",
+    "create_snapshot_file",
+    "recycle_snapshot_file",
+]
 
 _MAX_DESCRIPTION_AND_FILES_BYTES: Final = layout.MAX_DESCRIPTION_BYTES + layout.MAX_CONTENT_BYTES
 """The maximum size of a snapshot, excluding its memory pages."""
 _CODE_BYTES: Final = 32
+
+LatestMemory = list[tuple[MemoryImage, list[PageRun]]]
+"""At most one item: a guest's latest snapshot, and the pages in which that differs from its first image."""
 
 
 # --- in the worker
@@ -118,16 +127,17 @@ class WorkerSnapshot:
         program: The guest's program.
         file: The file.
         report: The worker's `SNAPSHOT_WRITTEN` message.
+        latest: The snapshot with which this one shares unchanged pages. `state` replaces it.
     """
 
-    def __init__(self, program: PythonProgram, file: OwnedFile, report: bytes) -> None:
+    def __init__(self, program: PythonProgram, file: OwnedFile, report: bytes, latest: LatestMemory) -> None:
         if len(report) != 3 * U64.size:
             problem = report[_CODE_BYTES:].decode(errors="replace")[:200]
             code = (
                 "sandbox-busy" if report.startswith(b"sandbox-busy ") else ""
             )  # a worker gets no other code
             raise LocalError(f"the session cannot be saved: {problem}").with_code(code)
-        self._program = program
+        self._program, self._latest = program, latest
         self._file = file
         self._sizes = [U64.unpack_from(report, at * U64.size)[0] for at in range(3)]
         if (
@@ -141,6 +151,7 @@ class WorkerSnapshot:
         pages, described, contents = self._sizes
         start = self._program.state if isinstance(self._program, ResumedProgram) else None
         image = self._program.runner.parts.image if start is None else start.image
+        previous, earlier = self._latest[0] if self._latest else (image, [])
         found = layout.decode(
             os.pread(self._file.descriptor, described, pages),
             os.pread(self._file.descriptor, contents, pages + described),
@@ -152,12 +163,17 @@ class WorkerSnapshot:
             for begin, count, _, first in found.pages
         ]
         theirs = MemoryImage(image.file, visible_page_runs(image.runs, runs), found.memory)
+        if found.memory < previous.size:  # a later snapshot has finished first
+            previous, earlier = image, []
+        # The worker omits a page that has returned to its first content, so compare the earlier ones too.
+        candidates = visible_page_runs(earlier, runs)
+        parts = [MemoryRange(run.begin, run.size, theirs.content, run.begin) for run in candidates]
+        made = previous.with_changed_pages(found.memory, changed_pages(parts, previous))
+        self._latest[:] = [(made, runs)]
         return ProcessSnapshot(
             program=self._program if start is None else start.program,
             name=found.name,
-            image=image.with_changed_pages(
-                found.memory, [MemoryRange(run.begin, run.size, theirs.content, run.begin) for run in runs]
-            ),
+            image=made,
             files=found.files,
             clock=found.clock,
             cpu_ns=found.cpu_ns,
