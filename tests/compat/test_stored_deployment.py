@@ -21,7 +21,6 @@ from versions import (
     checkout_or_skip,
     client_of,
     environment,
-    formats,
     opened,
     restore,
     run_program,
@@ -153,7 +152,7 @@ def test_snapshot_of_a_full_store_keeps_its_reserve(expected, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)  # the old commit builds its own interpreter
-@pytest.mark.parametrize("version", formats(first=6))
+@pytest.mark.parametrize("version", GATEWAY_FORMATS)
 async def test_kept_sandboxes_wake_with_their_variables_and_files(version, tmp_path):
     old, words = environment(checkout_or_skip(version), tmp_path), ["--data", tmp_path / "node", *LOOPBACK]
     with NodeProcess(old, *words) as node:

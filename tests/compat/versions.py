@@ -25,7 +25,15 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 
-FORMATS = {1: "6cadd7c", 2: "fc700e6", 3: "af3b5cd4", 4: "2bbbf80b", 5: "9cc90a2b", 6: "773363dc"}
+FORMATS = {
+    1: "6cadd7c",
+    2: "fc700e6",
+    3: "af3b5cd4",
+    4: "2bbbf80b",
+    5: "9cc90a2b",
+    6: "773363dc",
+    7: "61ca4b1e",
+}
 WORK_FORMATS = [version for version in FORMATS if version >= 4]
 """The formats that have jobs, services, durable functions and secrets."""
 GATEWAY_FORMATS = [version for version in FORMATS if version >= 6]
