@@ -18,8 +18,9 @@ from wetware.pool.core.placement import Candidate
 from wetware.process.reasons import Exited, Killed, Shutdown
 from wetware.work.access import NodeAccess, list_queues_and_services
 from wetware.work.node import replica_runner, worker
+from wetware.work.node.node_lease import LEASE_SECONDS
 from wetware.work.node.replica_runner import ReplicaRunner
-from wetware.work.node.worker import LEASE_SECONDS, Worker
+from wetware.work.node.worker import Worker
 from wetware.work.services import Service
 
 NODES, REPLICAS = 4, 5

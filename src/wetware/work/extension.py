@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from wetware.work.node.accounts import WorkAccounts
     from wetware.work.node.admission import AdmissionControl
     from wetware.work.node.names import Accounts, AccountSession
+    from wetware.work.node.node_lease import NodeLease
     from wetware.work.node.secret_store import SecretStore
 
 __all__ = ["WorkExtension"]
@@ -63,6 +64,14 @@ class WorkExtension(Extension):
     def accounts(self) -> WorkAccounts:
         """The rights of accounts on this node, once it is in a cluster."""
         return self._accounts
+
+    @cached_property
+    def lease(self) -> NodeLease:
+        """The node's lease, while it is in a cluster."""
+        from wetware.kv.internal_records import InternalRecords
+        from wetware.work.node.node_lease import NodeLease
+
+        return NodeLease(InternalRecords(self._kv.store.service), str(self._cluster.heartbeat().peer))
 
     @cached_property
     def secrets(self) -> SecretStore:
@@ -163,6 +172,8 @@ class WorkExtension(Extension):
                 if (follower := self.__dict__.pop("index_follower", None)) is not None:
                     await follower.close()
             finally:
+                if (lease := self.__dict__.pop("lease", None)) is not None:
+                    lease.release(lease.held)
                 sealing.cancel()
                 await asyncio.wait([sealing])
 
@@ -182,6 +193,7 @@ class WorkExtension(Extension):
                 admission,
                 self._sandbox.sessions,
                 self._guests.executor,
+                self.lease,
             )
         finally:
             self._admission = None

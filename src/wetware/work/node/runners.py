@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.serving.site import Site
     from wetware.work.node.names import Accounts
+    from wetware.work.node.node_lease import NodeLease
     from wetware.work.node.task_runner import TaskRunner
     from wetware.work.sessions import ReplicaProcess
 
@@ -36,6 +37,7 @@ async def run_worker(
     admission: AdmissionControl,
     sessions: SessionStore,
     executor: Executor,
+    lease: NodeLease,
 ) -> None:
     """Run the cluster's work on this node until cancelled.
 
@@ -46,6 +48,7 @@ async def run_worker(
         admission: decides which accounts' work may start on the node.
         sessions: the node's saved sessions.
         executor: runs the node's processes.
+        lease: the node's lease.
     """
     session_of = admission.create_session
 
@@ -64,6 +67,6 @@ async def run_worker(
         ExpiryRunner,
         partial(FunctionRunner, session=session_of, sessions=sessions),
     ]
-    worker = Worker(InternalRecords(service), str(me().peer), kinds, accounts.quota, admission)
+    worker = Worker(InternalRecords(service), str(me().peer), kinds, accounts.quota, admission, lease)
     accounts.drain = worker.drain
     await worker.run()

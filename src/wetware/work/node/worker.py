@@ -2,8 +2,8 @@
 
 `work/core/schedule.py` decides which tasks start, and one `TaskRunner` per kind runs them. Invariants:
 
-1. A node holds one lease for all its tasks. It takes the lease with its first task, so an idle node writes
-   nothing. When the lease expires, because the node died or lost the store, other nodes can claim the tasks.
+1. A node holds one lease for all its tasks (`node_lease.py`). When the lease expires, because the node died
+   or lost the store, other nodes can claim the tasks.
 2. The outcome of a task is written only if its record is unchanged since the claim. So a node that was
    presumed dead cannot overwrite the work of its successor.
 3. A node that has not reached the store for a whole lease period sets `cut_off`: other nodes may have its
@@ -39,8 +39,8 @@ from wetware.work.core.groups import GROUP_CLAIM_PREFIX, group_claim_records
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import LEASE_HOLDER_PREFIX, QUEUE_CLAIM_KEY, WORK_PREFIX, QueueClaim, RecordKey
 from wetware.work.core.waiting import waiting_reason_key
-from wetware.work.node.clock_watch import ClockWatch
 from wetware.work.node.cpu_load import CPU_SAMPLE_SECONDS
+from wetware.work.node.node_lease import LEASE_CHECK_INTERVAL_SECONDS, NodeLease
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
@@ -55,12 +55,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Worker"]
 
-LEASE_SECONDS: Final = 6.0
-"""How long the lease lasts while this node is unreachable."""
 RETRY_DELAY_SECONDS: Final = 0.5
 """The delay before a failed request to the store is retried."""
-LEASE_CHECK_INTERVAL_SECONDS: Final = 1.0
-"""How often the node checks that it still has its lease."""
 LAST_WRITES_SECONDS: Final = 3.0
 """How long a stopping node waits for the tasks that it has ended to store their output."""
 MAX_RETRY_SECONDS_WHILE_STORE_FULL: Final = 30.0
@@ -103,6 +99,7 @@ class Worker:
         kinds: creates the runner for each kind of task.
         quota: counts the records of accounts; by default, no account has a quota.
         admission: checks work against the node's policy; by default, all work is accepted.
+        lease: the node's lease, if it has other users.
 
     Attributes:
         name, quota, admission: as above.
@@ -118,14 +115,16 @@ class Worker:
         kinds: Sequence[Callable[[Worker], TaskRunner[Any]]],
         quota: WorkQuota | None = None,
         admission: AdmissionControl | None = None,
+        lease: NodeLease | None = None,
     ) -> None:
+        self._node_lease = lease or NodeLease(store, name)
         self.admission = admission
         self.quota = quota or WorkQuota()
         self.mine = 0
-        self.cut_off = asyncio.Event()
+        self.cut_off = self._node_lease.cut_off
         self._stores = {space: store.with_space(space) for space in Space}
         self._store = self._stores[Space.FINISH]
-        self._clock = ClockWatch()
+        self._clock = self._node_lease.clock
         self._paused = False  # True while no tasks start because the clock is wrong
         self.name = name
         self._draining = False
@@ -134,8 +133,6 @@ class Worker:
         self._waiting_records: dict[str, bytes] = {}
         self._unwritten_keys: set[str] = set()
         self._waiting_records_changed = asyncio.Event()
-        self._held = contextlib.AsyncExitStack()
-        self._lease_lock = asyncio.Lock()
         self._runners = [make(self) for make in kinds]
         self._followers: dict[str, list[TaskRunner[Any]]] = {}  # by the kind of record
         for runner in self._runners:
@@ -148,8 +145,7 @@ class Worker:
         logged = ""
         while True:
             try:
-                async with contextlib.AsyncExitStack() as self._held:
-                    await self._watch_and_run_tasks()
+                await self._watch_and_run_tasks()
             except WetwareError as error:
                 if str(error) != logged:
                     _log.warning("this node cannot start work for now: %s", error)
@@ -228,42 +224,27 @@ class Worker:
         except BaseExceptionGroup as group:
             raise group.exceptions[0] from None
         finally:
-            await asyncio.gather(*(runner.stop() for runner in self._runners))
+            try:
+                await asyncio.gather(*(runner.stop() for runner in self._runners))
+            finally:
+                self._node_lease.release(self._lease)  # this frees the tasks that were just stopped
 
     async def _take_lease(self) -> None:
-        # All kinds of tasks share one lease. It is released at once if its record cannot be written.
-        async with self._lease_lock, contextlib.AsyncExitStack() as taken:
+        if not self.mine:
+            lease = await self._node_lease.take()
             if not self.mine:
-                lease = await taken.enter_async_context(self._store.lease(LEASE_SECONDS))
-                key = f"{LEASE_HOLDER_PREFIX}{lease.number}"
-                self._holder_version = await self._store.put(key, self.name, lease=lease)
-                self._held.push_async_exit(taken.pop_all())
-                self.mine, self._lease = lease.number, lease
+                self.mine, self._lease, self._holder_version = lease.number, lease, self._node_lease.version
 
     async def _monitor_lease(self) -> None:
-        """Check periodically that this node still has its lease. While in doubt, set the event `cut_off`."""
-        loop = asyncio.get_running_loop()
-        reached = loop.time()
-        while True:
-            asked = loop.time()
+        """Raise `_LeaseLostError` once the lease has ended. Meanwhile, resume the work that can continue."""
+        while not self.mine or self._lease is self._node_lease.held:
             for runner in self._runners:
                 runner.retry_postponed()
             if self._clock.is_clock_trustworthy() and self._paused:
                 self._paused = False
                 self._wake()
-            with contextlib.suppress(BrokenError, ClosedError, TimeoutError):
-                async with asyncio.timeout_at(
-                    max(reached, asked - LEASE_CHECK_INTERVAL_SECONDS) + LEASE_SECONDS
-                ):
-                    if self.mine and await self._store.get(f"{LEASE_HOLDER_PREFIX}{self.mine}") is None:
-                        raise _LeaseLostError("this node's lease has expired")
-                reached = asked
-            if loop.time() < reached + LEASE_SECONDS:
-                self.cut_off.clear()
-                await asyncio.sleep(LEASE_CHECK_INTERVAL_SECONDS)
-            else:
-                self.cut_off.set()
-                await asyncio.sleep(RETRY_DELAY_SECONDS)
+            await asyncio.sleep(LEASE_CHECK_INTERVAL_SECONDS)
+        raise _LeaseLostError("this node's lease has expired")
 
     # --- watching the store
     async def _watch_records(self) -> None:
