@@ -9,7 +9,8 @@ Invariants:
 from __future__ import annotations
 
 import stat
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
+from itertools import count
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LocalError
@@ -79,11 +80,41 @@ class SavedEntry(NamedTuple):
     chunks: Iterable[bytes]
 
 
+@dataclass(slots=True)
+class _History:
+    """Shared by the successive values of one tree: which was stored last, and in what form."""
+
+    serial: int = 0
+    stored: object = None
+
+
 @dataclass(frozen=True, slots=True)
 class SavedFiles:
     """The nodes by inode number. `ROOT`, `TMP` and `UNLINKED` may be missing if they are empty."""
 
     nodes: dict[int, SavedNode]
+    _history: _History = field(default_factory=_History, compare=False, repr=False)
+    _serial: int = field(default_factory=count().__next__, compare=False, repr=False)
+
+    def followed_by(self, nodes: dict[int, SavedNode]) -> SavedFiles:
+        """Return the next value of the same tree."""
+        return SavedFiles(nodes, self._history)
+
+    def branch(self) -> SavedFiles:
+        """Return these files as the first value of another tree."""
+        return SavedFiles(self.nodes, _History(stored=self.last_stored))
+
+    @property
+    def last_stored(self) -> object:
+        """The stored form of this value or an earlier one, on which a save can build, or None."""
+        stored = self._history.stored
+        # A save includes its base's dead data, which must not be from its future or from a sibling fork.
+        return stored if self._history.serial <= self._serial else None
+
+    def mark_stored(self, stored: object) -> None:
+        """Set `last_stored`, also for later values."""
+        if self._history.serial <= self._serial:
+            self._history.serial, self._history.stored = self._serial, stored
 
     def names_in(self, folder: int) -> dict[str, int]:
         """Return the entries of a folder, which may be missing."""
@@ -110,7 +141,7 @@ class SavedFiles:
             nodes.pop(inode, None)
         for inode in other.nodes.keys() & {UNLINKED, *new.values()}:
             nodes.setdefault(inode, other.nodes[inode])
-        return SavedFiles(nodes)
+        return replace(self, nodes=nodes)
 
     def paths(self) -> list[SavedFile]:
         """Return the files by path, parents first. Raises `LocalError` if the paths are too long."""
