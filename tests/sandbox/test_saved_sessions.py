@@ -360,6 +360,7 @@ async def test_damaged_or_forged_saved_session_does_not_harm_the_node(node, tmp_
     pages.write_bytes(content[:PAGE_BYTES])
     with pytest.raises(InvalidSessionError, match="not a saved session, or it is corrupt"):
         await go_on(await node.blobs.put(copy))
+    pages.write_bytes(content)
     (copy / "interpreter.wasm").write_bytes(b"\0asm\r\0\1\0")
     with pytest.raises(LocalError, match="no interpreter that can run here"):
         await go_on(await node.blobs.put(copy))

@@ -142,6 +142,7 @@ class SessionDetails:
 
     session: SessionEntry
     description: SessionDescription
+    paths: Sequence[str]
     output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -151,7 +152,7 @@ class SessionDetails:
 
     def output_blocks(self) -> Sequence[Block]:
         """Return the session's details, one field per line."""
-        found, files = self.description, [file for file in self.description.files if file.content is not None]
+        found = self.description
         return [
             Fields(
                 [
@@ -161,7 +162,7 @@ class SessionDetails:
                     ("expires", _format_time(self.session.expires) if self.session.expires else "never"),
                     ("memory", f"{format_size(found.memory)} of {format_size(found.limits.memory)}"),
                     ("cpu", f"{found.cpu_ns / 1e9:.1f} s"),
-                    ("files", "\n".join(file.path for file in files) or "none"),
+                    ("files", "\n".join(self.paths) or "none"),
                 ]
             )
         ]
@@ -174,7 +175,7 @@ class SessionDetails:
             "memory": found.memory,
             "max_memory": found.limits.memory,
             "cpu": found.cpu_ns / 1e9,
-            "files": [file.path for file in found.files if file.content is not None],
+            "files": self.paths,
         }
 
 
@@ -188,7 +189,10 @@ def show(*, session: str, blobs: Path | None) -> SessionDetails:
 
     with _saved_sessions(blobs) as kept:
         found = kept.find(session)
-        return SessionDetails(found, SessionFiles(_store(blobs), found.cid).describe())
+        files = SessionFiles(_store(blobs), found.cid)
+        description = files.describe()
+        paths = [each.path for each in files.saved_files(description).paths() if each.content is not None]
+        return SessionDetails(found, description, paths)
 
 
 @dataclass(frozen=True, slots=True)

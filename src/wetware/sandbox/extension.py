@@ -38,7 +38,8 @@ class SandboxExtension(Extension):
         """The saved sessions on this node."""
         from wetware.sandbox.snapshots.session_store import SessionStore
 
-        return SessionStore(self._guests.blobs, self._guests.loader, lambda: self.replicas)
+        guests = self._guests
+        return SessionStore(guests.blobs, guests.loader, lambda: self.replicas, guests.executor.memory)
 
     def _session_states_of(self, account: str, max_bytes: int | None) -> SessionStates:
         from wetware.sandbox.snapshots.held_snapshots import HeldSnapshots

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Final
 from wetware.services.holder_quota import HolderQuota
 
 if TYPE_CHECKING:
+    from wetware.sandbox.snapshots.session_store import LoadedSession
     from wetware.wasm.dirty_pages import OwnedFile
     from wetware.wasm.node_memory import NodeMemory
-    from wetware.wasm.python.resumed import ProcessSnapshot
 
 __all__ = ["HeldSnapshots"]
 
@@ -33,12 +33,14 @@ class HeldSnapshots:
         self._quota.charge_to(memory)
         self._page_files: weakref.WeakSet[OwnedFile] = weakref.WeakSet()
 
-    def charge(self, state: ProcessSnapshot) -> None:
+    def charge(self, saved: LoadedSession) -> None:
         """Charge for a snapshot until it is freed. Raises `LimitError` if the node has no room for it."""
-        contents = {id(each.content): len(each.content or "") for each in state.files}  # hard links share one
-        names = sum(_BYTES_PER_FILE + len(each.path) for each in state.files)
-        # Storing the snapshot makes a second copy of its files, which lives as long.
-        self._charge_while_alive(state.image, _BYTES_PER_SNAPSHOT + names + 2 * sum(contents.values()))
+        state, nodes = saved.state, saved.files.nodes.values()
+        size = sum(each.size + _BYTES_PER_FILE * len(each.names) for each in nodes)
+        # Storing the snapshot makes a second copy of its files.
+        self._charge_while_alive(saved if state is None else state.image, _BYTES_PER_SNAPSHOT + 2 * size)
+        if state is None:
+            return
         # Later snapshots keep the pages of earlier ones alive, so each file of pages has its own charge.
         for file in {run.file for run in state.image.runs if run.file not in self._page_files}:
             status = os.fstat(file.descriptor)

@@ -27,14 +27,21 @@ class SavedSession:
     Attributes:
         limits: The session's limits. Interpreters that resume from it cannot have higher limits.
         size: The size of its memory in bytes.
+        files_are_newer: Whether its files were saved later than its variables.
     """
 
-    __slots__ = ("_cid", "limits", "size")
+    __slots__ = ("_cid", "files_are_newer", "limits", "size")
 
     def __init__(self, limits: Limits, size: int, cid: BlobCid | None = None) -> None:
         self.limits = limits
         self.size = size
+        self.files_are_newer = False
         self._cid = cid
+
+    @property
+    def has_memory(self) -> bool:
+        """Whether it has an interpreter's variables, and not only files."""
+        return self.size > 0
 
     @property
     def cid(self) -> BlobCid:

@@ -8,11 +8,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LimitError, LocalError
+from wetware.sandbox.snapshots.file_packs import unpack_files
 from wetware.services.blobs.store import NoBlobError
 from wetware.services.blobs.upload import Upload
 from wetware.wasm.dirty_pages import OwnedFile
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.session_format import InvalidSessionError
+from wetware.wasm.wasi2.saved_files import SavedFiles
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -33,7 +35,7 @@ _REQUIRED_FILES: Final = {
 }
 """The files that every session must have, with the maximum size of each in bytes."""
 _MAX_FILES: Final = 256
-"""Each file of a session stays open. A real session has fewer than 50."""
+"""Each file of a session stays open. A real session has fewer than 80."""
 _READ_CHUNK_BYTES: Final = 1 << 20
 
 
@@ -92,6 +94,12 @@ class SessionFiles:
             base,
             sizes,
         )
+
+    def saved_files(self, description: SessionDescription) -> SavedFiles:
+        """Read the files of the session's sandbox. Raises `InvalidSessionError`."""
+        if (packed := description.packed) is None:
+            return SavedFiles.of_paths(description.files)
+        return unpack_files(packed, [self.file(layout.pack_path(each)) for each in range(len(packed.packs))])
 
     def write_archive(self, target: Path) -> None:
         """Write all files to an archive, for `read_archive`. Raises `OSError`."""

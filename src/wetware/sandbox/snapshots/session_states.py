@@ -42,7 +42,7 @@ class SessionStates:
     async def _charged(self, loading: Awaitable[LoadedSession]) -> SavedSession:
         loaded = await loading
         try:
-            self._held.charge(loaded.state)
+            self._held.charge(loaded)
         except LimitError as error:
             del loaded  # the capability keeps the error, whose frames would keep the refused snapshot
             raise error.with_traceback(None) from None

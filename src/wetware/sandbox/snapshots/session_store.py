@@ -2,27 +2,33 @@
 
 Invariants:
 
-1. A session's blob is self-contained: it has the interpreter, the program and the memory pages
+1. A session's blob is self-contained: it has the interpreter, the program, the memory pages and the files
    (`session_format.py`). Successive snapshots share the files that have not changed.
 2. The whole blob is verified before any of it is used: first the hash of each chunk, then the description.
 3. A session is private to the account that saved it. The program that runs the node is the account "", and
    may resume any session.
+4. A session with few and small files has no packs, so that earlier releases can resume it.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
+import secrets
 from copy import copy
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
 from wetware.base.linux import memfd_create
+from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import format_size
 from wetware.capnp.client import hook_of
-from wetware.errors import BrokenError, LimitError
+from wetware.errors import BrokenError, LimitError, LocalError
+from wetware.sandbox.snapshots.file_packs import PackedFiles, pack_files
 from wetware.sandbox.snapshots.saved import SavedSession
 from wetware.sandbox.snapshots.session_files import SessionFiles
 from wetware.sandbox.snapshots.session_index import SessionIndex
@@ -38,9 +44,11 @@ from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, differing_ranges, visible_page_runs
+from wetware.wasm.node_memory import NODE_MEMORY_LIMIT_NAME, SharedCharge
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import ProcessSnapshot, ResumedProgram, capture_when_idle
 from wetware.wasm.python.session_format import InvalidSessionError, SessionDescription
+from wetware.wasm.wasi2.saved_files import SavedFiles
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable
@@ -52,15 +60,20 @@ if TYPE_CHECKING:
     from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot
     from wetware.wasm.limits import Limits
     from wetware.wasm.loading.loader import Loader
+    from wetware.wasm.node_memory import NodeMemory
     from wetware.wasm.program import Program
     from wetware.wasm.python.program import PythonProgram
     from wetware.wasm.python.resumed import IdleProcessCapture
+    from wetware.wasm.wasi2.file_nodes import SavedFile
 
 __all__ = ["LoadedSession", "SessionBlob", "SessionStore"]
 
 _BLOB_NAME: Final = "session"
 MAX_INLINE_DESCRIPTION_BYTES: Final = 256 << 10
 """The size above which a session's description is parsed in the compiler process."""
+MAX_UNPACKED_FILES: Final = 100
+MAX_UNPACKED_BYTES: Final = 256 << 10
+"""The number and the size up to which all files are written again by each save (invariant 4)."""
 MAX_VERIFIED_FILES: Final = 10_000
 """The maximum number of files whose verification result is cached."""
 MAX_GROWTH_OVER_LIMIT_BYTES: Final = 4 << 20
@@ -73,22 +86,26 @@ class LoadedSession(SavedSession):
     """A saved session whose state is loaded in this process.
 
     Attributes:
-        state: The interpreter state.
+        state: The interpreter state; None if it has only files.
+        files: Its files.
         blob: Its blob, if it has been stored.
     """
 
-    __slots__ = ("blob", "state")
+    __slots__ = ("blob", "files", "state")
 
     def __init__(
         self,
-        state: ProcessSnapshot,
+        state: ProcessSnapshot | SavedFiles,
         limits: Limits,
         blob: SessionBlob | None = None,
         cid: BlobCid | None = None,
+        *,
+        files_are_newer: bool = False,
     ) -> None:
-        super().__init__(limits, state.image.size, cid if blob is None else blob.cid)
-        self.state = state
-        self.blob = blob
+        self.state = None if isinstance(state, SavedFiles) else state
+        self.files: SavedFiles = state if isinstance(state, SavedFiles) else SavedFiles.of_paths(state.files)
+        super().__init__(limits, self.state.image.size if self.state else 0, blob.cid if blob else cid)
+        self.blob, self.files_are_newer = blob, files_are_newer or self.state is None
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,6 +114,7 @@ class SessionBlob:
 
     content: LocalBlob
     files: tuple[OwnedFile, ...]
+    packed: PackedFiles | None
 
     @property
     def cid(self) -> BlobCid:
@@ -111,18 +129,24 @@ class SessionStore:
         blobs: The node's blob service.
         loader: The node's program loader.
         copies: Returns the object that replicates sessions to other nodes.
+        memory: The node's memory, to which files are charged while they are read.
     """
 
     def __init__(
-        self, blobs: NodeBlobs[Any], loader: Loader, copies: Callable[[], SessionReplicator]
+        self,
+        blobs: NodeBlobs[Any],
+        loader: Loader,
+        copies: Callable[[], SessionReplicator],
+        memory: NodeMemory,
     ) -> None:
         self._blobs = blobs
         self._loader = loader
         self._copies = copies
+        self._reading, self._reading_charge = list[int](), SharedCharge(memory)
         self._account = ""
         self._max_bytes: int | None = None
         self._pages = SharedPages()
-        self._hashed: WeakKeyDictionary[OwnedFile, LocalBlob] = WeakKeyDictionary()
+        self._hashed: WeakKeyDictionary[OwnedFile, Entry] = WeakKeyDictionary()
         self._verified: dict[tuple[str, int, int], None] = {}  # an ordered set, oldest first
         self._imported: WeakKeyDictionary[OwnedFile, list[PageRun]] = WeakKeyDictionary()
 
@@ -168,6 +192,12 @@ class SessionStore:
         """See `Sessions.snapshot_from_capture`."""
         return LoadedSession(await asyncio.to_thread(capture.state), limits)
 
+    def with_files(self, saved: SavedSession | None, files: SavedFiles, limits: Limits) -> LoadedSession:
+        """Return a snapshot of newer files, with the unchanged memory of `saved` or without any."""
+        assert saved is None or isinstance(saved, LoadedSession)  # it was captured or opened on this node
+        state = files if saved is None or saved.state is None else replace(saved.state, files=files.paths())
+        return LoadedSession(state, limits, files_are_newer=True)
+
     async def keep(
         self, saved: SavedSession, name: str = "", *, copies: int = 1, expires: float = 0.0
     ) -> LoadedSession:
@@ -179,7 +209,13 @@ class SessionStore:
         return saved
 
     async def store_provisionally(
-        self, saved: SavedSession, account: str, previous: str = "", *, may_grow: bool = True
+        self,
+        saved: SavedSession,
+        account: str,
+        previous: str = "",
+        *,
+        may_grow: bool = True,
+        packs: bool = True,
     ) -> BlobCid:
         """Store an account's session provisionally.
 
@@ -189,6 +225,7 @@ class SessionStore:
         Sessions that are stored this way share identical memory pages (`shared_pages.py`). If the session
         replaces the session with the CID `previous`, the account's quota limits only how much larger the new
         session is. Without `may_grow`, the account can exceed its quota only by the size of `previous`.
+        Without `packs`, earlier releases can resume the session, and their limits for files apply.
 
         See `keep` for errors.
         """
@@ -201,7 +238,7 @@ class SessionStore:
                 allowed = None if may_grow else limit + old.size
             store.add_hold_within_limit(cid, Hold(account, "named", private=True), allowed)
 
-        return (await self._store_and_pin_blob(saved, pin, account)).cid
+        return (await self._store_and_pin_blob(saved, pin, account, packs=packs)).cid
 
     async def release(self, cid: BlobCid, account: str) -> None:
         """Release a provisionally stored session, once the key-value store no longer refers to it."""
@@ -219,22 +256,40 @@ class SessionStore:
         await asyncio.to_thread(drop)
 
     async def _store_and_pin_blob(
-        self, saved: SavedSession, pin: Callable[[BlobCid], None], shares: str | None = None
+        self,
+        saved: SavedSession,
+        pin: Callable[[BlobCid], None],
+        shares: str | None = None,
+        *,
+        packs: bool = True,
     ) -> LoadedSession:
         """Add a session's blob to the node's blob store, and pin the blob.
 
         The blob may share memory pages with other sessions that belong to the account given in `shares`.
         """
         assert isinstance(saved, LoadedSession)  # it was captured on this node
-        if saved.blob is None:
-            state = saved.state
-            source = state.source or _memory_file(self._loader.source_of(state.program))
-            blob = await asyncio.to_thread(self._make_blob, state, saved.limits, source, shares)
-            saved = LoadedSession(state, saved.limits, blob)
-        assert saved.blob is not None
-        content = BlobSource(hook_of(LocalSource(saved.blob.content)))
-        await (await self._blobs.ensure_open()).fetch(saved.cid, content, pin=pin, private=True)
-        return saved
+        state, blob = saved.state, saved.blob
+        if blob is None:
+            source = (state.source or _memory_file(self._loader.source_of(state.program))) if state else None
+            blob = await asyncio.to_thread(self._make_blob, saved, source, shares, packs=packs)
+        fetcher = await self._blobs.ensure_open()
+
+        def pin_and_free_packs(cid: BlobCid) -> None:
+            pin(cid)
+            for file in blob.packed.files if blob.packed else ():
+                # The stored copy replaces the one in memory, which is charged to no process.
+                with contextlib.suppress(OSError):
+                    stored = OwnedFile(fetcher.store.content_path(self._hash_file(file).content.key))
+                    os.dup2(stored.descriptor, file.descriptor, inheritable=False)
+
+        content = BlobSource(hook_of(LocalSource(blob.content)))
+        try:
+            await fetcher.fetch(blob.cid, content, pin=pin_and_free_packs, private=True)
+        except NoBlobError:  # a pack is damaged, so every save that builds on it would fail too
+            saved.files.mark_stored(None)
+            raise
+        saved.files.mark_stored(blob.packed)
+        return LoadedSession(state or saved.files, saved.limits, blob, files_are_newer=saved.files_are_newer)
 
     async def index(self) -> SessionIndex:
         """Return the index of named sessions on this node."""
@@ -251,8 +306,31 @@ class SessionStore:
             await self._copies().delete_replicas(gone, self._account)
 
     def _make_blob(
-        self, state: ProcessSnapshot, limits: Limits, source: OwnedFile, shares: str | None
+        self, saved: LoadedSession, source: OwnedFile | None, shares: str | None, *, packs: bool
     ) -> SessionBlob:
+        if saved.state is None or source is None:
+            description = SessionDescription("", 0, [], [], 0, 0, saved.limits)
+            paths = layout.PROGRAM_PATH, layout.COMPONENT_PATH, layout.IMAGE_PATH
+            files = dict[str, OwnedFile].fromkeys(paths, _memory_file(b""))
+        else:
+            description, files = self._describe_memory(saved.state, saved.limits, source, shares)
+        packed = None
+        if (listed := _list_if_small(saved) if packs else layout.listed_files(saved.files)) is not None:
+            description = replace(description, files=listed)
+        else:
+            packed = pack_files(saved.files)
+            files_id = secrets.token_hex(16) if saved.files_are_newer else ""
+            description = replace(description, packed=packed.describe(), files_id=files_id)
+            files.update((layout.pack_path(number), file) for number, file in enumerate(packed.files))
+        contents = layout.concatenate_file_contents(description.files, saved.limits)
+        files[layout.FILE_CONTENTS_PATH] = _memory_file(contents)
+        files[layout.DESCRIPTION_PATH] = _memory_file(layout.encode(description))
+        hashed = {path: (self._hash_file(file), file.descriptor) for path, file in files.items()}
+        return SessionBlob(LocalBlob.of_open_files(_BLOB_NAME, hashed), tuple(files.values()), packed)
+
+    def _describe_memory(
+        self, state: ProcessSnapshot, limits: Limits, source: OwnedFile, shares: str | None
+    ) -> tuple[SessionDescription, dict[str, OwnedFile]]:
         parts = state.program.runner.parts
         assert parts.source is not None  # it is None only in an isolated worker
         runs = self._changed_page_runs(state.image, parts.image)
@@ -267,22 +345,18 @@ class SessionStore:
                 (run.begin // PAGE_BYTES, run.size // PAGE_BYTES, numbers[run.file], run.offset // PAGE_BYTES)
                 for run in runs
             ],
-            files=state.files,
+            files=[],
             clock=state.clock,
             cpu_ns=state.cpu_ns,
             limits=limits,
             protocol=state.protocol,
         )
-        files = {
-            layout.DESCRIPTION_PATH: _memory_file(layout.encode(description)),
+        return description, {
             layout.PROGRAM_PATH: source,
             layout.COMPONENT_PATH: parts.source,
             layout.IMAGE_PATH: parts.image.file,
-            layout.FILE_CONTENTS_PATH: _memory_file(layout.concatenate_file_contents(state.files, limits)),
             **{layout.pages_file_path(number): file for number, file in enumerate(page_files)},
         }
-        hashed = {path: self._hash_file(file) for path, file in files.items()}
-        return SessionBlob(LocalBlob.of_files(_BLOB_NAME, hashed), tuple(files.values()))
 
     def _changed_page_runs(self, image: MemoryImage, interpreter: MemoryImage) -> list[PageRun]:
         """Return the page ranges in which `image` differs from the interpreter's base image."""
@@ -298,10 +372,10 @@ class SessionStore:
             self._imported[image.file] = below
         return visible_page_runs(below, image.runs)
 
-    def _hash_file(self, file: OwnedFile) -> LocalBlob:
+    def _hash_file(self, file: OwnedFile) -> Entry:
         found = self._hashed.get(file)
         if found is None:
-            found = self._hashed[file] = scan(f"/proc/self/fd/{file.descriptor}")
+            found = self._hashed[file] = scan(f"/proc/self/fd/{file.descriptor}").manifest.entries[0]
         return found
 
     # --- resuming
@@ -315,9 +389,10 @@ class SessionStore:
         """See `Sessions.program`."""
         if not isinstance(saved, LoadedSession):
             saved = await self.open(saved.cid)
-        elif not self._loader.owns_program(saved.state.program):  # it belongs to another node in this process
-            await self.keep(saved)
-            saved = await self.open(saved.cid)
+        elif saved.state and not self._loader.owns_program(saved.state.program):  # of another embedded node
+            saved = await self.open((await self.keep(saved)).cid)
+        if saved.state is None:
+            raise LocalError("the saved session has only files: upgrade this client to resume it")
         program = ResumedProgram(saved.state)
         if program.budget(limits.memory).memory_bytes < saved.size:
             raise LimitError(
@@ -341,16 +416,37 @@ class SessionStore:
         return await (on_behalf_of(self._account, loading) if self._account else loading)
 
     async def _load(self, cid: BlobCid, files: SessionFiles) -> LoadedSession:
-        found = None
         if files.entries[layout.DESCRIPTION_PATH][0].size > MAX_INLINE_DESCRIPTION_BYTES:
-            decode = await asyncio.to_thread(files.description_decoder)
-            found = await self._loader.compiler.call(decode)
+            found = await self._loader.compiler.call(await asyncio.to_thread(files.description_decoder))
+        else:
+            found = await asyncio.to_thread(files.describe)
+        for entry, file in files.entries.values():  # they have been verified, so no save need read them
+            self._hashed[file] = entry
+        if not found.memory:
+            return LoadedSession(await self._read_files(files, found), found.limits, cid=cid)
         interpreter = [files.entries[path] for path in (layout.COMPONENT_PATH, layout.IMAGE_PATH)]
         name = " ".join(entry.content.key for entry, _ in interpreter)
         runner = await self._loader.interpreters.from_snapshot(name, *(file for _, file in interpreter))
         program: Any = await self._loader.load_for_runner(runner, files.content(layout.PROGRAM_PATH))
-        state, limits = await asyncio.to_thread(_load_state_and_limits, files, program, found)
-        return LoadedSession(state, limits, cid=cid)
+        state = await asyncio.to_thread(
+            _load_state, files, program, found, await self._read_files(files, found)
+        )
+        return LoadedSession(state, found.limits, cid=cid, files_are_newer=bool(found.files_id))
+
+    async def _read_files(self, files: SessionFiles, found: SessionDescription) -> SavedFiles:
+        # The session's own limits may be forged, so they do not bound its files.
+        self._reading.append(size := found.packed.memory_bytes if found.packed else 0)
+        try:
+            if not self._reading_charge.resize(sum(self._reading)):
+                raise LimitError(
+                    f"the node has no memory for the saved session's {format_size(size)} of files: end some "
+                    "processes, or raise the limit of the node",
+                    limit=NODE_MEMORY_LIMIT_NAME,
+                )
+            return await uninterrupted(asyncio.to_thread(files.saved_files, found))
+        finally:
+            self._reading.remove(size)
+            self._reading_charge.resize(sum(self._reading))
 
     def _verify_file_hashes(self, files: Iterable[tuple[Entry, OwnedFile]]) -> None:
         """Raise `InvalidSessionError` if a file does not match the hashes in the blob's manifest."""
@@ -370,10 +466,21 @@ class SessionStore:
                 self._verified.pop(next(iter(self._verified)), None)
 
 
-def _load_state_and_limits(
-    files: SessionFiles, program: PythonProgram, found: layout.SessionDescription | None
-) -> tuple[ProcessSnapshot, Limits]:
-    found = found or files.describe()
+def _list_if_small(saved: LoadedSession) -> list[SavedFile] | None:
+    """Return the files for the session's description, or None if they need packs."""
+    nodes = saved.files.nodes
+    if saved.files_are_newer or len(nodes) > MAX_UNPACKED_FILES:
+        return None
+    sizes = [nodes[each.inode].size for each in islice(saved.files.walk(), MAX_UNPACKED_FILES + 1)]
+    if len(sizes) <= MAX_UNPACKED_FILES and sum(sizes) <= MAX_UNPACKED_BYTES:
+        with contextlib.suppress(LocalError):
+            return layout.listed_files(saved.files)
+    return None
+
+
+def _load_state(
+    files: SessionFiles, program: PythonProgram, found: SessionDescription, saved: SavedFiles
+) -> ProcessSnapshot:
     runs = [
         PageRun(
             begin * PAGE_BYTES,
@@ -383,17 +490,16 @@ def _load_state_and_limits(
         )
         for begin, count, number, first in found.pages
     ]
-    state = ProcessSnapshot(
+    return ProcessSnapshot(
         program=program,
         name=found.name,
         image=MemoryImage(program.runner.parts.image.file, runs, found.memory, lazy=True),
-        files=found.files,
+        files=saved.paths(),
         clock=found.clock,
         cpu_ns=found.cpu_ns,
         source=files.file(layout.PROGRAM_PATH),
         protocol=found.protocol,
     )
-    return state, found.limits
 
 
 def _memory_file(content: bytes) -> OwnedFile:

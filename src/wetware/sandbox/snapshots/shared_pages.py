@@ -12,6 +12,7 @@ Invariants:
 3. Only durable functions of the same account share pages. A session is stored with whole files, including
    pages that it does not use, so sharing across accounts would leak their data. For the same reason, sessions
    that users save, and may pass on, share no pages.
+4. The shared files of a session have no more unused pages than the session has pages.
 """
 
 from __future__ import annotations
@@ -59,10 +60,13 @@ class SharedPages:
         digests = {digest for _, digest, _ in pages}
         ranked = sorted(known, key=lambda file: -len(known[file].keys() & digests))
         own, content = OwnedFile(memfd_create("ww-memory")), bytearray()
-        places = {
-            own: dict[bytes, int](),
-            **{file: known[file] for file in ranked[:MAX_SHARED_FILES_PER_SESSION]},
-        }
+        places, spare = {own: dict[bytes, int]()}, len(pages)
+        for file in ranked:
+            if len(places) > MAX_SHARED_FILES_PER_SESSION:
+                break
+            if (unused := len(known[file].keys() - digests)) <= spare and unused < len(known[file]):
+                places[file], spare = known[file], spare - unused
+                digests -= known[file].keys()
         found: list[PageRun] = []
         for begin, digest, page in pages:
             file = next((file for file, offsets in places.items() if digest in offsets), None)

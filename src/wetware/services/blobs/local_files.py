@@ -61,7 +61,7 @@ class LocalBlob:
         self,
         name: str,
         manifest: Manifest,
-        files: dict[str, tuple[Path, bool, tuple[int, int]]],
+        files: Mapping[str, tuple[Path, bool, tuple[int, int] | None]],
         root: Path | None = None,
     ) -> None:
         self.root = root
@@ -71,10 +71,10 @@ class LocalBlob:
         self._files = files
 
     @classmethod
-    def of_files(cls, name: str, files: Mapping[str, LocalBlob]) -> LocalBlob:
-        """Combine already hashed files, given by relative path, into a directory blob."""
-        entries = [part.manifest.entries[0]._replace(path=path) for path, part in files.items()]
-        places = {path: part._files[""] for path, part in files.items()}  # noqa: SLF001 - of this class
+    def of_open_files(cls, name: str, files: Mapping[str, tuple[Entry, int]]) -> LocalBlob:
+        """Combine files that never change, given as hashes and a descriptor by path, into a directory."""
+        entries = [entry._replace(path=path) for path, (entry, _) in files.items()]
+        places = {path: (Path(f"/proc/self/fd/{each}"), False, None) for path, (_, each) in files.items()}
         return cls(name, Manifest(entries, directory=True), places)
 
     def read_pieces(self, first: int, count: int) -> bytes:
@@ -100,7 +100,7 @@ class LocalBlob:
         try:
             with _open_file(path, resolved=resolved) as file:
                 content = os.pread(file.fileno(), size, offset)
-                changed = _size_and_mtime(os.fstat(file.fileno())) != version
+                changed = version not in (None, _size_and_mtime(os.fstat(file.fileno())))
         except OSError as error:
             raise LocalError(f"{path} cannot be read any more: {error.strerror}") from None
         if changed or len(content) != size:

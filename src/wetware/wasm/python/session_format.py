@@ -5,7 +5,11 @@
     interpreter.wasm    the interpreter
     interpreter.image   its original memory image
     pages/N             pages that differ from that image; shared with earlier snapshots
-    files               the concatenated content of the session's files
+    files               the concatenated content of the files that the description lists
+    packs/N             the files, if it lists none (`file_packs.py`); shared with earlier snapshots
+
+In a session that has only files, the program and the interpreter's two files are empty. They exist because
+every release keeps a blob private if it has these names.
 
 Invariants:
 
@@ -15,7 +19,8 @@ Invariants:
    host (`guest/runner/guest.wit`, `guest/snippets.py`). Raise it once per release in which the interpreter
    needs anything new from its host. A node refuses a session with a higher version than its own.
 3. A session records the version that its interpreter was built with, whichever node saves it. So older nodes
-   can still resume their own sessions and durable functions after a newer node has run them.
+   can still resume their own durable functions after a newer node has run them. They refuse a session with
+   packs, which has version 3.
 4. Durable functions that start with a new interpreter are hidden from older nodes by `RUNTIME_VERSION`
    (`work/core/functions.py`), which must be raised together with `PROTOCOL_VERSION`.
 """
@@ -23,8 +28,9 @@ Invariants:
 from __future__ import annotations
 
 import json
+from base64 import b64decode, b64encode
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.base.limit_table import LIMITS
 from wetware.base.snippet_request import MAX_FILE_BYTES
@@ -36,24 +42,30 @@ from wetware.wasm.wasi2.file_tree import SavedFile
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
+    from wetware.wasm.wasi2.saved_files import SavedFiles
+
 __all__ = [
     "COMPONENT_PATH",
     "DESCRIPTION_PATH",
     "FILE_CONTENTS_PATH",
     "IMAGE_PATH",
+    "MAX_MODE",
     "PAGES_PATH_PREFIX",
     "PROGRAM_PATH",
     "InvalidSessionError",
+    "PackList",
     "PlacedPages",
     "SessionDescription",
     "concatenate_file_contents",
     "decode",
     "encode",
+    "listed_files",
     "max_content_bytes",
+    "pack_path",
     "pages_file_path",
 ]
 
-VERSION: Final = 2
+VERSION: Final = 3
 _LIMITS_OF_VERSION_1: Final = frozenset(
     {"memory", "deadline", "cpu", "output", "children", "descriptors", "subprocesses", "files"}
     | {"total_processes", "total_memory", "total_cpu"}
@@ -72,12 +84,13 @@ MAX_MEMORY_BYTES: Final = 1 << 32
 _WASM_PAGE_BYTES: Final = 1 << 16
 MAX_DESCRIPTION_BYTES: Final = 32 << 20
 MAX_CONTENT_BYTES: Final = 256 << 20
-"""The maximum total size of a session's files, in bytes, whatever its limits."""
+"""The maximum total size in bytes of the files that a description lists."""
 MAX_PAGE_RANGES: Final = 1 << 18
 MAX_SAVED_FILES: Final = 100_000
-"""The maximum number of files in a session."""
+"""The maximum number of files that a description lists."""
 _MAX_INTEGER_FIELD_VALUE: Final = 1 << 62
-_MAX_MODE: Final = 0o177777
+MAX_MODE: Final = 0o177777
+_BYTES_PER_PART_OR_NAME: Final = 256
 
 PlacedPages = tuple[int, int, int, int]
 """A run of pages, as (first page in memory, page count, pages file number, first page in file)."""
@@ -87,13 +100,32 @@ class InvalidSessionError(LocalError):
     """The data is not a saved session, or is corrupt."""
 
 
+class PackList(NamedTuple):
+    """The description of a session's packs.
+
+    Attributes:
+        packs: For each, its number of parts, and a byte for each part that says if it is live, compressed.
+        names: The number of entries in all folders.
+        live_bytes: The size of the live parts.
+    """
+
+    packs: Sequence[tuple[int, bytes]]
+    names: int
+    live_bytes: int
+
+    @property
+    def memory_bytes(self) -> int:
+        """The approximate memory that the unpacked files take."""
+        return self.live_bytes + _BYTES_PER_PART_OR_NAME * (self.names + sum(each for each, _ in self.packs))
+
+
 @dataclass(frozen=True, slots=True)
 class SessionDescription:
     """The description of a saved session.
 
     Attributes:
         name: The name of its program (argument 0).
-        memory: The size of its memory in bytes.
+        memory: The size of its memory in bytes; 0 if it has only files.
         pages: The location of the pages that differ from the interpreter's image, sorted by offset.
         files: Its files. The JSON form has each file's size instead of its content, and lists the file modes
             separately.
@@ -101,6 +133,9 @@ class SessionDescription:
         cpu_ns: The CPU time that it has used, in nanoseconds.
         limits: Its limits.
         protocol: The `PROTOCOL_VERSION` of its interpreter.
+        packed: Its packs, which take the place of `files`.
+        files_id: If the files are newer than the memory, a random text. Without it, two sandboxes could have
+            one CID, and replacing the save of either would delete both.
     """
 
     name: str
@@ -111,6 +146,8 @@ class SessionDescription:
     cpu_ns: int
     limits: Limits
     protocol: int = PROTOCOL_VERSION
+    packed: PackList | None = None
+    files_id: str = ""
 
 
 def pages_file_path(number: int) -> str:
@@ -118,12 +155,21 @@ def pages_file_path(number: int) -> str:
     return f"{PAGES_PATH_PREFIX}{number}"
 
 
+def pack_path(number: int) -> str:
+    """Return the path of a pack within a saved session's blob."""
+    return f"packs/{number}"
+
+
 def encode(description: SessionDescription) -> bytes:
     """Encode a description as `session.json`."""
     modes = {each.path: each.mode for each in description.files if each.mode is not None}
+    version, more = 1 if description.limits.as_dict().keys() <= _LIMITS_OF_VERSION_1 else 2, {}
+    if (packed := description.packed) is not None:
+        packs = [(count, b64encode(flags).decode()) for count, flags in packed.packs]
+        version, more = 3, {**packed._asdict(), "packs": packs, "files_id": description.files_id}
     return json.dumps(
         {
-            "version": 1 if description.limits.as_dict().keys() <= _LIMITS_OF_VERSION_1 else VERSION,
+            "version": version,
             "speaks": description.protocol,
             "name": description.name,
             "memory": description.memory,
@@ -133,13 +179,25 @@ def encode(description: SessionDescription) -> bytes:
             "clock": description.clock,
             "cpu_ns": description.cpu_ns,
             "limits": description.limits.as_dict(),
+            **more,
         },
         separators=(",", ":"),
     ).encode()
 
 
+def listed_files(files: SavedFiles) -> list[SavedFile]:
+    """Return the files for a description without packs. Raises `LocalError` if `decode` would refuse them."""
+    listed = files.paths()
+    emptied = [each._replace(content=b"") if isinstance(each.content, bytes) else each for each in listed]
+    try:
+        _decode_files(list(map(_encode_file, emptied)), {}, b"")
+    except ValueError as error:
+        raise LocalError(f"the names or times of the files cannot be saved ({error}); remove them") from None
+    return listed
+
+
 def max_content_bytes(limits: Limits) -> int:
-    """Return the maximum total size of the saved files of a session, with room for those in `/tmp`."""
+    """Return the maximum total size of the files that a description lists, with room for those in `/tmp`."""
     return min(MAX_CONTENT_BYTES, max(MAX_FILE_BYTES, limits.file_bytes) + MAX_FILE_BYTES)
 
 
@@ -183,15 +241,18 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
         memory = _checked_number(found["memory"], MAX_MEMORY_BYTES)
         if memory < base or memory % _WASM_PAGE_BYTES:
             raise ValueError("the memory size is invalid")
+        packed = _decode_packs(found, sizes) if version >= 3 else None
         return SessionDescription(
             name=_checked_text(found["name"]),
             memory=memory,
-            pages=_decode_pages(found["pages"], memory, sizes),
+            pages=[] if packed and not memory else _decode_pages(found["pages"], memory, sizes),
             files=_decode_files(found["files"], found.get("modes", {}), files),
             clock=_checked_number(found["clock"]),
             cpu_ns=_checked_number(found["cpu_ns"]),
             limits=_decode_limits(found["limits"]),
             protocol=speaks,
+            packed=packed,
+            files_id=_checked_text(found["files_id"]) if packed else "",
         )
     except (ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError) as error:
         raise InvalidSessionError(f"this is not a saved session, or it is corrupt ({error})") from None
@@ -228,6 +289,19 @@ def _decode_pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[Pla
     return pages
 
 
+def _decode_packs(found: Any, sizes: Mapping[str, int]) -> PackList:
+    if found["files"]:
+        raise ValueError("it has both packs and a list of files")
+    packs = [
+        (_checked_number(count, sizes[pack_path(number)]), b64decode(flags))
+        for number, (count, flags) in enumerate(found["packs"])
+    ]
+    total = sum(sizes.values())
+    return PackList(
+        packs, _checked_number(found["names"], total), _checked_number(found["live_bytes"], total)
+    )
+
+
 def _decode_files(found: Any, modes: Any, content: bytes) -> list[SavedFile]:
     if len(found) > MAX_SAVED_FILES:
         raise ValueError("too many files")
@@ -242,7 +316,7 @@ def _decode_files(found: Any, modes: Any, content: bytes) -> list[SavedFile]:
         if isinstance(inside, bytes):
             size = _checked_number(what, len(content) - at)
             inside, at = content[at : at + size], at + size
-        mode = _checked_number(modes[path], _MAX_MODE) if path in modes else None
+        mode = _checked_number(modes[path], MAX_MODE) if path in modes else None
         files.append(SavedFile(path, _checked_number(inode), _checked_number(modified), inside, mode))
     if at != len(content) or at > MAX_CONTENT_BYTES:
         raise ValueError("the total size of the files is wrong or too large")

@@ -40,7 +40,8 @@ class Session(Interpreter):
 
         Raises the errors of `save`.
         """
-        return await sessions.store_provisionally(await self._capture_state(), account, previous)
+        # A node of an earlier release may run the next turn.
+        return await sessions.store_provisionally(await self._capture_state(), account, previous, packs=False)
 
     async def kill(self, reason: ExitReason) -> None:
         """End the process without running its cleanup. A running snippet returns its output so far."""
