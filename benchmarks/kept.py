@@ -3,8 +3,12 @@
 With --quick there are 1,000, and WETWARE_BENCH_SANDBOXES sets any other number. The part `isolated` has a
 tenth of the sandboxes. All requests use E2B's routes over HTTP. The row for E2B's own client needs the
 environment that `tests/gateway/test_e2b_clients.py` builds.
+
+The part `files` uses wetware's own client. It compares a save after one edit among 6,900 generated files with
+a save without files. WETWARE_BENCH_TREE names a tar archive to use instead, such as Django's source.
 """
 
+import asyncio
 import contextlib
 import http.client
 import json
@@ -19,8 +23,25 @@ from peer_tools import report_skipped
 from report import Report, median, options, percentile
 from run_code import WW, cpu_seconds, gateway
 from sizes import TINY, sized
+from wetware import connect
+from wetware.cluster.keys.key_file import load_key
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
 FILL = "import os; data = os.urandom(100_000); data[:8].hex()"
+GENERATE = f"""
+import os
+for number in range({sized(6900, 120)}):
+    os.makedirs(folder := f"tree/{{number // 100}}/{{number // 2}}", exist_ok=True)
+    with open(path := f"{{folder}}/{{number}}.py", "wb") as file:
+        file.write(os.urandom(6500))
+"""
+UNPACK = """
+import glob, os, subprocess, sys
+subprocess.run([sys.executable, "-m", "tarfile", "-e", "/tmp/archive", "tree"], check=True)
+os.remove("/tmp/archive")
+path = next(glob.iglob("tree/**/*.py", recursive=True))
+"""
+EDIT = "with open(path, 'a') as file: file.write('# edited')"
 SETTLE_SECONDS = sized(12, 0)
 E2B_PYTHON = Path(__file__).parent.parent / "build/clients/e2b/bin/python"
 E2B_PROGRAM = """
@@ -138,14 +159,45 @@ def measure(add, boxes, data, count, awake, idle_seconds):
     add("disk", size / 2**20, "MiB", "", f"{size / count / 1000:.0f} kB each")
 
 
-def set_template(pid, isolation):
+def set_template(pid, isolation, more=""):
     """Give a gateway the template `kept`, and return its data directory."""
     variables = os.fsdecode(Path(f"/proc/{pid}/environ").read_bytes()).split("\0")
     env = dict(each.partition("=")[::2] for each in variables if each)
-    template = f'accounts = "all"\nidle = "1d"\nisolation = "{isolation}"'.encode()
+    template = f'accounts = "all"\nidle = "1d"\nisolation = "{isolation}"\n{more}'.encode()
     command = [sys.executable, "-c", WW, "template", "set", "kept", "-"]
     subprocess.run(command, env=env, input=template, check=True)
     return Path(env["WW_DATA"])
+
+
+async def cpu_of_saves(pid, data):
+    """Return the server's CPU milliseconds for a snippet and a save: without files, and with one edit."""
+    runtime = RuntimeDirectory(data.with_name("run"))
+    async with connect(ns="gateway", key=load_key(data / "account.key"), runtime=runtime) as client:
+        sandboxes = (await client.reached()).sandboxes
+        empty, full = [sandboxes[(await sandboxes.create("kept")).id] for _ in range(2)]
+        if archive := os.environ.get("WETWARE_BENCH_TREE"):
+            await full.files.write("/tmp/archive", await asyncio.to_thread(Path(archive).read_bytes))
+        result = await full.run(UNPACK if archive else GENERATE, timeout=600)
+        assert result.ok, result.stderr
+        await full.save()
+        await asyncio.to_thread(wait_until_quiet, pid)
+        times, count = [], sized(10, 2)
+        for sandbox, source in [(empty, "x = 1"), (full, EDIT)] * sized(7, 1):
+            cpu = cpu_seconds(pid)
+            for _ in range(count):
+                assert (await sandbox.run(source)).ok
+                await sandbox.save()
+            times.append(1000 * (cpu_seconds(pid) - cpu) / count)
+        return median(times[::2]), median(times[1::2])
+
+
+def run_files_part(report):
+    for isolation in ("shared", "process"):
+        with gateway() as (pid, _, _):
+            data = set_template(pid, isolation, 'limits = {files = "128MiB", memory = "512MiB"}')
+            empty, full = asyncio.run(cpu_of_saves(pid, data))
+        note = f"{full:.0f} ms of CPU, and {empty:.0f} ms without files"
+        report.add(f"files, {isolation}: one edit and a save", full / max(empty, 1), "x", "<= 2", note)
 
 
 def run_part(report, part, quick):
@@ -160,9 +212,12 @@ def run_part(report, part, quick):
 
 
 def main():
-    chosen, report = options(__doc__, ["shared", "isolated"]), Report("kept sandboxes")
+    chosen, report = options(__doc__, ["shared", "isolated", "files"]), Report("kept sandboxes")
     for part in chosen.parts:
-        run_part(report, part, chosen.quick)
+        if part == "files":
+            run_files_part(report)
+        else:
+            run_part(report, part, chosen.quick)
     report.finish(chosen.json)
 
 

@@ -28,7 +28,7 @@ from versions import (
 )
 
 from wetware import Node
-from wetware.errors import LimitError
+from wetware.errors import LimitError, WetwareError
 from wetware.kv.core import entries, keyspace
 from wetware.kv.core.transaction import Space, Transaction
 from wetware.schema.gateway_capnp import Gateway
@@ -180,3 +180,9 @@ async def test_kept_sandboxes_wake_with_their_variables_and_files(version, tmp_p
                     await sandbox.save()
                 assert (await sandboxes[written["paused"]["id"]].fork(key="copy")).id == written["fork"]["id"]
             assert node.stop() == 0
+        if visit == 1 and version <= 7:  # these cannot read packs, and must leave the sandbox as it is
+            with NodeProcess(old, *words) as node:
+                async with client_of(node, tmp_path) as client:
+                    with pytest.raises(WetwareError, match="a later version of wetware saved this session"):
+                        await (await client.reached()).sandboxes[written["paused"]["id"]].run("1")
+                assert node.stop() == 0

@@ -49,7 +49,8 @@ def test_random_changes_are_read_back_from_few_and_compact_packs(seed):
                 nodes[inode] = file_of(content, rng.randrange(1 << 64))
         nodes[ROOT] = folder_of({f"é\n\udcff{inode}": inode for inode in nodes})
         packed, _ = save(files := files.followed_by(nodes))
-        assert (loaded := load(packed)) == files
+        loaded = load(packed)
+        assert loaded == files
         assert len(content_of(packed.files)) <= 1.5 * save(SavedFiles(nodes))[1]
         assert len(packed.files) <= 12
         files = rng.choice((files, loaded.branch()))

@@ -46,3 +46,12 @@ def test_saved_sessions_of_different_accounts_share_no_memory_pages(pages):
     of_bob = shared.deduplicate_page_runs(memory(pages[:PAGE_BYTES]), "bob")
     assert content_of(of_bob) == pages[:PAGE_BYTES]
     assert {run.file for run in of_ada}.isdisjoint(run.file for run in of_bob)
+
+
+def test_session_does_not_keep_a_shared_file_for_each_of_its_earlier_saves(pages):
+    shared, rng = SharedPages(), random.Random(2)
+    for kept in range(0, 4 * PAGE_BYTES, PAGE_BYTES):
+        pages = pages[:kept] + rng.randbytes(len(pages) - kept)
+        runs = shared.deduplicate_page_runs(memory(pages), "ada")
+        assert content_of(runs) == pages
+        assert sum(os.fstat(file.descriptor).st_size for file in {run.file for run in runs}) <= 2 * len(pages)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import stat
 import time
 from dataclasses import dataclass
 from pathlib import Path
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.session_index import SessionEntry, SessionIndex
     from wetware.services.blobs.store import BlobStore
     from wetware.wasm.python.session_format import SessionDescription
+    from wetware.wasm.wasi2.saved_files import SavedFiles
 
 __all__ = [
     "ExportResult",
@@ -191,8 +193,22 @@ def show(*, session: str, blobs: Path | None) -> SessionDetails:
         found = kept.find(session)
         files = SessionFiles(_store(blobs), found.cid)
         description = files.describe()
-        paths = [each.path for each in files.saved_files(description).paths() if each.content is not None]
-        return SessionDetails(found, description, paths)
+        return SessionDetails(found, description, _paths_of(files.saved_files(description)))
+
+
+def _paths_of(files: SavedFiles) -> list[str]:
+    """Return the paths of all but the folders. Renaming can nest those without limit, so they are cut."""
+    from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES
+    from wetware.wasm.wasi2.saved_files import ROOT, TMP, UNLINKED
+
+    paths, folders = [], {ROOT: "", TMP: "tmp/", UNLINKED: "tmp/"}
+    for each in files.walk():
+        path = folders[each.folder] + each.name
+        if stat.S_ISDIR(each.mode):
+            folders[each.inode] = f"{path[:MAX_PATH_BYTES]}…/" if path[MAX_PATH_BYTES:] else f"{path}/"
+        else:
+            paths.append(path)
+    return paths
 
 
 @dataclass(frozen=True, slots=True)
