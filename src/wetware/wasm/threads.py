@@ -107,6 +107,7 @@ class Threads:
         exclusive: A thread that runs exclusively, or None. Other threads can run only while that thread is
             parked.
         names: The guest's description of its threads, for error messages.
+        may_be_left_out: Whether the guest can resume without them (`guest/background_work.py`).
     """
 
     def __init__(self, fiber: Any, wake_at: Callable[[Any, int], object]) -> None:
@@ -115,7 +116,7 @@ class Threads:
         self.memory: Region = Region() if fiber.image_memory is None else fiber.image_memory.mapping.loan
         self.main = self.current = Thread(0)
         self.exclusive: Thread | None = None
-        self.names = ""
+        self.names, self.may_be_left_out = "", False
         self._others: set[Thread] = set()
         self._last_run = self.main  # `current` also changes while blocked calls are retried
         self._switched_at_ns = 0  # the process's CPU time when that thread's turn began

@@ -97,7 +97,7 @@ def check_no_threads(fiber: Guest) -> None:
             f"subprocesses are still running: {', '.join(running[:3])}{more}; wait for them or kill them"
         ).with_code("sandbox-busy")
     threads = fiber.threads
-    if threads is not None and threads.count:
+    if threads is not None and threads.count and not threads.may_be_left_out:
         names = threads.names or f"{threads.count} without a name"
         raise LocalError(f"threads are still running ({names}): stop and join them first").with_code(
             "sandbox-busy"

@@ -98,6 +98,7 @@ def _thread_count(caller: Caller) -> int:
 
 def _set_thread_names(caller: Caller, names: str) -> None:
     if caller.threads is not None:
+        caller.threads.may_be_left_out = names == "\0"  # saved interpreters could not import a new function
         caller.threads.names = "".join(filter(str.isprintable, names[:MAX_NAMES_LENGTH]))
 
 
