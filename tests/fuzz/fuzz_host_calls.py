@@ -4,7 +4,7 @@ A seed determines a *round*: an engine configuration, a guest generated from the
 scripts for that guest. Rounds run in a child process (`fuzz_worker.py`). A round fails if the child crashes
 or hangs, a process ends with an internal error or outlasts its deadline, a canary's memory changes, a new
 guest finds old content in its memory, or an import of the wrong type is linked. Components and
-subprocesses in the node also get *hoards*: scripts that repeat a few calls, and fail if the node grows by
+subprocesses also get *hoards*: scripts that repeat a few calls, and fail if the node or a worker grows by
 more than it charges. Rounds of subprocesses also run *trees* of greedy processes (`process_trees.py`), which
 fail if resident memory exceeds the sandbox's limit, or if a kill takes more than a second of CPU time.
 
@@ -69,7 +69,7 @@ def make_round(seed, port, scripts=None):
     )
     isolation = CONFIGURATIONS[configuration_of(seed)][1]
     is_wide = kind == "module" and guest.wide
-    hoards = max(MIN_HOARDS, (scripts or 150) // 20) if kind != "module" and isolation == "shared" else 0
+    hoards = max(MIN_HOARDS, (scripts or 150) // 20) if kind != "module" else 0
 
     def options():
         limits = {"memory": rng.choice([6 << 20, 64 << 20, 64 << 20, 256 << 20])}

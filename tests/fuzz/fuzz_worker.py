@@ -165,6 +165,7 @@ async def run_hoard(node, program, granted, hoard, round_):
             stderr="capture",
             limits=Limits(memory=hoard["memory"], deadline=200, cpu=None if hoard.get("marked") else 5),
             dirs=[Dir(granted, "/data", writable=True)],
+            isolation=round_.get("isolation", "shared"),
             **({"tcp": f"127.0.0.1:{round_['port']}"} if program.has_sockets or hoard.get("network") else {}),
         )
 

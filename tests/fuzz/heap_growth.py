@@ -2,13 +2,17 @@
 
 The measure is the C library's heap, which has wasmtime's objects and, with `PYTHONMALLOC=malloc`, Python's.
 Linear memories and stacks are mappings, so they are left out of both sides.
+An isolated process is charged for its worker's resident memory, so that is added to the node's heap.
 """
 
 import asyncio
 import ctypes
 import gc
 
+from process_trees import resident_bytes
+
 from wetware.wasm.engine import PULLEY_STACK_BYTES, PYTHON_STACK_BYTES
+from wetware.wasm.isolation.guest import MEMORY_SLACK_BYTES
 
 TOLERANCE_BYTES = 768 << 10
 """What any process may take without a charge: its store, its input and its channel."""
@@ -57,25 +61,39 @@ def fibers_of(root):
     return [fiber for each in list(root.posix.sandbox._processes.values()) if (fiber := each.fiber)]
 
 
+async def with_worker(guest, heap_growth):
+    """Return the growth of the node and of a guest's worker, and the guest's charge."""
+    resident = resident_bytes(guest.worker.pid) - guest._resident_before
+    grown = heap_growth + max(0, resident - MEMORY_SLACK_BYTES)
+    for _ in range(100):  # the node samples a worker's memory at intervals
+        if not is_uncharged(found := (grown, guest.committed)):
+            break
+        await asyncio.sleep(0.05)
+    return found
+
+
 async def measure(spawn, *, marked):
     """Run a process until it waits, and return the heap's growth and the charge; or its reason if it ends."""
     gc.collect()
     before, process = heap_bytes(), await spawn()
     fiber, ended, seen = process.fiber, asyncio.ensure_future(process.monitor()), []
+    is_isolated = hasattr(fiber, "worker")
     errors = await process.stderr.read(4096) if marked else MARKER
     while not ended.done() and (len(seen) < 5 or len(set(seen[-5:])) > 1 or fiber.state != "waiting"):
         await asyncio.sleep(0.005)
-        seen.append((sum(each.cpu_now_ns() for each in fibers_of(fiber)), heap_bytes() >> 16))
+        cpu = fiber.cpu_ns >> 20 if is_isolated else sum(each.cpu_now_ns() for each in fibers_of(fiber))
+        seen.append((cpu, heap_bytes() >> 16))
     if ended.done() or not errors.startswith(MARKER):
         process.kill()
         return f"{await ended} {errors + await process.stderr.read()}"
     gc.collect()
     # The buffers of these two have a fixed maximum, and belong to the reader.
     output = sum(each._buffer.__alloc__() for each in (process.stdout, process.stderr))
-    found = (
-        heap_bytes() - before - output - exempt_stack_bytes(fiber),
-        sum(map(charged_bytes, fibers_of(fiber))),
-    )
+    grown = heap_bytes() - before - output
+    if is_isolated:
+        found = await with_worker(fiber, grown)
+    else:
+        found = grown - exempt_stack_bytes(fiber), sum(map(charged_bytes, fibers_of(fiber)))
     process.kill()
     await ended
     return found

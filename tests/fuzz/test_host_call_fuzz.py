@@ -29,7 +29,7 @@ def test_generated_guests_are_contained_in_every_other_configuration(configurati
     first = FIRST_SEEDS[configuration]
     assert configuration_of(first) == configuration
     ended = check(range(first, first + len(GUESTS)), scripts=8)
-    assert ended["hoard"] or "isolated" in configuration or not mallinfo2
+    assert ended["hoard"] or not mallinfo2
     assert ended["tree"] or "subprocess" not in configuration
 
 
