@@ -108,3 +108,4 @@ async def test_status_names_a_node_that_is_missing_from_the_policy(nodes):
     for store in stores:
         [problem] = (await read_status(store)).problems
         assert f'set grant = "all" under [accounts."{bert.peer}"]' in problem
+    assert "only if this one is yours" in (await read_status(stores[0])).problems[0]  # it may be a tenant's

@@ -136,16 +136,20 @@ class StoreNeighbours:
             peer = record.beat.peer.text
             name = self.name(peer)
             node = f"node {peer} ({name!r})" if name else f"node {peer}"
-            remedy = f'set grant = "all" under [accounts."{peer}"] in the policy of every node'
+            remedy = (
+                "any holder of the cluster key can start a node, so only if this one is yours, "
+                f'set grant = "all" under [accounts."{peer}"] in the policy of every node'
+            )
             if self._is_pre_upgrade_voter(record):
                 problems.append(
-                    f"{node} lacks 'peering' in this node's policy, and stays a voter only because it was "
-                    f"one before the upgrade: {remedy}, or run `ww kv remove {peer}`"
+                    f"{node} lacks 'peering' in this node's policy, so it gets no work and is not asked for "
+                    "blobs, and stays a voter only because it was one before the upgrade: "
+                    f"{remedy}; otherwise run `ww kv remove {peer}`"
                 )
             else:
                 problems.append(
                     f"{node} takes no part in the store, and requests through it fail, because this node's "
-                    f"policy does not grant it 'peering': {remedy}, or stop that node"
+                    f"policy does not grant it 'peering': {remedy}; otherwise have it stopped"
                 )
         return problems
 
