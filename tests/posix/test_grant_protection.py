@@ -1,6 +1,7 @@
 """A grant protects its files under every name, and work on them is charged."""
 
 import contextlib
+import itertools
 import os
 import time
 
@@ -8,9 +9,10 @@ import pytest
 from shared_files import sandbox_process
 
 from wetware import Dir, Node
-from wetware.errors import InternalError
+from wetware.errors import InternalError, WetwareError
 from wetware.wasm.engine import parse_text_format
 from wetware.wasm.file_threads import FileThreads
+from wetware.wasm.linux_capabilities import read_capabilities
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import FileError
@@ -161,6 +163,30 @@ os.truncate("resized", 1), open("emptied", "w"), open("unchanged", "r+").read(),
     assert modes == [*[0o750] * 5, 0o6750, 0o1775]
 
 
+WRITING = f"""(module
+    (import "{abi.MODULE_NAME}" "path_open"
+        (func $open (param i32 i32 i32 i32 i32 i64 i64 i32 i32) (result i32)))
+    (import "{abi.MODULE_NAME}" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
+    (memory (export "memory") 1) (data (i32.const 0) "new") (data (i32.const 12) "\\03")
+    (func (export "_start")
+        (drop (call $open (i32.const 3) (i32.const 0) (i32.const 0) (i32.const 3) (i32.const 0)
+            (i64.const {abi.RIGHT_FD_WRITE}) (i64.const 0) (i32.const 0) (i32.const 16)))
+        (drop (call $write (i32.load (i32.const 16)) (i32.const 8) (i32.const 1) (i32.const 20)))))"""
+
+
+@BOTH_MODES
+async def test_file_that_a_core_module_writes_loses_its_setuid_bits(tmp_path, isolation):
+    (file := tmp_path / "new").write_text("old")
+    file.chmod(0o6750)
+    granted, before = Dir(tmp_path, "/w", writable=True), read_capabilities()
+    with sandbox_process(granted) as files:  # another caller may have started the engine's thread
+        files.mkdir("/w/folder", 0o755)
+    assert read_capabilities() == before
+    async with Node() as node:
+        await node.run(parse_text_format(WRITING.encode()), dirs=[granted], isolation=isolation)
+    assert (file.read_text(), file.stat().st_mode & 0o7777) == ("new", 0o750)
+
+
 def test_file_store_refuses_a_caller_without_its_lock(tmp_path):
     with sandbox_process(Dir(tmp_path, "/r")) as files:
         store = files.sandbox.store
@@ -204,6 +230,18 @@ async def test_file_calls_on_the_engines_threads_count_as_cpu_time(tmp_path, kin
             reason = (await node.run(source, **options)).reason
         assert reason.which == "cpu"
         assert time.process_time() - begun < 2.5
+
+
+async def test_file_methods_pay_for_the_engines_threads(tmp_path, monkeypatch):
+    readings = itertools.count(step=1000 * 10**9)
+    async with (
+        Node() as node,
+        node.interpreter(dirs=[Dir(tmp_path, "/w", writable=True)], limits={"cpu": 100}) as session,
+    ):
+        await session.files.mkdir("/w/cheap")
+        monkeypatch.setattr(FileThreads, "_read", lambda _: (next(readings),) * 2)
+        with pytest.raises(WetwareError, match="cpu limit"):
+            await session.files.mkdir("/w/expensive")
 
 
 def test_nobody_pays_for_the_engines_threads_while_another_caller_uses_them(monkeypatch):

@@ -1,29 +1,53 @@
-"""Measures the CPU time of the threads to which wasmtime hands file calls.
+"""The threads to which wasmtime hands file calls: their CPU time and their privileges.
 
 All processes share these threads, and wasmtime does not say for whom they work. So their time is attributed
 only while one caller uses them: no process pays for another. To keep the rest small, `wasi2/file_store.py`
 does the expensive work on the calling thread. An isolated worker is measured as a whole instead.
+
+Any file call may start such a thread, which inherits the caller's Linux capabilities. So every caller goes
+without `CAP_FSETID`, with which a guest of root could rewrite a file and leave its setuid bit in place.
 """
 
 from __future__ import annotations
 
 import contextlib
+import logging
+import os
 import threading
 import time
 from pathlib import Path
 from typing import Final
 
+from wetware.wasm.linux_capabilities import CapabilitySets, read_capabilities, set_capabilities
+
 __all__ = ["FILE_THREADS", "FileThreads"]
+
+_log: Final = logging.getLogger(__name__)
 
 _SEARCH_INTERVAL_NS: Final = 100_000_000
 _TASKS: Final = Path("/proc/self/task")
+_CAP_FSETID: Final = 1 << 4
+
+
+class _Caller(threading.local):
+    attributed_ns = 0
+    capabilities: CapabilitySets = ()  # to restore
+    lacks_fsetid = False
+
+    def drop_fsetid(self) -> None:
+        # Our own threads never get it back: that would slow their file calls by a tenth.
+        self.lacks_fsetid = threading.current_thread().name.startswith("ww-")
+        if (sets := read_capabilities())[0] & _CAP_FSETID:
+            set_capabilities((sets[0] & ~_CAP_FSETID, *sets[1:]))
+            self.capabilities = () if self.lacks_fsetid else sets
 
 
 class FileThreads:
     """The engine's threads in this operating-system process. Thread-safe."""
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()
+        self.may_have_fsetid = os.geteuid() == 0
+        self._lock, self._caller = threading.Lock(), _Caller()
         self._callers = self._search_at = 0
         self._clocks: list[int] = []
         self._checks: dict[int, int] = {}  # how often each other thread's name was read
@@ -31,6 +55,12 @@ class FileThreads:
 
     def enter(self) -> None:
         """Note that this thread may make file calls until `leave`."""
+        if self.may_have_fsetid and not self._caller.lacks_fsetid:
+            try:
+                self._caller.drop_fsetid()
+            except OSError as error:
+                self.may_have_fsetid = False
+                _log.warning("cannot drop CAP_FSETID (%s): run without it, or files keep setuid bits", error)
         with self._lock:
             self._callers, self._start = self._callers + 1, None
             if self._callers == 1:
@@ -41,12 +71,21 @@ class FileThreads:
 
     def leave(self) -> int:
         """Return the nanoseconds that the threads are known to have worked for this one."""
+        if sets := self._caller.capabilities:  # the thread belongs to the application
+            self._caller.capabilities = ()
+            set_capabilities(sets)
         with self._lock:
             self._callers, start, self._start = self._callers - 1, self._start, None
             if start is None or (end := self._read()) is None:
                 return 0
         # The caller waits for each call. Any further time is that of another library's threads of this name.
-        return max(0, min(end[0] - start[0], end[1] - start[1]))
+        spent = max(0, min(end[0] - start[0], end[1] - start[1]))
+        self._caller.attributed_ns += spent
+        return spent
+
+    def caller_cpu_ns(self) -> int:
+        """Return this thread's CPU time, including all that `leave` has attributed to it."""
+        return time.thread_time_ns() + self._caller.attributed_ns
 
     def _read(self) -> tuple[int, int] | None:
         try:

@@ -21,10 +21,10 @@ import gc
 import math
 import os
 import resource
-import struct
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError, LocalError
+from wetware.wasm.file_threads import FILE_THREADS
 from wetware.wasm.isolation.descriptors import revoke_descriptors
 from wetware.wasm.isolation.files import landlock_version, restrict_files
 from wetware.wasm.isolation.messages import MAX_CONNECTIONS
@@ -35,6 +35,7 @@ from wetware.wasm.isolation.system_calls import (
     has_seccomp,
     restrict_system_calls,
 )
+from wetware.wasm.linux_capabilities import read_capabilities, set_capabilities
 from wetware.wasm.unsafe.memory import make_code_read_only
 
 if TYPE_CHECKING:
@@ -58,11 +59,9 @@ _HOST_DESCRIPTORS_PER_FILE: Final = 4
 _MAX_PENDING_SIGNALS: Final = 64
 
 _CAP_DAC_OVERRIDE, _CAP_DAC_READ_SEARCH, _CAP_FOWNER = 1 << 1, 1 << 2, 1 << 3
-_CAPABILITY_HEADER: Final = struct.pack("Ii", 0x2008_0522, 0)  # version 3, this thread
-_CAPABILITY_SETS: Final = struct.Struct("6I")  # effective, permitted, inheritable; the lower halves first
 
 _libc: Final = ctypes.CDLL(None, use_errno=True)
-_prctl, _capget, _capset = _libc.prctl, _libc.capget, _libc.capset
+_prctl = _libc.prctl
 
 
 def missing_isolation_layers() -> list[str]:
@@ -132,16 +131,15 @@ def _check(result: int) -> None:
 
 def _drop_capabilities(*, files: bool, writable: bool) -> None:
     """Keep only the Linux capabilities with which root uses granted directories of other users."""
-    sets = ctypes.create_string_buffer(_CAPABILITY_SETS.size)
-    _check(_capget(_CAPABILITY_HEADER, sets))
-    if not any(sets.raw):  # a service's own filter may forbid `capset`
+    FILE_THREADS.may_have_fsetid = False  # seccomp will forbid asking
+    if not any(sets := read_capabilities()):  # a service's own filter may forbid `capset`
         return
-    held, kept = _CAPABILITY_SETS.unpack(sets.raw)[0], 0
+    held, kept = sets[0], 0
     if files:  # containers usually have only the second
         kept = held & _CAP_DAC_READ_SEARCH or held & _CAP_DAC_OVERRIDE
     if writable:
         kept = (held & _CAP_DAC_OVERRIDE or kept) | held & _CAP_FOWNER
-    _check(_capset(_CAPABILITY_HEADER, _CAPABILITY_SETS.pack(kept, kept, 0, 0, 0, 0)))
+    set_capabilities((kept, kept, 0, 0, 0, 0))
 
 
 def _set_rlimits(task: Task) -> None:

@@ -14,12 +14,12 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
-import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Limit
+from wetware.wasm.file_threads import FILE_THREADS
 from wetware.wasm.posix.commands import DEFAULT_PATH, ENOEXEC
 from wetware.wasm.posix.core.process_tree import ROOT_PID, ProcessTree
 from wetware.wasm.posix.core.signals import SIGKILL, SIGPIPE, shell_code, signal_set
@@ -118,11 +118,11 @@ class Sandbox:
     @contextlib.contextmanager
     def charging_cpu(self) -> Iterator[None]:
         """Count what this thread does for a request of the host as the sandbox's CPU time."""
-        begun = time.thread_time_ns()
+        begun = FILE_THREADS.caller_cpu_ns()
         try:
             yield
         finally:
-            if (over := self.usage.charge_cpu(time.thread_time_ns() - begun)) is not None:
+            if (over := self.usage.charge_cpu(FILE_THREADS.caller_cpu_ns() - begun)) is not None:
                 self.launcher.end(self.root_fiber, over)
 
     def start_command(
