@@ -15,6 +15,7 @@ from wetware.agents.answers import Attachment
 from wetware.agents.async_session import Step, installer_source
 from wetware.agents.options import describe_sandbox
 from wetware.errors import WetwareError
+from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import check_key
 from wetware.sandbox.result import Result
 from wetware.schema.process_capnp import ExitReason
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
 
     from wetware.agents.options import SessionSpec
     from wetware.gateway.caller import Caller
-    from wetware.kept.client import KeptSandbox
     from wetware.kept.records import SandboxInfo
     from wetware.tokens.agent_methods import CommandOutcome, TemplateDescription
 
@@ -103,7 +103,7 @@ class AccountWorkspace:
         granted = describe_sandbox(self._spec(for_shell=for_shell))
         return f"Sessions are saved, and end after {SESSION_HOURS} hours without a call.\n\n{granted}"
 
-    async def _session(self, name: str) -> tuple[KeptSandbox, SandboxInfo, str]:
+    async def _session(self, name: str) -> tuple[RelayedSandbox, SandboxInfo, str]:
         """Return a session's sandbox, and a notice if it is new: an expired one leaves no trace."""
         check_key("session", name)
         needed, request = SESSION_HOURS * 3600 + self._step_seconds, secrets.token_hex(8)
@@ -113,7 +113,7 @@ class AccountWorkspace:
             metadata={_SESSION_LABEL: name, _CREATOR_LABEL: request},
             timeout=needed + _SPARE_SECONDS,
         )
-        box = self._client.sandboxes[info.id]
+        box = RelayedSandbox(self._client.sandboxes[info.id])
         if info.expires < time.time() + needed:
             await box.set_timeout(needed + _SPARE_SECONDS)
         return box, info, _NEW_SESSION if info.metadata.get(_CREATOR_LABEL) == request else ""
@@ -125,6 +125,7 @@ class AccountWorkspace:
         if session:
             box, _, notice = await self._session(session)
             result = await box.run(source, stdin=stdin, files=files)
+            await box.confirm()
             return Step(result, notice=f"{notice} {box.notice}".strip())
         sandboxes, seconds = self._client.sandboxes, self._step_seconds + _SPARE_SECONDS
         creating = asyncio.create_task(
@@ -138,10 +139,18 @@ class AccountWorkspace:
         """See `Workspace.run_shell`."""
         box, info, notice = await self._session(session)
         installer, refusals = installer_source(self._spec(for_shell=True), command, cwd or "/"), b""
-        if installer or info.notice:  # only a snippet marks a loss as reported
+        if installer or info.notice:  # only a snippet gets a notice without failing
             refusals = (await box.run(installer or "None")).stderr_bytes
+        # An older node has removed the notice, and would refuse the argument.
+        known = {"known": box.notice} if box.notice and (await box.info()).notice else {}
         answer = await self._client.call(
-            "run_command", sandbox=box.id, command=command, stdin=stdin, cwd=cwd, seconds=self._step_seconds
+            "run_command",
+            sandbox=box.id,
+            command=command,
+            stdin=stdin,
+            cwd=cwd,
+            seconds=self._step_seconds,
+            **known,
         )
         outcome = cast("CommandOutcome", answer)
         result = Result(
@@ -149,6 +158,7 @@ class AccountWorkspace:
             stderr_bytes=refusals + outcome["stderr"],
             reason=reason_of(ExitReason.new(**outcome["reason"]), ""),
         )
+        await box.confirm()
         return Step(result, notice=f"{notice} {box.notice}".strip())
 
     async def close(self) -> None:

@@ -6,6 +6,7 @@ result = await node.sandboxes[info.id].run("x = 1")
 
 from __future__ import annotations
 
+import contextlib
 import inspect
 import json
 from functools import cached_property
@@ -14,7 +15,7 @@ from typing import TYPE_CHECKING, Literal, Protocol, TypeAlias, TypeVar
 from wetware.base import plain_data
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import CallError
-from wetware.errors import LocalError
+from wetware.errors import LocalError, WetwareError
 from wetware.kept.records import (
     ID_LENGTH,
     NO_TIMEOUT,
@@ -42,7 +43,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.commands import Command, Commands
     from wetware.sandbox.files import Files
 
-__all__ = ["KeptSandbox", "KeptSandboxes", "OnOutput", "Wait", "wire_timeout"]
+__all__ = ["KeptSandbox", "KeptSandboxes", "OnOutput", "RelayedSandbox", "Wait", "wire_timeout"]
 
 _T = TypeVar("_T")
 OnOutput: TypeAlias = "Callable[[Literal['stdout', 'stderr'], bytes], object]"
@@ -142,13 +143,32 @@ class KeptSandbox:
 
     def __init__(self, sandboxes: wire.Sandboxes, sandbox: str, call: Wait) -> None:
         self.id, self.notice = sandbox, ""
-        self._sandboxes, self._call = sandboxes, call
+        self._sandboxes, self._wait = sandboxes, call
+        self._known = self._undelivered = ""
+
+    async def _call(self, call: Awaitable[_T], /) -> _T:
+        try:
+            return await self._wait(call)
+        except StateLostError as loss:
+            await self._received(loss.notice)
+            raise
+
+    async def _received(self, notice: str) -> None:
+        """Confirm a notice. If the caller is cancelled meanwhile, the next `run` repeats it."""
+        if notice:
+            earlier, self._undelivered = self._undelivered, notice
+            await self._confirm(notice)
+            self._undelivered = earlier
+
+    async def _confirm(self, notice: str) -> None:
+        with contextlib.suppress(WetwareError):  # it is then reported again
+            await self._wait(self._sandboxes.open(id=self.id, reported=notice))
 
     @cached_property
     def _client(self) -> wire.KeptSandbox:
         if len(self.id) != ID_LENGTH or not self.id.isalnum():  # a message could not carry every text
             raise NoSandboxError.of(self.id)
-        return self._sandboxes.open(id=self.id).sandbox
+        return self._sandboxes.open(id=self.id, confirms=True, known=self._known).sandbox
 
     async def info(self) -> SandboxInfo:
         """Describe it, without waking it."""
@@ -232,6 +252,9 @@ class KeptSandbox:
         )
         if sink is not None:
             await sink.finish(result)
+        await self._received(outcome.notice)
+        missed = "" if self._undelivered in outcome.notice else self._undelivered
+        self.notice, self._undelivered = f"{missed} {outcome.notice}".strip(), ""
         return result
 
     @cached_property
@@ -258,6 +281,25 @@ class KeptSandbox:
     async def attach(self, pid: int) -> Command:
         """Return a running command, with the output that no client has read. Raises `ProcessLookupError`."""
         return await self._connection.attach(pid)
+
+
+class RelayedSandbox(KeptSandbox):
+    """A handle for a server that passes requests on. A loss stays unreported until `confirm`.
+
+    Files and commands do not fail for the notice `known`.
+    """
+
+    def __init__(self, sandbox: KeptSandbox, known: str = "") -> None:
+        super().__init__(sandbox._sandboxes, sandbox.id, sandbox._wait)  # noqa: SLF001 - of this class
+        self.notice = self._known = known
+
+    async def _received(self, notice: str) -> None:
+        self.notice = notice
+
+    async def confirm(self) -> None:
+        """Record that the server's own client has `notice`."""
+        if self.notice:
+            await self._confirm(self.notice)
 
 
 class _OutputSink(wire.OutputSink_Server):

@@ -126,7 +126,7 @@ class KeptExtension(Extension):
             )
         return self._keeper
 
-    async def _reach(self, node: str, address: Address) -> KeptSandbox:
+    async def _reach(self, node: str, address: Address, known: str) -> KeptSandbox:
         from wetware.cluster.keys.identity import PeerId
 
         if (peers := self._cluster.peers()) is None:
@@ -135,7 +135,7 @@ class KeptExtension(Extension):
         peering = await peers.peering(peer)
         sandboxes = peering.sandboxes(account=PeerId.parse(address.account).binary).sandboxes
         # Awaited, so that a request is sent only to a node that has just answered.
-        return (await sandboxes.open(id=address.id)).sandbox
+        return (await sandboxes.open(id=address.id, confirms=True, known=known)).sandbox
 
     @contextlib.asynccontextmanager
     async def joined(self) -> AsyncIterator[None]:

@@ -17,8 +17,10 @@ interface Sandboxes {
   list @1 (after :Text, limit :UInt32) -> (infos :List(Data), next :Text);
   # Return a page, ordered by id. `next` is the following page's `after`, or empty.
 
-  open @2 (id :Text) -> (sandbox :KeptSandbox);
+  open @2 (id :Text, confirms :Bool, known :Text, reported :Text) -> (sandbox :KeptSandbox);
   # If the account has no such sandbox, the calls on the result fail.
+  # With `confirms`, the notice of a loss is repeated until a client passes it as `reported`; without, it is
+  # sent once. Files and commands do not fail for the notice `known`, which the caller has yet to pass on.
 
   hold @3 (name :Text) -> (session :HeldSession, cid :Text, notice :Text);
   # Take the lease on a named session whose process the caller runs. `cid` is its last save, or empty.
@@ -29,11 +31,11 @@ interface KeptSandbox extends(Sandbox.Sandbox) {
 
   info @0 () -> (info :Data);
   setTimeout @1 (timeout :Float64) -> ();
-  pause @2 () -> (changed :Bool);
+  pause @2 (force :Bool) -> (changed :Bool);
   resume @3 () -> ();
-  save @4 () -> ();
+  save @4 (force :Bool) -> ();
   kill @5 () -> ();
-  fork @6 (key :Text) -> (info :Data);
+  fork @6 (key :Text, force :Bool) -> (info :Data);
 
   run @7 (source :Data, stdin :Data, values :Data, files :List(File), timeout :Float64, output :OutputSink)
     -> (outcome :Outcome);

@@ -64,10 +64,13 @@ class Sandboxes_ListResults_Builder(Sandboxes_ListResults, _rt.StructBuilder):
     init_infos: _rt.InitList[memoryview] = _rt.init("infos")
 class Sandboxes_ListResults_Promise(_rt.PendingCall[Sandboxes_ListResults]): __slots__ = ()
 
-class Sandboxes_OpenParams(_rt.StructReader, size=(0, 1), id=0x9aa4cd7b43fcc73d):
+class Sandboxes_OpenParams(_rt.StructReader, size=(1, 3), id=0x9aa4cd7b43fcc73d):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Sandboxes_OpenParams_Builder"
     id: _rt.Text = _rt.at(0)
+    confirms: _rt.Bool = _rt.at(0)
+    known: _rt.Text = _rt.at(1)
+    reported: _rt.Text = _rt.at(2)
     @staticmethod
     def new(**fields: _rt.Unpack[Sandboxes_OpenParams_Fields]) -> Sandboxes_OpenParams_Builder:
         return _rt.new_message(Sandboxes_OpenParams_Builder, fields)
@@ -132,7 +135,10 @@ class Sandboxes(_rt.Client, id=0x97fcad31f2855335):
         ...
     @_rt.method(2)
     def open(self, **params: _rt.Unpack[Sandboxes_OpenParams_Fields]) -> Sandboxes_OpenResults_Promise:
-        """If the account has no such sandbox, the calls on the result fail."""
+        """If the account has no such sandbox, the calls on the result fail.
+        With `confirms`, the notice of a loss is repeated until a client passes it as `reported`; without, it is
+        sent once. Files and commands do not fail for the notice `known`, which the caller has yet to pass on.
+        """
         ...
     @_rt.method(3)
     def hold(self, **params: _rt.Unpack[Sandboxes_HoldParams_Fields]) -> Sandboxes_HoldResults_Promise:
@@ -150,7 +156,7 @@ class Sandboxes_Server(_rt.Server, client=Sandboxes):
     ) -> _rt.Returns[Sandboxes_ListResults, Sandboxes_ListResults_Fields]: ...
     @_rt.abstractmethod
     async def open(
-        self, *, id: str, context: _rt.CallContext,
+        self, *, id: str, confirms: bool, known: str, reported: str, context: _rt.CallContext,
     ) -> _rt.Returns[Sandboxes_OpenResults, Sandboxes_OpenResults_Fields]: ...
     @_rt.abstractmethod
     async def hold(
@@ -176,6 +182,15 @@ class KeptSandbox_SetTimeoutParams(_rt.StructReader, size=(1, 0), id=0xf43aae4e4
         return _rt.new_message(KeptSandbox_SetTimeoutParams_Builder, fields)
 class KeptSandbox_SetTimeoutParams_Builder(KeptSandbox_SetTimeoutParams, _rt.StructBuilder): __slots__ = ()
 
+class KeptSandbox_PauseParams(_rt.StructReader, size=(1, 0), id=0x939255df6099b82c):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "KeptSandbox_PauseParams_Builder"
+    force: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[KeptSandbox_PauseParams_Fields]) -> KeptSandbox_PauseParams_Builder:
+        return _rt.new_message(KeptSandbox_PauseParams_Builder, fields)
+class KeptSandbox_PauseParams_Builder(KeptSandbox_PauseParams, _rt.StructBuilder): __slots__ = ()
+
 class KeptSandbox_PauseResults(_rt.StructReader, size=(1, 0), id=0xcac6eea2f6f394fd):
     __slots__ = ()
     Builder: _rt.TypeAlias = "KeptSandbox_PauseResults_Builder"
@@ -186,10 +201,20 @@ class KeptSandbox_PauseResults(_rt.StructReader, size=(1, 0), id=0xcac6eea2f6f39
 class KeptSandbox_PauseResults_Builder(KeptSandbox_PauseResults, _rt.StructBuilder): __slots__ = ()
 class KeptSandbox_PauseResults_Promise(_rt.PendingCall[KeptSandbox_PauseResults]): __slots__ = ()
 
-class KeptSandbox_ForkParams(_rt.StructReader, size=(0, 1), id=0xacadbbaff238ba6f):
+class KeptSandbox_SaveParams(_rt.StructReader, size=(1, 0), id=0x8d51f2f3662d6cc2):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "KeptSandbox_SaveParams_Builder"
+    force: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[KeptSandbox_SaveParams_Fields]) -> KeptSandbox_SaveParams_Builder:
+        return _rt.new_message(KeptSandbox_SaveParams_Builder, fields)
+class KeptSandbox_SaveParams_Builder(KeptSandbox_SaveParams, _rt.StructBuilder): __slots__ = ()
+
+class KeptSandbox_ForkParams(_rt.StructReader, size=(1, 1), id=0xacadbbaff238ba6f):
     __slots__ = ()
     Builder: _rt.TypeAlias = "KeptSandbox_ForkParams_Builder"
     key: _rt.Text = _rt.at(0)
+    force: _rt.Bool = _rt.at(0)
     @staticmethod
     def new(**fields: _rt.Unpack[KeptSandbox_ForkParams_Fields]) -> KeptSandbox_ForkParams_Builder:
         return _rt.new_message(KeptSandbox_ForkParams_Builder, fields)
@@ -273,11 +298,11 @@ class KeptSandbox(sandbox_capnp.Sandbox, id=0xf8818186526acb00):
     InfoResults: _rt.TypeAlias = "KeptSandbox_InfoResults"
     SetTimeoutParams: _rt.TypeAlias = "KeptSandbox_SetTimeoutParams"
     SetTimeoutResults: _rt.TypeAlias = "_rt.Empty"
-    PauseParams: _rt.TypeAlias = "_rt.Empty"
+    PauseParams: _rt.TypeAlias = "KeptSandbox_PauseParams"
     PauseResults: _rt.TypeAlias = "KeptSandbox_PauseResults"
     ResumeParams: _rt.TypeAlias = "_rt.Empty"
     ResumeResults: _rt.TypeAlias = "_rt.Empty"
-    SaveParams: _rt.TypeAlias = "_rt.Empty"
+    SaveParams: _rt.TypeAlias = "KeptSandbox_SaveParams"
     SaveResults: _rt.TypeAlias = "_rt.Empty"
     KillParams: _rt.TypeAlias = "_rt.Empty"
     KillResults: _rt.TypeAlias = "_rt.Empty"
@@ -295,11 +320,11 @@ class KeptSandbox(sandbox_capnp.Sandbox, id=0xf8818186526acb00):
     @_rt.method(1)
     def set_timeout(self, **params: _rt.Unpack[KeptSandbox_SetTimeoutParams_Fields]) -> _rt.Empty_Promise: ...
     @_rt.method(2)
-    def pause(self) -> KeptSandbox_PauseResults_Promise: ...
+    def pause(self, **params: _rt.Unpack[KeptSandbox_PauseParams_Fields]) -> KeptSandbox_PauseResults_Promise: ...
     @_rt.method(3)
     def resume(self) -> _rt.Empty_Promise: ...
     @_rt.method(4)
-    def save(self) -> _rt.Empty_Promise: ...
+    def save(self, **params: _rt.Unpack[KeptSandbox_SaveParams_Fields]) -> _rt.Empty_Promise: ...
     @_rt.method(5)
     def kill(self) -> _rt.Empty_Promise: ...
     @_rt.method(6)
@@ -328,17 +353,19 @@ class KeptSandbox_Server(sandbox_capnp.Sandbox_Server, client=KeptSandbox):
     ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
     @_rt.abstractmethod
     async def pause(
-        self, *, context: _rt.CallContext,
+        self, *, force: bool, context: _rt.CallContext,
     ) -> _rt.Returns[KeptSandbox_PauseResults, KeptSandbox_PauseResults_Fields]: ...
     @_rt.abstractmethod
     async def resume(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
     @_rt.abstractmethod
-    async def save(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    async def save(
+        self, *, force: bool, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
     @_rt.abstractmethod
     async def kill(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
     @_rt.abstractmethod
     async def fork(
-        self, *, key: str, context: _rt.CallContext,
+        self, *, key: str, force: bool, context: _rt.CallContext,
     ) -> _rt.Returns[KeptSandbox_ForkResults, KeptSandbox_ForkResults_Fields]: ...
     @_rt.abstractmethod
     async def run(
@@ -479,7 +506,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "infos": "_rt.Iterable[_rt.Bytes]", "next": "str",
     }, total=False)
     Sandboxes_OpenParams_Fields = _rt.TypedDict("Sandboxes_OpenParams_Fields", {
-        "id": "str | None",
+        "id": "str | None", "confirms": "bool", "known": "str | None", "reported": "str | None",
     }, total=False)
     Sandboxes_OpenResults_Fields = _rt.TypedDict("Sandboxes_OpenResults_Fields", {
         "sandbox": "KeptSandbox | KeptSandbox_Server | None",
@@ -496,11 +523,17 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     KeptSandbox_SetTimeoutParams_Fields = _rt.TypedDict("KeptSandbox_SetTimeoutParams_Fields", {
         "timeout": "float",
     }, total=False)
+    KeptSandbox_PauseParams_Fields = _rt.TypedDict("KeptSandbox_PauseParams_Fields", {
+        "force": "bool",
+    }, total=False)
     KeptSandbox_PauseResults_Fields = _rt.TypedDict("KeptSandbox_PauseResults_Fields", {
         "changed": "bool",
     }, total=False)
+    KeptSandbox_SaveParams_Fields = _rt.TypedDict("KeptSandbox_SaveParams_Fields", {
+        "force": "bool",
+    }, total=False)
     KeptSandbox_ForkParams_Fields = _rt.TypedDict("KeptSandbox_ForkParams_Fields", {
-        "key": "str | None",
+        "key": "str | None", "force": "bool",
     }, total=False)
     KeptSandbox_ForkResults_Fields = _rt.TypedDict("KeptSandbox_ForkResults_Fields", {
         "info": "_rt.Bytes",

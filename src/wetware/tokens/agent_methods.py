@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, TypedDict, cast
 
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.errors import LocalError
-from wetware.kept.client import KeptSandboxes
+from wetware.kept.client import KeptSandboxes, RelayedSandbox
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.access import Principal
 from wetware.services.blobs.rights import BlobRights
@@ -95,10 +95,11 @@ class AgentMethods:
         }
 
     async def run_command(
-        self, sandbox: str, command: str, stdin: str, cwd: str, seconds: float
+        self, sandbox: str, command: str, stdin: str, cwd: str, seconds: float, known: str = ""
     ) -> CommandOutcome:
         """Run a command in a kept sandbox. Cancelling the call kills the command."""
-        result = await self._sandboxes[sandbox].commands.run(command, stdin=stdin, cwd=cwd, timeout=seconds)
+        box = RelayedSandbox(self._sandboxes[sandbox], known)
+        result = await box.commands.run(command, stdin=stdin, cwd=cwd, timeout=seconds)
         return {
             "stdout": result.stdout_bytes,
             "stderr": result.stderr_bytes,

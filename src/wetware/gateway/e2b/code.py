@@ -18,13 +18,12 @@ from wetware.errors import WetwareError
 from wetware.gateway.e2b.common import KEEP_ALIVE_SECONDS, Stream, Strings, addressed, parse, unsupported
 from wetware.gateway.e2b.events import Event, Events, error_event, text_event
 from wetware.gateway.errors import HttpError
+from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import SandboxOptions
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from wetware.kept.client import KeptSandbox, OnOutput
-    from wetware.sandbox.result import Result
 
 __all__ = ["router"]
 
@@ -81,7 +80,9 @@ async def _execute(request: Request) -> Response:
         keeping = asyncio.create_task(keep_alive())
         try:
             with addressed(request) as sandbox:
-                await _run_with_variables(sandbox, stream, prefix + given.code, given.env_vars or {})
+                await _run_with_variables(
+                    RelayedSandbox(sandbox), stream, prefix + given.code, given.env_vars or {}
+                )
         except WetwareError as error:
             if not stream.has_begun:
                 raise
@@ -93,32 +94,34 @@ async def _execute(request: Request) -> Response:
 
 
 async def _run_with_variables(
-    sandbox: KeptSandbox, stream: Stream, code: str, variables: dict[str, str]
+    sandbox: RelayedSandbox, stream: Stream, code: str, variables: dict[str, str]
 ) -> None:
-    async def run(source: str, on_output: OnOutput | None = None, **values: object) -> Result:
-        result = await sandbox.run(source, values=values, on_output=on_output)
-        if sandbox.notice:
-            await _send(stream, [text_event("stderr", f"ww: {sandbox.notice}\n")])
-        return result
+    notices: dict[str, None] = {}
 
     async def set_variables(stack: contextlib.AsyncExitStack) -> None:
         slot = f"__variables_{secrets.token_hex(8)}__"
         swap = _SWAP_VARIABLES.replace("SLOT", slot)
-        result = await run(swap, None, **{slot: variables})
+        result = await sandbox.run(swap, values={slot: variables})
+        notices[sandbox.notice] = None  # an older node sends it only once
         if not result.ok:
             raise HttpError(400, f"the variables could not be set: {result.stderr[-500:] or result.reason}")
         stack.push_async_callback(restore_variables, f"{swap}; del {slot}")
 
     async def restore_variables(source: str) -> None:
         with contextlib.suppress(LookupError):  # the sandbox was killed
-            await uninterrupted(run(source))
+            await uninterrupted(sandbox.run(source))
 
     events = Events()
     async with contextlib.AsyncExitStack() as stack:
         if variables:
             await uninterrupted(set_variables(stack))  # or they could stay set
-        result = await run(code, lambda name, content: _send(stream, events.of_output(name, content)))
-        await _send(stream, events.of_result(result))
+        result = await sandbox.run(
+            code, on_output=lambda name, content: _send(stream, events.of_output(name, content))
+        )
+        notices[sandbox.notice] = None
+        reports = [text_event("stderr", f"ww: {each}\n") for each in notices if each]
+        await _send(stream, [*reports, *events.of_result(result)])
+        await sandbox.confirm()
 
 
 async def _send(stream: Stream, events: Iterable[Event]) -> None:

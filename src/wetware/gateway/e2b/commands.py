@@ -6,7 +6,6 @@ import asyncio
 import base64
 import contextlib
 import signal
-from functools import partial
 from typing import TYPE_CHECKING, Final, Literal
 
 from fastapi import APIRouter
@@ -18,6 +17,7 @@ from wetware.errors import BrokenError, WetwareError
 from wetware.gateway.e2b.common import KEEP_ALIVE_SECONDS, Strings, absolute, unsupported
 from wetware.gateway.e2b.connect import Service, frame
 from wetware.gateway.errors import HttpError
+from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import StateLostError
 
 if TYPE_CHECKING:
@@ -77,24 +77,21 @@ async def _start(sandbox: KeptSandbox, given: _Start, stream: Stream, seconds: f
     if given.pty is not None:
         raise unsupported("a terminal")
     now, program = asyncio.get_running_loop().time, given.process
-    began, directory, notice = now(), absolute(program.cwd), ""
-    start = partial(
-        sandbox.commands.start,
-        [program.cmd, *program.args],
-        cwd=directory,
-        env={"PWD": directory, **program.envs},
-    )
+    began, directory, relayed = now(), absolute(program.cwd), RelayedSandbox(sandbox)
+    argv, env = [program.cmd, *program.args], {"PWD": directory, **program.envs}
     try:
-        command = await start()
+        command = await relayed.commands.start(argv, cwd=directory, env=env)
     except StateLostError as loss:
+        relayed = RelayedSandbox(sandbox, loss.notice)
         try:
-            command, notice = await start(), loss.notice
-        except WetwareError:  # the loss is reported only once, and may be the cause
-            raise loss from None
+            command = await relayed.commands.start(argv, cwd=directory, env=env)
+        except WetwareError:  # the loss may be the cause
+            await relayed.confirm()
+            raise StateLostError.of(relayed.notice) from None
     try:
         if not given.stdin:
             await command.close_stdin()
-        await _follow(command, stream, seconds, notice)
+        await _follow(command, stream, seconds, relayed)
     except BaseException:
         is_late = seconds and now() - began >= seconds - min(seconds / 2, _MAX_CLIENT_LEAD_SECONDS)
         if is_late or not stream.has_begun:
@@ -107,7 +104,9 @@ async def _connect(sandbox: KeptSandbox, given: _Selection, stream: Stream, seco
     await _follow(await _attach(sandbox, given), stream, seconds)
 
 
-async def _follow(command: Command, stream: Stream, seconds: float | None, notice: str = "") -> None:
+async def _follow(
+    command: Command, stream: Stream, seconds: float | None, relayed: RelayedSandbox | None = None
+) -> None:
     async def send(kind: str, **fields: object) -> None:
         await stream.write(frame({"event": {kind: fields}}))
 
@@ -122,7 +121,9 @@ async def _follow(command: Command, stream: Stream, seconds: float | None, notic
             await send("keepalive")
 
     await send("start", pid=command.pid)
-    await send_output(b"", f"ww: {notice}\n".encode(errors="replace") if notice else b"")
+    if relayed is not None and relayed.notice:
+        await send_output(b"", f"ww: {relayed.notice}\n".encode(errors="replace"))
+        await relayed.confirm()
     keeping = asyncio.create_task(keep_alive())
     try:
         async with asyncio.timeout(seconds):

@@ -53,7 +53,7 @@ class AwakeSandbox:
         commands: Its running commands, by pid.
         uses: The number of requests and commands in progress.
         last_used: When the last of them ended, by the monotonic clock.
-        has_notice: Whether its record has a loss that is not yet reported.
+        has_notice: Whether its record may have a loss that is not yet reported.
     """
 
     def __init__(
@@ -137,22 +137,16 @@ class AwakeSandbox:
         """Check the claim, and return any loss that is not yet reported. The caller has the turn."""
         record = await self.check()
         if not self.python.alive:
+            why = f"it {self.python.ended}"
             async with self.lock:
-                await self._release(lambda each: replace(each, running=False, notice=""))
-            return f"{record.notice} {record.after_loss(f'it {self.python.ended}').notice}".strip()
-        return await self._take_notice()
+                await self._release(lambda each: each.after_loss(why))
+            return record.after_loss(why).notice
+        return record.notice
 
-    async def report_loss(self) -> None:
-        """Raise `StateLostError` for a loss that is not yet reported."""
-        if notice := await self._take_notice():
+    async def report_loss(self, known: str = "") -> None:
+        """Raise `StateLostError` for a loss that is not yet reported, unless its notice is `known`."""
+        if self.has_notice and (notice := (await self.check()).notice) not in ("", known):
             raise StateLostError.of(notice)
-
-    async def _take_notice(self) -> str:
-        if not self.has_notice:
-            return ""
-        former = await self._ledger.update_claimed(self.claim, lambda each: replace(each, notice=""))
-        self.has_notice = False
-        return former.record.notice
 
     # --- saving; the callers of these methods hold `lock`
     async def snapshot(self) -> SavedSession:

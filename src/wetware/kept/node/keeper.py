@@ -52,7 +52,7 @@ class Keeper:
     """The kept sandboxes of a node. `reach` returns a sandbox's capability at another node."""
 
     def __init__(
-        self, ledger: Ledger, launcher: Launcher, reach: Callable[[str, Address], Awaitable[KeptSandbox]]
+        self, ledger: Ledger, launcher: Launcher, reach: Callable[[str, Address, str], Awaitable[KeptSandbox]]
     ) -> None:
         self.ledger, self.launcher, self._reach = ledger, launcher, reach
         self.awake: dict[Address, AwakeSandbox] = {}
@@ -83,11 +83,12 @@ class Keeper:
     # --- finding
     @contextlib.asynccontextmanager
     async def locate(
-        self, address: Address, *, wake: bool
+        self, address: Address, *, wake: bool, known: str = ""
     ) -> AsyncIterator[AwakeSandbox | KeptSandbox | Entry]:
         """Yield a sandbox that is awake here, its capability at its holder, or its entry if it stays asleep.
 
         Unless it is on another node, the block holds its lock. Raises `NoSandboxError`.
+        For `known`, see `Sandboxes.open`.
         """
         deadline = time.monotonic() + HOLDER_WAIT_SECONDS
         while time.monotonic() < deadline:
@@ -112,7 +113,7 @@ class Keeper:
                     return
             try:
                 async with asyncio.timeout(_REACH_SECONDS):
-                    elsewhere = await self._reach(entry.holder, address)
+                    elsewhere = await self._reach(entry.holder, address, known)
             except (BrokenError, ClosedError, TimeoutError):
                 await asyncio.sleep(_POLL_SECONDS)
             else:

@@ -43,6 +43,7 @@ __all__ = [
     "KEPT_PREFIX",
     "KEY_PREFIXES",
     "LEASE_SECONDS",
+    "MAX_NOTICE_LENGTH",
     "RECORD_PREFIX",
     "STATE_PREFIX",
     "Address",
@@ -61,6 +62,8 @@ _HOLDER_PREFIX: Final = "kept/holder/"
 KEY_PREFIXES: Final = (RECORD_PREFIX, _HOLDER_PREFIX, STATE_PREFIX)
 LEASE_SECONDS: Final = 6.0
 """How long a sandbox stays with a node that is unreachable."""
+MAX_NOTICE_LENGTH: Final = 900
+"""An error must carry a notice whole, or its client could not confirm it."""
 _PAGE_ITEMS: Final = 100
 _CONCURRENT_SAVES: Final = 4
 _MAX_UNIX_TIME: Final = 1e11
@@ -170,9 +173,14 @@ class Record(SandboxOptions):
         """Return the record of a sandbox whose process has ended without a save."""
         when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(self.saved))
         state = f"from its last saved state, of {when}" if self.saved else "without its variables and files"
-        # A guest can choose parts of the reason.
-        reason = why[:300].encode(errors="replace").decode().replace("\0", "?")
-        return replace(self, running=False, notice=f"The sandbox was restarted {state}: {reason}.")
+        return replace(self, running=False).with_notice(f"The sandbox was restarted {state}: {why[:300]}.")
+
+    def with_notice(self, sentence: str) -> Self:
+        """Return the record with a further report for its client. Earlier ones are cut to make room."""
+        # A guest can choose parts of the sentence.
+        new = sentence[: 2 * MAX_NOTICE_LENGTH // 3].encode(errors="replace").decode().replace("\0", "?")
+        earlier = self.notice[: MAX_NOTICE_LENGTH - len(new) - 2]
+        return replace(self, notice=f"{earlier} {new.removesuffix('.')}.".lstrip())
 
     def without_holder(self) -> Self:
         """Return the record as it is once the sandbox has no holder."""

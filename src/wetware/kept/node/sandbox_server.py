@@ -23,7 +23,7 @@ from wetware.kept.node.commands import (
     check_unread_output,
     describe_command,
 )
-from wetware.kept.node.ledger import Address, Entry, Record
+from wetware.kept.node.ledger import MAX_NOTICE_LENGTH, Address, Entry, Record
 from wetware.kept.records import NoSandboxError, StateLostError, new_id, timeout_from_wire
 from wetware.schema import kept_capnp as wire
 from wetware.spawn.process_info import exit_reason_fields
@@ -46,24 +46,47 @@ _SINK_SECONDS: Final = 30.0
 
 
 class KeptSandboxServer(wire.KeptSandbox_Server):
-    """One sandbox of an account, which need not exist."""
+    """One sandbox of an account, which need not exist. For the keywords, see `Sandboxes.open`."""
 
-    def __init__(self, access: Access, sandbox: str) -> None:
+    def __init__(self, access: Access, sandbox: str, *, confirms: bool, known: str) -> None:
         access.keeper()
         if not access.reaches(sandbox):
             raise NoSandboxError.of(sandbox)
         self._access, self._address = access, Address(access.account, sandbox)
+        self._confirms, self._known = confirms, known[:MAX_NOTICE_LENGTH]
+
+    async def mark_reported(self, notice: str) -> None:
+        """Remove a notice from the record, but not the reports that were added after it."""
+        if notice:
+            await self._access.keeper().ledger.update(
+                self._address, lambda each: replace(each, notice=each.notice.removeprefix(notice).lstrip())
+            )
+
+    async def _sending(self, notice: str) -> None:
+        if not self._confirms:  # an older client, which would get the notice for ever
+            with contextlib.suppress(WetwareError):  # it is then sent again
+                await self.mark_reported(notice)
+
+    @contextlib.asynccontextmanager
+    async def _sending_errors(self) -> AsyncIterator[None]:
+        try:
+            yield
+        except WetwareError as error:
+            if error.error_code == StateLostError.error_code:
+                await self._sending(StateLostError(getattr(error, "reason", str(error))).notice)
+            raise
 
     @contextlib.asynccontextmanager
     async def _use(self) -> AsyncIterator[AwakeSandbox | wire.KeptSandbox]:
         """Wake the sandbox, and keep it awake during the block; or yield its capability at its holder."""
         with contextlib.ExitStack() as stack:
-            async with self._access.keeper().locate(self._address, wake=True) as found:
+            async with self._access.keeper().locate(self._address, wake=True, known=self._known) as found:
                 assert not isinstance(found, Entry), "it was woken"
                 if isinstance(found, AwakeSandbox):
                     found.begin_use()
                     stack.callback(found.end_use)
-            yield found
+            async with self._sending_errors():
+                yield found
         self._access.keeper()  # the account may have been revoked meanwhile
 
     # --- the record
@@ -83,7 +106,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         await uninterrupted(self._access.keeper(manage=True).kill(self._address))
 
     # --- saving
-    async def pause(self, *, context: object) -> wire.KeptSandbox_PauseResults_Fields:
+    async def pause(self, *, force: bool = False, context: object) -> wire.KeptSandbox_PauseResults_Fields:
         keeper = self._access.keeper(manage=True)
         while True:
             async with keeper.locate(self._address, wake=False) as found:
@@ -97,18 +120,23 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                 ):
                     return {"changed": not found.record.paused}
 
-    async def save(self, *, context: object) -> None:
-        async with self._access.keeper(manage=True).locate(self._address, wake=False) as found:
+    async def save(self, *, force: bool = False, context: object) -> None:
+        async with (
+            self._sending_errors(),
+            self._access.keeper(manage=True).locate(self._address, wake=False) as found,
+        ):
             if isinstance(found, AwakeSandbox):
                 await found.report_loss()  # or the caller would believe that its earlier changes are safe
                 await uninterrupted(found.save())
             elif not isinstance(found, Entry):
                 await found.save()
             elif (record := found.record.without_holder()).notice:
-                await self._access.keeper().ledger.write(found, replace(record, notice=""), release=True)
+                await self._access.keeper().ledger.write(found, record, release=True)
                 raise StateLostError.of(record.notice)
 
-    async def fork(self, *, key: str, context: object) -> wire.KeptSandbox_ForkResults_Fields:
+    async def fork(
+        self, *, key: str, force: bool = False, context: object
+    ) -> wire.KeptSandbox_ForkResults_Fields:
         keeper, account = self._access.keeper(manage=True), self._access.account
         address = Address(account, new_id(account, f"fork {self._address.id}", key))
         if (entry := await keeper.ledger.find_or_clear(address)) is not None:
@@ -159,7 +187,9 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                         timeout=timeout,
                         output=relay if output else None,
                     )
-                    return {"outcome": (await call).outcome}
+                    outcome = (await call).outcome
+                    await self._sending(outcome.notice)
+                    return {"outcome": outcome}
                 async with box.turn():
                     try:
                         decoded = await in_steps(decoding(variables or b"{}"), len(variables))
@@ -177,7 +207,9 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                     result = await (box.python.streaming(running, relay.add) if output else running)
                     notice = await box.notice_after_snippet()
             await relay.finish()
-        return {"outcome": await _outcome_fields(result, notice)}
+        fields = await _outcome_fields(result, notice)
+        await self._sending(notice)
+        return {"outcome": fields}
 
     # --- files and commands
     async def file(
@@ -199,7 +231,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         }
         async with self._use() as box:
             if isinstance(box, AwakeSandbox):
-                await box.report_loss()  # or the rest of an upload would go to an earlier state
+                await box.report_loss(self._known)  # or the rest of an upload would go to an earlier state
                 async with box.python.connect() as connection:
                     reply = await connection.sandbox.file(**request)
                 await box.check()
@@ -241,7 +273,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
 
         async with self._use() as found:
             if isinstance(found, AwakeSandbox):
-                await found.report_loss()
+                await found.report_loss(self._known)
                 return await uninterrupted(start_here(found))  # or it could run without being listed
             reply = await found.start(**request)
             return {

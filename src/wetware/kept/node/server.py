@@ -40,10 +40,20 @@ class SandboxesServer(wire.Sandboxes_Server):
         following = following if access.reaches(following) else ""
         return {"infos": [each.encode() for each in infos if access.reaches(each.id)], "next": following}
 
-    async def open(self, *, id: str, context: object) -> wire.Sandboxes_OpenResults_Fields:  # noqa: A002 - the schema's name
+    async def open(
+        self,
+        *,
+        id: str,  # noqa: A002 - the schema's name
+        confirms: bool,
+        known: str,
+        reported: str,
+        context: object,
+    ) -> wire.Sandboxes_OpenResults_Fields:
         from wetware.kept.node.sandbox_server import KeptSandboxServer
 
-        return {"sandbox": KeptSandboxServer(self._access, id)}
+        sandbox = KeptSandboxServer(self._access, id, confirms=confirms, known=known)
+        await sandbox.mark_reported(reported)
+        return {"sandbox": sandbox}
 
     async def hold(self, *, name: str, context: object) -> wire.Sandboxes_HoldResults_Fields:
         from wetware.kept.node.held_session import hold_session
