@@ -9,12 +9,13 @@ import os
 import platform
 from typing import Final
 
-__all__ = ["memfd_create", "pidfd_open", "pidfd_send_signal", "seal_content", "seal_size"]
+__all__ = ["fill_holes", "memfd_create", "pidfd_open", "pidfd_send_signal", "seal_content", "seal_size"]
 
 _MEMFD_CREATE_SYSCALLS: Final = {"x86_64": 319, "aarch64": 279}
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434  # the same on all architectures
 _MFD_CLOEXEC, _MFD_ALLOW_SEALING = 1, 2
 _F_ADD_SEALS: Final = 1033
+_F_GET_SEALS: Final = 1034
 _F_SEAL_SEAL, _F_SEAL_SHRINK, _F_SEAL_GROW, _F_SEAL_WRITE = 1, 2, 4, 8
 
 _libc: Final = ctypes.CDLL(None, use_errno=True)
@@ -60,3 +61,14 @@ def pidfd_open(pid: int) -> int:
 def pidfd_send_signal(descriptor: int, signal: int) -> None:
     """Send a signal to the process that a pidfd refers to. Raises `OSError`."""
     _syscall(_PIDFD_SEND_SIGNAL, descriptor, signal, 0, 0)
+
+
+def fill_holes(descriptor: int) -> None:
+    """Make a file safe to map, or raise `OSError`. On a full tmpfs, reading a mapped hole raises SIGBUS."""
+    try:
+        fcntl.fcntl(descriptor, _F_GET_SEALS)
+    except OSError:  # only files in memory have seals
+        return
+    if (state := os.fstat(descriptor)).st_blocks * 512 < state.st_size:
+        with open(f"/proc/self/fd/{descriptor}", "r+b") as file:  # noqa: PTH123 - pathlib is slow to import
+            os.posix_fallocate(file.fileno(), 0, state.st_size)

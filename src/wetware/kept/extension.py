@@ -68,6 +68,7 @@ class KeptExtension(Extension):
 
     async def open(self, cluster: ClusterContext) -> None:
         self._cluster = cluster
+        self._kv.store.backups.after_restore["sandboxes"] = lambda: self.keeper().ledger.report_restore()  # noqa: PLW0108 - no keeper yet
 
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
         return (

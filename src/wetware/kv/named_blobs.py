@@ -41,16 +41,20 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.replication import rank_nodes, replicate
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Awaitable, Callable, Iterable, Sequence
 
     from wetware.kv.cluster_store import ClusterStore
     from wetware.kv.store_neighbours import StoreNeighbours
     from wetware.schema.blobs_capnp import BlobSource
+    from wetware.schema.store_capnp import Member
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["ReferencedBlobs"]
+__all__ = ["NOT_REPLICATED", "ReferencedBlobs"]
 
+NOT_REPLICATED: Final = "not-replicated"
+"""The code of the error after which a value was certainly not written."""
+PEER_TIMEOUT_SECONDS: Final = 5.0
 NODE_LOST_AFTER_SECONDS: Final = 60.0
 """How long a node must be unreachable before its blobs count as lost."""
 UNREFERENCED_RETENTION_SECONDS: Final = 3600.0
@@ -68,6 +72,8 @@ MAX_QUIET_SECONDS: Final = 600.0
 """The maximum time between two comparisons, which also find holds whose value was never written."""
 MAX_CHECKS_PER_SCAN: Final = 5
 """How many of the blobs that a node holds already are looked up on its disk again in one scan."""
+_MAX_OFFERED: Final = 10_000
+"""Bounds what a node remembers for its first scan, which a node without a replica never makes."""
 
 log: Final = logging.getLogger("wetware.store")
 
@@ -94,6 +100,7 @@ class ReferencedBlobs:
         self._replaced: set[BlobCid] = set()  # no longer named, and not yet considered for release
         self._needed: list[BlobCid] = []  # the named blobs that this node must hold
         self._committed: set[tuple[BlobCid, Hold]] = set()  # seen named, with no write under way since
+        self._offered: set[BlobCid] | None = set()  # for new values, until the first scan
         self._scanned_state: object = None
         self._quiet_until = 0.0
         self._failed: set[BlobCid] = set()
@@ -170,7 +177,9 @@ class ReferencedBlobs:
             if count <= wanted // 2:
                 if limited and refusals:
                     raise refusals[0]
-                raise BrokenError(f"only {count} of {wanted} nodes could get the blob {cid}: {failure}")
+                raise BrokenError(
+                    f"only {count} of {wanted} nodes could get the blob {cid}: {failure}"
+                ).with_code(NOT_REPLICATED)
             voters = await self._store.voters()  # they may have changed during the transfer
             if not voters or len(holders.intersection(voters)) > len(voters) // 2:
                 return
@@ -183,6 +192,10 @@ class ReferencedBlobs:
         self._unreferenced_since.pop((cid, hold), None)  # a new value is about to name it
         self._committed.discard((cid, hold))
         self._replaced.discard(cid)
+        if self._offered is not None and len(self._offered) < _MAX_OFFERED:
+            self._offered.add(cid)
+        else:
+            self._offered = None
         await self._fetch(cid, hold, self._blobs.rights_of(hold.owner).limit if limited else None)
         self._quiet_until = 0.0
 
@@ -191,6 +204,23 @@ class ReferencedBlobs:
         await fetcher.fetch(
             cid, pin=partial(fetcher.store.add_hold_within_limit, hold=hold, limit=limit), private=True
         )
+
+    async def withdraw(self, cid: BlobCid, owner: str) -> None:
+        """Release a saved session soon, unless a value names it."""
+        if await _is_saved_session_blob((await self._blobs.ensure_open()).store, cid):
+            self._committed.add((cid, Hold(owner, "named", private=True)))
+            self._quiet_until = 0.0
+
+    async def on_all_nodes(self, call: Callable[[Member], Awaitable[object]]) -> None:
+        """Make a call to each node of the cluster, and ignore those that fail or are slow."""
+
+        async def request(neighbours: StoreNeighbours, peer: str) -> None:
+            with contextlib.suppress(WetwareError, TimeoutError):
+                async with asyncio.timeout(PEER_TIMEOUT_SECONDS):
+                    await call(await neighbours.member(peer))
+
+        if (nodes := self._neighbours) is not None:
+            await asyncio.gather(*(request(nodes, peer) for peer in (nodes.me, *nodes.others())))
 
     async def restore(self, cid: BlobCid, hold: Hold, source: BlobSource) -> None:
         """Fetch a blob from a backup, and replicate it like a newly referenced blob."""
@@ -288,6 +318,13 @@ class ReferencedBlobs:
         if state != self._scanned_state or now >= self._quiet_until:
             self._quiet_until = now + MAX_QUIET_SECONDS
             held = await asyncio.to_thread(_blobs_held_by_store_values, store)
+            sessions = () if self._offered is None else await asyncio.to_thread(store.saved_session_digests)
+            if (offered := self._offered) is not None:
+                # The others are from before this node's start, and may have been replaced while it was down.
+                self._committed |= {
+                    each for each in held if each[0].hex in sessions and each[0] not in offered
+                }
+                self._offered = None
             missing = self._compare(held, me, voters, now)
             self._scanned_state = state
         sample = random.sample(self._needed, min(len(self._needed), MAX_CHECKS_PER_SCAN))

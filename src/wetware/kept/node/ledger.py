@@ -26,9 +26,10 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final, NamedTuple, Self
 from weakref import WeakValueDictionary
 
-from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
 from wetware.kept.records import NoSandboxError, SandboxInfo, SandboxOptions
 from wetware.kv.core.transaction import Space
+from wetware.kv.named_blobs import NOT_REPLICATED
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
@@ -65,6 +66,7 @@ LEASE_SECONDS: Final = 6.0
 MAX_NOTICE_LENGTH: Final = 900
 """An error must carry a notice whole, or its client could not confirm it."""
 _PAGE_ITEMS: Final = 100
+_CONCURRENT_UPDATES: Final = 32
 _CONCURRENT_SAVES: Final = 4
 _MAX_UNIX_TIME: Final = 1e11
 
@@ -352,8 +354,13 @@ class Ledger:
             await self.update_claimed(
                 claim, lambda record: change(replace(record, saved=time.time())), cid=cid, release=release
             )
-        except (FencedError, NoSandboxError):  # after other errors, the write may have happened
-            await self.release_state("" if cid == previous else cid, account)
+        except WetwareError as error:
+            # After other errors, the write may have happened.
+            if (
+                isinstance(error, FencedError | NoSandboxError | LimitError)
+                or error.error_code == NOT_REPLICATED
+            ):
+                await self.release_state("" if cid == previous else cid, account)
             raise
         await self.release_state("" if cid == previous else previous, account)
         return cid
@@ -365,6 +372,24 @@ class Ledger:
         if done := await self.store.commit(expect={address.record: entry.version}, delete=keys):
             await self.release_state(entry.cid, address.account)
         return bool(done)
+
+    async def report_restore(self) -> list[str]:
+        """Give each sandbox the notice that it comes from a backup. Return the warnings for the operator."""
+        notice = "The sandbox was restored from a backup: any later changes are lost."
+        keys = [item.key async for item in self.store.items(RECORD_PREFIX)]
+        remaining = iter(keys)
+
+        async def add_notices() -> None:
+            for key in remaining:  # the tasks share this iterator
+                with contextlib.suppress(LocalError):  # it has expired, or is damaged
+                    await self.update(Address(*key.split("/")[-2:]), lambda each: each.with_notice(notice))
+
+        await asyncio.gather(*(add_notices() for _ in range(_CONCURRENT_UPDATES)))
+        return (
+            [f"kept sandboxes and named sessions ({len(keys)}) are back at the backup's state"]
+            if keys
+            else []
+        )
 
     async def release_state(self, cid: str, account: str) -> None:
         """Remove this node's copy of a saved state that no record names."""

@@ -23,7 +23,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
-from wetware.base.linux import memfd_create
+from wetware.base.linux import fill_holes, memfd_create
 from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import format_size
 from wetware.capnp.client import hook_of
@@ -39,6 +39,7 @@ from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
 from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.local_files import LocalBlob, scan
 from wetware.services.blobs.local_source import LocalSource
+from wetware.services.blobs.repair import repair
 from wetware.services.blobs.store import NoBlobError
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.fiber import Fiber
@@ -57,6 +58,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.session_copies import SessionReplicator
     from wetware.services.blobs.core.manifest import Entry
     from wetware.services.blobs.server import NodeBlobs
+    from wetware.services.blobs.store import BlobStore
     from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot
     from wetware.wasm.limits import Limits
     from wetware.wasm.loading.loader import Loader
@@ -410,10 +412,29 @@ class SessionStore:
             raise NoBlobError(f"this account has no saved session {cid}")
         fetcher = await self._blobs.ensure_open()
         await fetcher.fetch(cid, private=True)
-        files = await asyncio.to_thread(SessionFiles, fetcher.store, cid)
-        await asyncio.to_thread(self._verify_file_hashes, files.entries.values())
+        try:
+            files = await asyncio.to_thread(self._open_files, fetcher.store, cid)
+        except (InvalidSessionError, NoBlobError):
+            # Only a session, or a client could have any large blob hashed again and again.
+            if await asyncio.to_thread(fetcher.store.session_owner, cid) is None:
+                raise
+            with contextlib.suppress(BrokenError):  # the next attempt names the file
+                await repair(fetcher, cid)
+            files = await asyncio.to_thread(self._open_files, fetcher.store, cid)
         loading = self._loader.compiler.turns.run(lambda: self._load(cid, files), is_session=True)
         return await (on_behalf_of(self._account, loading) if self._account else loading)
+
+    def _open_files(self, store: BlobStore, cid: BlobCid) -> SessionFiles:
+        files = SessionFiles(store, cid)
+        try:
+            for _, file in files.entries.values():
+                fill_holes(file.descriptor)
+        except OSError as error:
+            raise BrokenError(
+                f"cannot load the saved session: {error.strerror}; check the node's disk"
+            ) from None
+        self._verify_file_hashes(files.entries.values())
+        return files
 
     async def _load(self, cid: BlobCid, files: SessionFiles) -> LoadedSession:
         if files.entries[layout.DESCRIPTION_PATH][0].size > MAX_INLINE_DESCRIPTION_BYTES:

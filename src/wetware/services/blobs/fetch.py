@@ -142,18 +142,26 @@ class BlobFetcher:
         Return None if no reachable node has the blob.
         """
         here = await asyncio.to_thread(self.store.access_rights, cid)
-        found = [] if here is None else [viewer.can_read(here)]
+        if here is not None and viewer.can_read(here):
+            return True
+        found = await self.access_on_all_nodes(cid)
+        return any(map(viewer.can_read, found)) if found else None
+
+    async def access_on_all_nodes(self, cid: BlobCid) -> list[BlobReadAccess]:
+        """Return the access rights of each complete copy of a blob on a reachable node."""
+        here = await asyncio.to_thread(self.store.access_rights, cid)
+        found = [] if here is None else [here]
 
         async def query(holder: BlobProvider) -> None:
             with contextlib.suppress(WetwareError, TimeoutError):
                 async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):
                     answer = await (await holder.source()).held(cid=cid.binary)
                 if answer.all:
-                    found.append(viewer.can_read(_parse_access(answer)))
+                    found.append(_parse_access(answer))
 
-        if not any(found) and self.peers is not None:
+        if self.peers is not None:
             await query_nodes(self.peers, query)
-        return any(found) if found else None
+        return found
 
     async def _join_or_start_fetch(
         self,

@@ -31,6 +31,7 @@ from wetware.services.blobs.core.access import NODE_PRINCIPAL, Hold, Principal
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.core.manifest import Manifest
 from wetware.services.blobs.fetch import BlobFetcher, fetch_manifest
+from wetware.services.blobs.repair import DirectoryChecks
 from wetware.services.blobs.rights import BLOBS_GRANT, BlobRights, InFlightBytes, release_blob
 from wetware.services.blobs.source_server import SourceServer
 from wetware.services.blobs.store import BlobStore, NoBlobError
@@ -75,6 +76,7 @@ class NodeBlobs(Generic[K]):
 
     def __init__(self, open_store: Callable[[], BlobStore]) -> None:
         self._open = open_store
+        self.directory_checks = DirectoryChecks()
         self.rights_of: Callable[[str], BlobRights] = BlobRights.for_shared_blobs
         self._in_flight: weakref.WeakValueDictionary[K | None, InFlightBytes] = weakref.WeakValueDictionary()
         self._open_task: asyncio.Task[BlobFetcher] | None = None
@@ -317,6 +319,7 @@ class BlobsServer(SourceServer, Blobs_Server):
         for _ in range(3):
             try:
                 await self._check_readable(store, blob)
+                await self._blobs.directory_checks.check(await self._blobs.ensure_open(), blob)
                 tree = await asyncio.to_thread(open_tree, store, blob)
             except NoBlobError:
                 # The blob has not arrived on this node yet, or was evicted right after it arrived.

@@ -57,6 +57,8 @@ DEFAULT_MAX_BYTES: Final = 20 << 30
 _SUBFOLDERS: Final = ("manifests", "contents", "pins", "cached", "incoming", "trees")
 _MANIFEST_CACHE_SIZE: Final = 16
 """The number of parsed manifests that are cached in memory."""
+_BACKUP_HOLD: Final = Hold("", "cached", private=True, name="backup")
+"""Hides a removed blob that a backup may need. It counts for no account, and can be evicted."""
 _MAX_NAME_LENGTH: Final = 255
 _MIN_BLOBS_ALLOWED_PER_ACCOUNT: Final = 1024
 """The lower bound on the number of blobs that an account may keep.
@@ -113,6 +115,7 @@ class BlobStore:
         self.root = private_directory(root, variable="WW_DATA", readable=False)
         self.incoming: dict[BlobCid, IncomingBlob] = {}
         self._manifest_cache: OrderedDict[BlobCid, Manifest] = OrderedDict()
+        self._retained: list[frozenset[str]] = []
         self.accounts = UsageCounter(self)
         self.holds = HoldRecordStore(self.root, self.accounts.note_change)
         with self.locked():
@@ -352,6 +355,11 @@ class BlobStore:
             gone, rest = [hold for hold in holds if chosen(hold)], [h for h in holds if not chosen(h)]
             stored = self.blob_info(cid)
             if remove and not rest and stored is not None:
+                if any(hold.kind == "named" or hold == _BACKUP_HOLD for hold in gone) and any(
+                    cid.hex in names for names in self._retained
+                ):
+                    self.holds.write(cid.hex, [_BACKUP_HOLD], stored.size)
+                    return gone
                 self.space.remove(cid)
                 self._manifest_cache.pop(cid, None)
             elif gone:
@@ -371,6 +379,20 @@ class BlobStore:
             self.release(cid, chosen, remove=True)
         except LocalError:
             self.release(cid, chosen)
+
+    def retain(self) -> frozenset[str]:
+        """Keep the present blobs even if the values that name them go. Pass the result to `end_retention`."""
+        with self.locked():
+            self._retained.append(names := frozenset(self.holds.all()))
+        return names
+
+    def end_retention(self, names: frozenset[str]) -> None:
+        """Remove the blobs that only this retention has kept."""
+        with self.locked():
+            self._retained.remove(names)
+        for cid, holds in self.all_holds():
+            if _BACKUP_HOLD in holds:
+                self.discard(cid, _BACKUP_HOLD.__eq__)
 
     def all_holds(self) -> list[tuple[BlobCid, Sequence[Hold]]]:
         """Return the CID and the `Hold` records of each blob that has at least one such record."""
