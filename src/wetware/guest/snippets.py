@@ -36,7 +36,7 @@ from wetware.base import plain_data, snippet_request
 from wetware.base.plain_values import to_plain
 from wetware.base.process_calls import Operation
 from wetware.errors import LocalError
-from wetware.guest import display, host, snapshot_resources, threads, unstarted
+from wetware.guest import background_work, display, host, snapshot_resources, threads, unstarted
 from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
 from wetware.guest.notebook import changed_modules, hooks
@@ -317,12 +317,11 @@ class SnippetRunner:
     def resume(self, first: dict[str, Any]) -> None:
         """Initialize a process that was resumed from a snapshot, using its first request."""
         snapshot_resources.restore_resources(self._loop)
+        background_work.after_resume()
         self._interruption.install()
         self._detach_stdin()
         self._token = first["token"]
         os.environ.update(first["environment"])
-        program, *arguments = first.get("argv", [None])  # older hosts do not send it
-        sys.argv[:] = ([program] if program else sys.argv[:1]) + (arguments or sys.argv[1:])
         time_zone.refresh()
         if first["renewed"]:
             random.seed(int.from_bytes(os.urandom(32)))
@@ -338,7 +337,7 @@ class SnippetRunner:
         if "token" in request:
             self.resume(request)
         elif "rest" in request:
-            threads.prepare_snapshot()
+            background_work.prepare_snapshot()
             flush_files()
             snapshot_resources.record_open_resources()
         if "source" not in request:  # for example, an interrupt that arrived too late

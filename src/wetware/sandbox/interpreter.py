@@ -32,9 +32,10 @@ from wetware.base.keyword_arguments import positive_count, to_seconds
 from wetware.base.renamed import renamed_keywords
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import Client
-from wetware.errors import ClosedError, LocalError
+from wetware.errors import ClosedError, LocalError, WetwareError
 from wetware.host.process import Process
 from wetware.process.reasons import Exited, Killed, Limit
+from wetware.sandbox import background_work
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
     encode_request,
@@ -120,7 +121,7 @@ def _snippet_request(source: str, name: str, inputs: dict[str, object]) -> bytes
 
 
 def _argv_source(name: str | None, *args: str) -> str:
-    """Return code that sets `sys.argv`: a session of format 6 or earlier ignores `argv` in a request."""
+    """Return code that sets `sys.argv` in a resumed session of any format."""
     parts = {":1": [name] if name else [], "1:": args}
     return "".join(
         f"__import__('sys').argv[{part}] = {[*map(str, words)]!a}\n" for part, words in parts.items() if words
@@ -154,11 +155,13 @@ class Interpreter:
 
     Attributes:
         notice: With `keep` on a remote node, says if the name's previous interpreter was lost.
+            Also names the threads and subprocesses that a save has ended.
     """
 
     notice = ""
     _start_up_source = "None"
     _argv_source = ""
+    _is_old_guest = False  # it lacks `guest/background_work.py`
 
     def __init__(
         self,
@@ -250,8 +253,7 @@ class Interpreter:
             first["persistent"] = True
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
-            argv = first["argv"] = [self._spec.get("name"), *(options.get("args") or ())]
-            self._argv_source = _argv_source(*argv)
+            self._argv_source = _argv_source(self._spec.get("name"), *(options.get("args") or ()))
             if self._command_env:
                 options["env"] = self._command_env
         spawn = self._node.spawn_sandbox
@@ -441,11 +443,25 @@ class Interpreter:
 
     async def _start_up(self, seconds: float) -> Result:
         if self._startup is None:
-            self._startup = await self._run(
-                _snippet_request(self._argv_source + self._start_up_source, "<start>", {}), seconds, None
+            report = "" if self._start is None else background_work.report_source("after_resume")
+            self._startup, has_reported = await self._run_own(
+                report + self._argv_source + self._start_up_source, seconds
             )
+            self._is_old_guest = bool(report) and not has_reported
         self._ready.set()
         return self._startup
+
+    async def _run_own(self, source: str, seconds: float) -> tuple[Result, bool]:
+        """Run a snippet of the host's. Also return whether it has reported on ended work."""
+        result = await self._run(_snippet_request(source, "<start>", {}), seconds, None)
+        result, ended = background_work.split_report(result)
+        if ended:
+            self._note_ended_work(background_work.notice_of(ended))
+        return result, ended is not None
+
+    def _note_ended_work(self, notice: str) -> None:
+        if notice not in self.notice:
+            self.notice = f"{self.notice} {notice}".lstrip()
 
     async def _check_alive(self) -> None:
         """Restart the interpreter's process if it is suspended, and raise `ClosedError` if it has ended.
@@ -460,7 +476,9 @@ class Interpreter:
         """Restart the process if it was suspended to save memory. Overridden by `NamedInterpreter`."""
 
     @renamed_keywords(copies="replicas")
-    async def save(self, *, replicas: int = 1, expires: float | str | None = None) -> SavedSession:
+    async def save(
+        self, *, replicas: int = 1, expires: float | str | None = None, force: bool = False
+    ) -> SavedSession:
         """Save a snapshot of the session, with its variables, files and tasks. The session keeps running.
 
         `Node.interpreter(start=saved)` resumes from the snapshot, on this node or another, at any later time.
@@ -469,6 +487,7 @@ class Interpreter:
             replicas: The number of nodes that store the session before this returns.
             expires: The time after which the saved session is removed: seconds, or text such as "30d". By
                 default, never.
+            force: Whether to end running threads and subprocesses, instead of raising `LocalError`.
 
         Raises:
             ClosedError: The interpreter has ended.
@@ -477,35 +496,59 @@ class Interpreter:
         """
         replicas = positive_count("replicas", replicas)
         until, sessions = expiry_time(expires), self._node.sessions
-        return await sessions.keep(await self._capture_state(), copies=replicas, expires=until)
+        return await sessions.keep(await self._capture_state(force=force), copies=replicas, expires=until)
 
-    async def _capture_state(self) -> SavedSession:
+    async def _capture_state(self, *, force: bool = False) -> SavedSession:
         sessions = self._node.sessions
         async with self._lock:
             await self._check_alive()
             try:
-                capture = await self._capture_process()
+                capture = await self._capture_process(force=force)
             finally:
                 self._start_idle_timer()
         return await sessions.snapshot_from_capture(
             capture, self._limits
         )  # outside the lock: snippets can run again
 
-    async def _capture_process(self) -> Any:
+    async def _capture_process(self, *, force: bool = False) -> Any:
         """Capture the state of the idle process, to pass to `Sessions.snapshot_from_capture`.
 
         The caller must hold the lock.
         """
         if self._argv_source and self._is_starting and self._startup is None:
-            await self._run(
-                _snippet_request(self._argv_source, "<start>", {}), DEFAULT_DEADLINE_SECONDS, None
+            await self._run_own(self._argv_source, DEFAULT_DEADLINE_SECONDS)
+        try:
+            return await self._capture_if_idle()
+        except WetwareError as error:
+            if error.error_code != "sandbox-busy" or not (force or self._is_old_guest):
+                raise
+        await self._end_background_work(force=force)
+        return await self._capture_if_idle()
+
+    async def _end_background_work(self, *, force: bool) -> None:
+        """Teach an old guest to leave out idle threads; with `force`, end all threads and subprocesses."""
+        source = background_work.install_source() if self._is_old_guest else ""
+        self._is_old_guest = False
+        if force:
+            await self._run_own(
+                source + background_work.report_source("end_all"), background_work.END_SECONDS
             )
+        else:
+            await self._run_own(source, DEFAULT_DEADLINE_SECONDS)
+        if self.ended is not None:
+            raise ClosedError(f"the interpreter has ended while its threads were stopped ({self.ended})")
+        if force and self._uses:  # a guest of format 5 or earlier cannot kill them
+            await asyncio.gather(*(each.kill() for each in self.commands.running))
+
+    async def _capture_if_idle(self) -> object:
         self._cpu_used = None  # the next snippet must not be charged for the snapshot
         self._watch_cpu_between_steps(DEFAULT_DEADLINE_SECONDS)
         prepare = self._streams.send(encode_request({"rest": True}))
         return await self._node.sessions.capture_when_idle(self._process, prepare, self._limits.output)
 
-    async def fork(self, count: int = 1, *, same_random: bool = False) -> list[Interpreter]:
+    async def fork(
+        self, count: int = 1, *, same_random: bool = False, force: bool = False
+    ) -> list[Interpreter]:
         """Create independent copies of this interpreter, with the same state, grants and limits.
 
         Each copy ends with its own `async with` block, on `close`, or after `idle` seconds without a snippet.
@@ -513,6 +556,7 @@ class Interpreter:
         Args:
             count: The number of copies.
             same_random: Whether the copies continue the same random sequence. By default each is reseeded.
+            force: See `save`.
 
         Raises:
             ClosedError: The interpreter has ended.
@@ -520,7 +564,7 @@ class Interpreter:
         """
         if count < 1:
             raise LocalError(f"count must be at least 1, not {count}")
-        saved = await self._capture_state()
+        saved = await self._capture_state(force=force)
         spec: Any = {name: given for name, given in self._spec.items() if name not in NEW_SESSION_ARGUMENTS}
         forks = [
             Interpreter(self._node, self._idle, spec, saved, renewed=not same_random) for _ in range(count)

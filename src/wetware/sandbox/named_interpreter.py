@@ -134,11 +134,11 @@ class NamedInterpreter(Interpreter):
             self._suspended = True
             await super().close()
 
-    async def _save_under_name(self) -> None:
+    async def _save_under_name(self, *, force: bool = False) -> None:
         """Save the session. The caller must hold the lock."""
         self._ready.clear()  # or a file that is written after the snapshot would be lost
         sessions = self._node.sessions
-        taken = await sessions.snapshot_from_capture(await self._capture_process(), self._limits)
+        taken = await sessions.snapshot_from_capture(await self._capture_process(force=force), self._limits)
         await self._store_under_name(taken)
 
     async def close(self) -> None:
@@ -150,7 +150,7 @@ class NamedInterpreter(Interpreter):
                         if self._uses:  # a running command would prevent saving
                             await asyncio.gather(*(each.kill() for each in self.commands.running))
                         if super().alive:
-                            await self._save_under_name()
+                            await self._save_under_name(force=True)
                     finally:
                         await super().close()
         finally:
