@@ -11,7 +11,7 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Limits, Node
 from wetware.errors import ClosedError, LocalError
-from wetware.sandbox.snapshots import session_index
+from wetware.sandbox.snapshots import session_index, uptime
 from wetware.sandbox.snapshots.session_index import NoSessionError
 
 pytestmark = PYTHON_GUESTS
@@ -89,8 +89,12 @@ async def test_expired_sessions_are_deleted(node, tmp_path, monkeypatch):
     assert {session.name for session in kept.all()} == {"ada", str(saved)}
     now = time.time()
     monkeypatch.setattr(session_index.time, "time", lambda: now + 7200)
+    kept.put(saved.cid, expires=now + 86400)  # this sweeps
+    assert kept.find("ada").expires > now + 7200, "the wall clock alone deletes nothing"
+    monkeypatch.setattr(uptime, "_boot", lambda: ("rebooted", 7200))
     assert [session.name for session in kept.all()] == [str(saved)]
     monkeypatch.setattr(session_index.time, "time", lambda: now + 100_000)
+    monkeypatch.setattr(uptime, "_boot", lambda: ("rebooted", 100_000))
     async with node.interpreter() as python:
         new = await python.save()
     names = [path for path in (tmp_path / "sessions").iterdir() if not path.suffix]

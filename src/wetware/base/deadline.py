@@ -8,10 +8,15 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["Deadline"]
+__all__ = ["Deadline", "on_this_clock"]
 
 POLL_INTERVAL_SECONDS: Final = 0.25
 """The polling interval in seconds for a nearly expired deadline whose clock is paused."""
+
+
+def on_this_clock(until: float, senders_time: float) -> float:
+    """Convert an expiry time from its sender's wall clock. An `until` of 0 means never."""
+    return max(1.0, until - senders_time + time.time()) if until and senders_time else until
 
 
 class Deadline:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from typing import TYPE_CHECKING, Any
 
 from wetware.base.limit_table import DEFAULTS
@@ -96,7 +97,9 @@ class RemoteSessions:
         Remote sessions have no names, so `_name` is ignored.
         """
         assert isinstance(saved, RemoteSession)  # it was taken there
-        answer = await self._call_without_timeout(saved.state.keep(copies=copies, until=int(expires)))
+        answer = await self._call_without_timeout(
+            saved.state.keep(copies=copies, until=int(expires), now=int(time.time()))
+        )
         return RemoteSession(self._node, saved.state, saved.limits, saved.size, BlobCid(bytes(answer.cid)))
 
     async def remove(self, session: Start) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from wetware.base.deadline import on_this_clock
 from wetware.errors import BrokenError, RemoteError
 from wetware.kv.core.group import ReplicaState
 from wetware.kv.core.history import encode
@@ -63,13 +64,22 @@ class MemberServer(Member_Server):
         return {"capability": self._store.named(number)}
 
     async def keep(
-        self, *, cid: Any, owner: str, session: bool, until: int, shared: bool, limited: bool, context: Any
+        self,
+        *,
+        cid: Any,
+        owner: str,
+        session: bool,
+        until: int,
+        shared: bool,
+        limited: bool,
+        now: int,
+        context: Any,
     ) -> None:
         name = BlobCid(bytes(cid))
         if session:
             if self._store.sessions is None:
                 raise RemoteError("this node does not keep saved sessions")
-            await self._store.sessions.keep(name, owner, until)
+            await self._store.sessions.keep(name, owner, on_this_clock(until, now))
         else:
             await self._store.blobs.fetch_and_hold(
                 name, Hold(owner, "named", private=not shared), limited=limited

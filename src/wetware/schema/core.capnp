@@ -121,9 +121,9 @@ interface State {
   info @0 () -> (memory :UInt64, limits :Limits);
   # Return its memory size in bytes, and its limits.
 
-  keep @1 (copies :UInt32, until :Int64) -> (cid :Data);
+  keep @1 (copies :UInt32, until :Int64, now :Int64) -> (cid :Data);
   # Save the snapshot for the requesting account on `copies` nodes, and return its CID. `until` is the expiry
-  # time in seconds since the epoch, or 0 for no expiry.
+  # time in seconds since the epoch, or 0 for no expiry. `now` is the caller's time, or 0 to use the node's.
 
   forget @2 () -> ();
   # Delete the saved snapshot. Processes that were resumed from it keep running.

@@ -632,11 +632,12 @@ class State_InfoResults_Builder(State_InfoResults, _rt.StructBuilder):
     init_limits: _rt.InitStruct[Limits_Builder] = _rt.init("limits")
 class State_InfoResults_Promise(_rt.PendingCall[State_InfoResults]): __slots__ = ()
 
-class State_KeepParams(_rt.StructReader, size=(2, 0), id=0xbb1089116f9113ff):
+class State_KeepParams(_rt.StructReader, size=(3, 0), id=0xbb1089116f9113ff):
     __slots__ = ()
     Builder: _rt.TypeAlias = "State_KeepParams_Builder"
     copies: _rt.UInt32 = _rt.at(0)
     until: _rt.Int64 = _rt.at(1)
+    now: _rt.Int64 = _rt.at(2)
     @staticmethod
     def new(**fields: _rt.Unpack[State_KeepParams_Fields]) -> State_KeepParams_Builder:
         return _rt.new_message(State_KeepParams_Builder, fields)
@@ -669,7 +670,7 @@ class State(_rt.Client, id=0xcf772c368d7b2587):
     @_rt.method(1)
     def keep(self, **params: _rt.Unpack[State_KeepParams_Fields]) -> State_KeepResults_Promise:
         """Save the snapshot for the requesting account on `copies` nodes, and return its CID. `until` is the expiry
-        time in seconds since the epoch, or 0 for no expiry.
+        time in seconds since the epoch, or 0 for no expiry. `now` is the caller's time, or 0 to use the node's.
         """
         ...
     @_rt.method(2)
@@ -684,7 +685,7 @@ class State_Server(_rt.Server, client=State):
     ) -> _rt.Returns[State_InfoResults, State_InfoResults_Fields]: ...
     @_rt.abstractmethod
     async def keep(
-        self, *, copies: int, until: int, context: _rt.CallContext,
+        self, *, copies: int, until: int, now: int, context: _rt.CallContext,
     ) -> _rt.Returns[State_KeepResults, State_KeepResults_Fields]: ...
     @_rt.abstractmethod
     async def forget(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
@@ -1183,7 +1184,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "memory": "int", "limits": "Limits | Limits_Fields",
     }, total=False)
     State_KeepParams_Fields = _rt.TypedDict("State_KeepParams_Fields", {
-        "copies": "int", "until": "int",
+        "copies": "int", "until": "int", "now": "int",
     }, total=False)
     State_KeepResults_Fields = _rt.TypedDict("State_KeepResults_Fields", {"cid": "_rt.Bytes"}, total=False)
     SpawnRequest_Directory_Fields = _rt.TypedDict("SpawnRequest_Directory_Fields", {

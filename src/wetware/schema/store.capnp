@@ -117,10 +117,10 @@ interface Member {
   # Return a local capability that is registered under a cluster-wide name, given the number in the name's
   # record. Fails if it is no longer registered, or with `disconnected` if its provider is gone.
 
-  keep @6 (cid :Data, owner :Text, session :Bool, until :Int64, shared :Bool, limited :Bool) -> ();
+  keep @6 (cid :Data, owner :Text, session :Bool, until :Int64, shared :Bool, limited :Bool, now :Int64) -> ();
   # Fetch a blob, and retain it as long as the store references it. `owner`: the account that holds it.
   # `shared`: other accounts can read it. `limited`: reject it if the owner would exceed its quota on this
-  # node.
+  # node. `now`: the caller's time, or 0 to use this node's.
   # `session`: retain it as a saved session, until `forget` or the time `until` (seconds since the epoch; 0
   # for no expiry).
 

@@ -497,7 +497,7 @@ class Member_NamedResults_Pipeline(_rt.Pipeline):
     capability: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(0)
 class Member_NamedResults_Promise(Member_NamedResults_Pipeline, _rt.PendingCall[Member_NamedResults]): __slots__ = ()
 
-class Member_KeepParams(_rt.StructReader, size=(2, 2), id=0xd2e916e9f5e09d98):
+class Member_KeepParams(_rt.StructReader, size=(3, 2), id=0xd2e916e9f5e09d98):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Member_KeepParams_Builder"
     cid: _rt.Data = _rt.at(0)
@@ -506,6 +506,7 @@ class Member_KeepParams(_rt.StructReader, size=(2, 2), id=0xd2e916e9f5e09d98):
     until: _rt.Int64 = _rt.at(1)
     shared: _rt.Bool = _rt.at(1)
     limited: _rt.Bool = _rt.at(2)
+    now: _rt.Int64 = _rt.at(2)
     @staticmethod
     def new(**fields: _rt.Unpack[Member_KeepParams_Fields]) -> Member_KeepParams_Builder:
         return _rt.new_message(Member_KeepParams_Builder, fields)
@@ -645,7 +646,7 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     def keep(self, **params: _rt.Unpack[Member_KeepParams_Fields]) -> _rt.Empty_Promise:
         """Fetch a blob, and retain it as long as the store references it. `owner`: the account that holds it.
         `shared`: other accounts can read it. `limited`: reject it if the owner would exceed its quota on this
-        node.
+        node. `now`: the caller's time, or 0 to use this node's.
         `session`: retain it as a saved session, until `forget` or the time `until` (seconds since the epoch; 0
         for no expiry).
         """
@@ -701,7 +702,7 @@ class Member_Server(_rt.Server, client=Member):
     @_rt.abstractmethod
     async def keep(
         self, *, cid: memoryview, owner: str, session: bool, until: int, shared: bool, limited: bool,
-        context: _rt.CallContext,
+        now: int, context: _rt.CallContext,
     ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
     @_rt.abstractmethod
     async def forget(
@@ -830,7 +831,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Member_KeepParams_Fields = _rt.TypedDict("Member_KeepParams_Fields", {
         "cid": "_rt.Bytes | None", "owner": "str | None", "session": "bool", "until": "int", "shared": "bool",
-        "limited": "bool",
+        "limited": "bool", "now": "int",
     }, total=False)
     Member_ForgetParams_Fields = _rt.TypedDict("Member_ForgetParams_Fields", {
         "cid": "_rt.Bytes | None", "owner": "str | None",

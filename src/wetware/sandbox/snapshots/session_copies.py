@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -69,7 +70,9 @@ class SessionReplicator:
         async def query(peer: str) -> None:
             assert neighbours is not None  # the peer came from it
             member = await neighbours.member(peer)
-            await member.keep(cid=cid.binary, owner=owner, session=True, until=int(expires))
+            await member.keep(
+                cid=cid.binary, owner=owner, session=True, until=int(expires), now=int(time.time())
+            )
 
         had, failure = await replicate(rank_nodes(cid, places), copies - 1, query)
         if had < copies - 1:

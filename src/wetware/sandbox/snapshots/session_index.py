@@ -4,12 +4,14 @@
     ROOT/sessions/DIGEST.lock   held by the interpreter that is using the name, and will save it again
     ROOT/sessions.names/        the names of each session (`name_index.py`)
     ROOT/sessions.sweep         the time of the next scan for expired sessions
+    ROOT/sessions.uptime        a clock that cannot be set (`uptime.py`)
 
 Invariants:
 
 1. Every saved session has a name, which defaults to its CID. Several names may refer to one session, whose
    blob stays pinned while any of them exists.
-2. An expired session is treated as missing, and is removed when the next session is saved.
+2. An expired session is treated as missing, and is removed when the next session is saved. A session
+   expires only once both the wall clock and the uptime say so.
 3. A new snapshot is stored completely before its name is updated. So after a crash at any point, the name
    refers to either the old or the new snapshot.
 
@@ -29,10 +31,12 @@ from wetware.base.locks import directory_lock, lock
 from wetware.base.secret_files import write_private
 from wetware.errors import LocalError
 from wetware.sandbox.snapshots.name_index import NameIndex
+from wetware.sandbox.snapshots.uptime import uptime
 from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from pathlib import Path
 
     from wetware.services.blobs.store import BlobStore
@@ -42,6 +46,7 @@ __all__ = ["NoSessionError", "SessionEntry", "SessionIndex", "SessionLock"]
 _SESSIONS_FOLDER: Final = "sessions"
 _MAX_NAME_LENGTH: Final = 200
 _NEXT_SWEEP_FILE: Final = "sessions.sweep"
+_UPTIME_FILE: Final = "sessions.uptime"
 _SWEEP_INTERVAL_SECONDS: Final = 3600.0
 """The maximum time between sweeps. Older versions save sessions without scheduling a sweep."""
 
@@ -111,10 +116,19 @@ class SessionIndex:
             )
         return self._folder / blake2b(f"{self._owner}\\0{name}".encode(), digest_size=20).hexdigest()
 
+    def _expiry_time(self, path: Path, found: Mapping[str, float]) -> float:
+        """Return a record's expiry time, postponed if less time has passed than the wall clock says."""
+        if not (expires := float(found.get("expires", 0))):
+            return 0.0
+        # Earlier versions wrote their records before the uptime was counted.
+        deadline = float(found.get("expires_at_uptime", expires - path.stat().st_mtime))
+        by_uptime = time.time() + deadline - uptime(self._store.root / _UPTIME_FILE)
+        return by_uptime if by_uptime > expires + 1 else expires  # so that it does not jitter
+
     def _read_entry(self, path: Path) -> SessionEntry | None:
         try:
             found = json.loads(path.read_bytes())
-            expires = float(found.get("expires", 0))
+            expires = self._expiry_time(path, found)
             if found["owner"] != self._owner or 0 < expires <= time.time():
                 return None
             cid = BlobCid.parse(found["cid"])
@@ -187,6 +201,8 @@ class SessionIndex:
                 cid, Hold(self._owner, "session", private=True), self._max_bytes
             )
             content = {"name": name or str(cid), "owner": self._owner, "cid": str(cid), "expires": expires}
+            if expires:
+                content["expires_at_uptime"] = uptime(self._store.root / _UPTIME_FILE) + expires - time.time()
             if forked:
                 content["forked"] = True
             if 0 < expires < self._next_sweep_time():
@@ -211,13 +227,13 @@ class SessionIndex:
 
     def _remove_expired(self) -> None:
         """Remove the expired sessions of all accounts, if a sweep is due."""
-        if time.time() < self._next_sweep_time():
+        if 0 < self._next_sweep_time() - time.time() <= _SWEEP_INTERVAL_SECONDS:
             return
         earliest = time.time() + _SWEEP_INTERVAL_SECONDS
         for path in self._index.records():
             with contextlib.suppress(OSError, ValueError, KeyError, TypeError, AttributeError, LocalError):
                 found = json.loads(path.read_bytes())
-                expires = float(found.get("expires", 0))
+                expires = self._expiry_time(path, found)
                 if expires > time.time():
                     earliest = min(earliest, expires)
                 elif expires > 0:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
+from wetware.base.deadline import on_this_clock
 from wetware.base.limit_table import resolve
 from wetware.errors import LimitError
 from wetware.schema.core_capnp import State_Server
@@ -117,8 +118,9 @@ class _SnapshotCapability(State_Server):
         saved = await self.wait_for_snapshot()
         return {"memory": saved.size, "limits": encode_limits(saved.limits.as_dict())}
 
-    async def keep(self, *, copies: int, until: int, context: Any) -> Any:
-        kept = await self._store.keep(await self.wait_for_snapshot(), copies=copies, expires=until)
+    async def keep(self, *, copies: int, until: int, now: int, context: Any) -> Any:
+        expires = on_this_clock(until, now)
+        kept = await self._store.keep(await self.wait_for_snapshot(), copies=copies, expires=expires)
         self._stored_session = kept
         return {"cid": kept.cid.binary}
 
