@@ -327,14 +327,22 @@ class Cluster:
     ) -> None:
         await self._exit_stack.aclose()
 
-    async def drain(self, grace: float = 0.0) -> None:
-        """Let jobs finish for up to `grace` seconds; then refuse connections and end all processes."""
+    async def drain(self, grace: float = 0.0) -> list[str]:
+        """Let jobs finish for up to `grace` seconds; then refuse connections and end all processes.
+
+        Returns:
+            A description of each kept sandbox or named session that could not be saved.
+        """
         # The node stays reachable meanwhile: it may be the one through which the results are stored.
         for extension in reversed(self.node.guests.extensions):
             with log_extension_errors(extension, "finish_work"):
                 await extension.finish_work(grace)
+        unsaved = [line for each in self.node.guests.extensions for line in each.unsaved_at_stop]
+        if unsaved and self._registration is not None:
+            self._registration.report_unsaved(unsaved)
         self._running_components.listener.stop_accepting()
         await self.node.drain()
+        return unsaved
 
     def _stay_locked_until_exit(self) -> None:
         """Make `ww stop` wait until this process exits, and not only until the node leaves the cluster."""

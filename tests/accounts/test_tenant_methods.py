@@ -45,6 +45,11 @@ WAITS = "the call gets no answer"
 BLIND = "the answer contains nothing of ada"
 
 
+async def check_unlisted(monitor, kind, account):
+    """The list may contain `MARK`, since the caller has a session of that name too."""
+    assert account not in (await monitor.list(kind=kind)).json
+
+
 def capabilities_in(struct, depth=4):
     """Yield the names and classes of the capability fields of a struct, including nested ones."""
     for name in vars(type(struct)):
@@ -265,6 +270,10 @@ def probes(bob, ada):
         add("Monitor.list", lambda r: ada.id not in r.json, lambda k=kind: monitor.list(kind=k, name="q"))
         add("Monitor.list", REFUSED, lambda k=kind: monitor.list(kind=k, name="q", account=ada.id))
     add("Monitor.work", REFUSED, lambda: monitor.work(account=ada.id))
+    for kind in ("sandboxes", "sandboxes after"):
+        add("Monitor.list", BLIND, lambda k=kind: check_unlisted(monitor, k, ada.id))
+        add("Monitor.list", REFUSED, lambda k=kind: monitor.list(kind=k, account=ada.id))
+    add("Monitor.kill_sandbox", REFUSED, lambda: monitor.kill_sandbox(account=ada.id, sandbox="0" * 20))
     add("Monitor.clock", BLIND, monitor.clock)
     return table
 

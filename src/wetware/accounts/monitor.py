@@ -13,8 +13,11 @@ import time
 from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.accounts.sandbox_report import sandbox_page, sandboxes_after
 from wetware.errors import RemoteError
+from wetware.kept.node.ledger import Address
 from wetware.kv.client import Store
+from wetware.kv.internal_records import InternalRecords
 from wetware.schema.accounts_capnp import Monitor_Server
 from wetware.work.core.records import JOBS_GRANT, WORK_PREFIX
 from wetware.work.monitor.reports import Query, list_page, overview
@@ -126,6 +129,10 @@ class MonitorServer(Monitor_Server):
                 {"rows": [{"account": self._account_to_report(account or str(self._account))}]}
             )
         query = Query(kind, self._account_to_report(account), name, state, search, offset)
+        if report := {"sandboxes": sandbox_page, "sandboxes after": sandboxes_after}.get(kind):
+            if not self._store.exists:  # reading would create a store
+                return self._reply({"rows": [], "total": 0})
+            return self._reply(await report(InternalRecords(self._store.service), query))
         return self._reply(list_page(await self._work.index_follower.index(), query, time.time()))
 
     async def work(self, *, account: str, context: Any) -> Any:
@@ -133,6 +140,11 @@ class MonitorServer(Monitor_Server):
             self._account_to_report(account) or str(self._account)
         )
         return {"records": records, "blobs": blobs}
+
+    async def kill_sandbox(self, *, account: str, sandbox: str, context: object) -> None:
+        address = Address(self._account_to_report(account) or str(self._account), sandbox)
+        if self._store.exists:  # nodes watch these keys, and then end its process and free its saves
+            await InternalRecords(self._store.service).delete(address.record, address.holder, address.state)
 
     async def clock(self, *, context: Any) -> Any:
         return {"time": time.time()}

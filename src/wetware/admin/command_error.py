@@ -6,7 +6,7 @@ from enum import IntEnum
 
 from wetware.errors import WetwareError
 
-__all__ = ["CommandError", "ExitCode"]
+__all__ = ["CommandError", "ExitCode", "check_all_saved"]
 
 
 class ExitCode(IntEnum):
@@ -42,3 +42,13 @@ class CommandError(WetwareError):
     def to_json(self) -> dict[str, object]:
         """Return the error as a JSON object."""
         return {"error": str(self), "hint": self.hint, "exit_code": int(self.exit_code)}
+
+
+def check_all_saved(unsaved: list[str]) -> None:
+    """Raise `CommandError` if a node has stopped without saving something."""
+    if unsaved:
+        raise CommandError(
+            f"stopped, but could not save {'; '.join(unsaved)}",
+            hint="each continues from its last save. Saving needs disk space and the store's quorum: run "
+            "`ww doctor` first, and stop the last nodes of a cluster together",
+        )

@@ -79,6 +79,7 @@ COMMANDS = {
     "gateway": ("wetware.cli.gateway.serve", "gateway", "Serve sandboxes over HTTP."),
     "token": ("wetware.cli.gateway.token", "token", "Create, list and revoke the gateway's tokens."),
     "template": ("wetware.cli.gateway.template", "template", "Define what the gateway's sandboxes get."),
+    "sandbox": ("wetware.cli.gateway.sandbox", "sandbox", "List, inspect and delete kept sandboxes."),
     "bench": ("wetware.cli.bench", "bench", "Benchmark nodes and programs on this machine."),
     "doctor": ("wetware.cli.doctor", "doctor", "Check this machine's setup and suggest fixes."),
     "completion": ("wetware.cli.completion", "completion", "Print the shell's completion script."),
@@ -91,7 +92,7 @@ HELP_SECTIONS = {
     "Processes": ("ps", "top", "logs", "kill", "pause", "resume", "wait"),
     "Durable work": ("apply", "job", "service", "function", "approve", "work"),
     "Data": ("kv", "blob", "cap", "secret"),
-    "HTTP gateway": ("gateway", "token", "template"),
+    "HTTP gateway": ("gateway", "token", "template", "sandbox"),
     "Accounts": ("whoami", "account"),
     "Help": ("help", "completion"),
 }

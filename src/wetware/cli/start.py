@@ -3,8 +3,8 @@
 Invariants:
 
 1. SIGTERM, SIGINT and SIGHUP drain the node: it refuses new logins, ends its processes, notifies the callers
-   waiting for them, and leaves the cluster. The exit code is then 0. A second signal, or exceeding
-   `DRAIN_TIMEOUT_SECONDS`, stops the node immediately.
+   waiting for them, and leaves the cluster. The exit code is then 0, or 1 if a sandbox could not be saved.
+   A second signal, or exceeding `DRAIN_TIMEOUT_SECONDS`, stops the node immediately.
 2. The log is for the operator. It is text on stderr or, with --json, one object per line on stdout, whose
    keys are part of the public interface (docs/nodes.md).
 """
@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.admin.command_error import CommandError
+from wetware.admin.command_error import CommandError, check_all_saved
 from wetware.cli.app import JSON_FLAG_KEY, json_option
 from wetware.cli.connection_options import (
     ADDRESS,
@@ -53,8 +53,8 @@ if TYPE_CHECKING:
 
 __all__ = ["handle_signals", "node_key", "start"]
 
-DRAIN_TIMEOUT_SECONDS = 10.0
-"""The time allowed for draining, in addition to the grace period for jobs."""
+DRAIN_TIMEOUT_SECONDS = 75.0
+"""The time allowed for saving sandboxes and draining, in addition to the grace period for jobs."""
 
 _KEY_POLL_INTERVAL_SECONDS = 2.0
 """How often to check the cluster key file for changes."""
@@ -361,12 +361,13 @@ async def _serve(
                     log.emit(
                         "stopping", f"{received.name}: ending processes and leaving", signal=received.name
                     )
-                    await cluster.drain(grace)
+                    unsaved = await cluster.drain(grace)
                     # The store and the data directory are released only after the node has left the cluster.
                     cluster._stay_locked_until_exit()  # noqa: SLF001 - only this command exits with its node
                     for task in watching:
                         task.cancel()
             log.emit("stopped", "stopped", peer=str(cluster.me))
+    check_all_saved(unsaved)
     return StoppedNode(str(cluster.me), received.name)
 
 

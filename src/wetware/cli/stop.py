@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.admin.command_error import CommandError
+from wetware.admin.command_error import CommandError, check_all_saved
 from wetware.admin.nodes import PEER_ID_PREFIX, NodeRow, NoNodeError, find_node, short_names
 from wetware.cli.app import json_option
 from wetware.cli.completing import complete_node
@@ -57,8 +57,8 @@ class StoppedNodes(SilentResult):
 @click.option(
     "--timeout",
     type=DURATION_TYPE,
-    default=15.0,
-    show_default="15s",
+    default=90.0,
+    show_default="90s",
     help="How long to wait for the nodes to exit.",
 )
 @ns_option
@@ -68,7 +68,7 @@ def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> 
 
     Each node ends its processes, notifies clients that are waiting for them, and leaves the cluster. Running
     jobs first get the grace period of `ww start --grace`. A second `ww stop` during that time stops the node
-    immediately.
+    immediately. If a node could not save a kept sandbox or named session, the command names it and fails.
     """
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
@@ -76,9 +76,11 @@ def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> 
         raise click.UsageError("--all cannot be combined with node names")
     directory = RuntimeDirectory()
     chosen = _select_nodes(directory.entries(), nodes, everyone=everyone, ns=ns)
+    unsaved: list[str] = []
     with contextlib.ExitStack() as stack:
         is_locked = {entry: stack.enter_context(directory.watch_lock(entry)) for entry in chosen}
         for entry in chosen:
+            stack.enter_context(directory.collect_unsaved(entry, unsaved))
             os.kill(entry.pid, signal.SIGTERM)
         end = time.monotonic() + timeout
         while True:
@@ -95,6 +97,7 @@ def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> 
                     f"kill -KILL {' '.join(str(entry.pid) for entry in left)}",
                 )
             time.sleep(_POLL_INTERVAL_SECONDS)
+    check_all_saved(unsaved)
     return StoppedNodes([str(entry.peer) for entry in chosen])
 
 

@@ -87,10 +87,12 @@ class Extension:
         grants: the names that a policy may use for this feature; a name that ends in a colon is a prefix.
         for_programs: the names of the capabilities that a sandboxed program gets when it dials this node, if
             its account has them; by default none. Prefixes work as in `grants`.
+        unsaved_at_stop: describes each thing that `finish_work` could not save. The stop then fails.
     """
 
     grants: ClassVar[frozenset[str]] = frozenset()
     for_programs: ClassVar[frozenset[str]] = frozenset()
+    unsaved_at_stop: Sequence[str] = ()
 
     def __init__(self, guests: Guests | None = None) -> None:
         """Create the extension. `guests` is `Node.guests`, which gives access to the node's processes."""

@@ -106,6 +106,10 @@ class PeeringServer(Peering_Server):
         found = self._extension_capability("sandboxes", PeerId(bytes(account)))
         return {"sandboxes": cast("Sandboxes_Server", found)}
 
+    async def saving(self, *, context: Any) -> Any:
+        server = cast("Peering_Server", self._extension_capability("saving", self._peer))
+        return await server.saving(context=context)
+
     def _extension_capability(self, method: str, account: PeerId) -> Server:
         for extension in self._guests.extensions:
             if (found := extension.peer_capability(method, account)) is not None:

@@ -39,7 +39,7 @@ MethodKey: TypeAlias = tuple[int, int]
 
 EFFECTS: Final = {
     "accounts:Accounts": "whoami list purge secretsNeeding monitor workRefusal",
-    "accounts:Monitor": "overview list work clock",
+    "accounts:Monitor": "overview list work clock killSandbox",
     "backup:Backups": "snapshot restore",
     "backup:Restore": "write addBlob commit",
     "backup:Snapshot": "read blobs source",
@@ -82,7 +82,9 @@ EFFECTS: Final = {
     "kept:Sandboxes": "create list open hold",
     "peering:Half,Witness": "ended undo",
     "peering:LinkEnd": "link",
-    "peering:Peering": "sessionFor bytecode process decide offered blobs resume store questions sandboxes",
+    "peering:Peering": (
+        "sessionFor bytecode process decide offered blobs resume store questions sandboxes saving"
+    ),
     "process:BytecodeCache": "put get=part has",
     "process:Events": "pause resume",
     "process:Process": (

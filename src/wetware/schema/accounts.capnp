@@ -32,13 +32,16 @@ interface Monitor {
   # Totals, and the most urgent problems.
 
   list @1 (kind :Text, account :Text, name :Text, state :Text, search :Text, offset :UInt32) -> (json :Text);
-  # One page of queues, jobs, services, functions, schedules or problems. An empty filter matches everything.
+  # One page of queues, jobs, services, functions, schedules, sandboxes or problems. An empty filter matches everything.
 
   work @2 (account :Text) -> (records :Capability, blobs :Capability);
   # The `jobs` and `blobs` capabilities of an account. `blobs` is null if the account has none.
 
   clock @3 () -> (time :Float64);
   # The node's time, in seconds since the epoch.
+
+  killSandbox @4 (account :Text, sandbox :Text) -> ();
+  # Delete a kept sandbox or named session, if it exists.
 }
 
 struct Account {

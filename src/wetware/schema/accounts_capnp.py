@@ -237,6 +237,16 @@ class Monitor_ClockResults(_rt.StructReader, size=(1, 0), id=0xbf76c3f7779afc8b)
 class Monitor_ClockResults_Builder(Monitor_ClockResults, _rt.StructBuilder): __slots__ = ()
 class Monitor_ClockResults_Promise(_rt.PendingCall[Monitor_ClockResults]): __slots__ = ()
 
+class Monitor_KillSandboxParams(_rt.StructReader, size=(0, 2), id=0x8563d14267d07a35):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Monitor_KillSandboxParams_Builder"
+    account: _rt.Text = _rt.at(0)
+    sandbox: _rt.Text = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Monitor_KillSandboxParams_Fields]) -> Monitor_KillSandboxParams_Builder:
+        return _rt.new_message(Monitor_KillSandboxParams_Builder, fields)
+class Monitor_KillSandboxParams_Builder(Monitor_KillSandboxParams, _rt.StructBuilder): __slots__ = ()
+
 class Monitor(_rt.Client, id=0x97db3dbdbefca72a):
     """Reports on durable work, for `ww ui` and `ww doctor`. All methods except `clock` need the grant `jobs`. They cover the
     caller's own work or, with the grant "all", that of every account. `work/monitor/reports.py` defines the JSON.
@@ -250,6 +260,8 @@ class Monitor(_rt.Client, id=0x97db3dbdbefca72a):
     WorkResults: _rt.TypeAlias = "Monitor_WorkResults"
     ClockParams: _rt.TypeAlias = "_rt.Empty"
     ClockResults: _rt.TypeAlias = "Monitor_ClockResults"
+    KillSandboxParams: _rt.TypeAlias = "Monitor_KillSandboxParams"
+    KillSandboxResults: _rt.TypeAlias = "_rt.Empty"
     Server: _rt.TypeAlias = "Monitor_Server"
     @_rt.method(0)
     def overview(self) -> Monitor_OverviewResults_Promise:
@@ -257,7 +269,7 @@ class Monitor(_rt.Client, id=0x97db3dbdbefca72a):
         ...
     @_rt.method(1)
     def list(self, **params: _rt.Unpack[Monitor_ListParams_Fields]) -> Monitor_ListResults_Promise:
-        """One page of queues, jobs, services, functions, schedules or problems. An empty filter matches everything."""
+        """One page of queues, jobs, services, functions, schedules, sandboxes or problems. An empty filter matches everything."""
         ...
     @_rt.method(2)
     def work(self, **params: _rt.Unpack[Monitor_WorkParams_Fields]) -> Monitor_WorkResults_Promise:
@@ -266,6 +278,10 @@ class Monitor(_rt.Client, id=0x97db3dbdbefca72a):
     @_rt.method(3)
     def clock(self) -> Monitor_ClockResults_Promise:
         """The node's time, in seconds since the epoch."""
+        ...
+    @_rt.method(4)
+    def kill_sandbox(self, **params: _rt.Unpack[Monitor_KillSandboxParams_Fields]) -> _rt.Empty_Promise:
+        """Delete a kept sandbox or named session, if it exists."""
         ...
 class Monitor_Server(_rt.Server, client=Monitor):
     __slots__ = ()
@@ -286,6 +302,10 @@ class Monitor_Server(_rt.Server, client=Monitor):
     async def clock(
         self, *, context: _rt.CallContext,
     ) -> _rt.Returns[Monitor_ClockResults, Monitor_ClockResults_Fields]: ...
+    @_rt.abstractmethod
+    async def kill_sandbox(
+        self, *, account: str, sandbox: str, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
 
 class Account_Usage(_rt.StructReader, size=(2, 1), id=0xf7aa4d170128edbb):
     __slots__ = ()
@@ -359,6 +379,9 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "records": "_rt.AnyClient | _rt.AnyServer | None", "blobs": "_rt.AnyClient | _rt.AnyServer | None",
     }, total=False)
     Monitor_ClockResults_Fields = _rt.TypedDict("Monitor_ClockResults_Fields", {"time": "float"}, total=False)
+    Monitor_KillSandboxParams_Fields = _rt.TypedDict("Monitor_KillSandboxParams_Fields", {
+        "account": "str | None", "sandbox": "str | None",
+    }, total=False)
     Account_Usage_Fields = _rt.TypedDict("Account_Usage_Fields", {
         "resource": "str", "used": "int", "limit": "int",
     }, total=False)

@@ -51,6 +51,9 @@ interface Peering {
   sandboxes @9 (account :Data) -> (sandboxes :Kept.Sandboxes);
   # Return the kept sandboxes of an account that the calling node vouches for.
 
+  saving @10 () -> (saving :Bool);
+  # Return whether this node is stopping, and still needs the store to save its sandboxes.
+
   struct Found {
     union {
       unknown @0 :Void;

@@ -221,6 +221,16 @@ class Peering_SandboxesResults_Pipeline(_rt.Pipeline):
     sandboxes: _rt.Pipelined[kept_capnp.Sandboxes] = _rt.pipelined(0)
 class Peering_SandboxesResults_Promise(Peering_SandboxesResults_Pipeline, _rt.PendingCall[Peering_SandboxesResults]): __slots__ = ()
 
+class Peering_SavingResults(_rt.StructReader, size=(1, 0), id=0xd756714e1886efe4):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Peering_SavingResults_Builder"
+    saving: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Peering_SavingResults_Fields]) -> Peering_SavingResults_Builder:
+        return _rt.new_message(Peering_SavingResults_Builder, fields)
+class Peering_SavingResults_Builder(Peering_SavingResults, _rt.StructBuilder): __slots__ = ()
+class Peering_SavingResults_Promise(_rt.PendingCall[Peering_SavingResults]): __slots__ = ()
+
 class Peering(_rt.Client, id=0x85c191f63af930c8):
     """Issued to one peer node, which is identified by its key."""
     __slots__ = ()
@@ -245,6 +255,8 @@ class Peering(_rt.Client, id=0x85c191f63af930c8):
     QuestionsResults: _rt.TypeAlias = "Peering_QuestionsResults"
     SandboxesParams: _rt.TypeAlias = "Peering_SandboxesParams"
     SandboxesResults: _rt.TypeAlias = "Peering_SandboxesResults"
+    SavingParams: _rt.TypeAlias = "_rt.Empty"
+    SavingResults: _rt.TypeAlias = "Peering_SavingResults"
     Server: _rt.TypeAlias = "Peering_Server"
     @_rt.method(0)
     def session_for(self, **params: _rt.Unpack[Peering_SessionForParams_Fields]) -> Peering_SessionForResults_Promise:
@@ -301,6 +313,10 @@ class Peering(_rt.Client, id=0x85c191f63af930c8):
     def sandboxes(self, **params: _rt.Unpack[Peering_SandboxesParams_Fields]) -> Peering_SandboxesResults_Promise:
         """Return the kept sandboxes of an account that the calling node vouches for."""
         ...
+    @_rt.method(10)
+    def saving(self) -> Peering_SavingResults_Promise:
+        """Return whether this node is stopping, and still needs the store to save its sandboxes."""
+        ...
 class Peering_Server(_rt.Server, client=Peering):
     __slots__ = ()
     @_rt.abstractmethod
@@ -344,6 +360,10 @@ class Peering_Server(_rt.Server, client=Peering):
     async def sandboxes(
         self, *, account: memoryview, context: _rt.CallContext,
     ) -> _rt.Returns[Peering_SandboxesResults, Peering_SandboxesResults_Fields]: ...
+    @_rt.abstractmethod
+    async def saving(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Peering_SavingResults, Peering_SavingResults_Fields]: ...
 
 class LinkEnd_LinkParams(_rt.StructReader, size=(2, 1), id=0xb7197bbb0c9b2a92):
     __slots__ = ()
@@ -510,6 +530,9 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Peering_SandboxesResults_Fields = _rt.TypedDict("Peering_SandboxesResults_Fields", {
         "sandboxes": "kept_capnp.Sandboxes | kept_capnp.Sandboxes_Server | None",
+    }, total=False)
+    Peering_SavingResults_Fields = _rt.TypedDict("Peering_SavingResults_Fields", {
+        "saving": "bool",
     }, total=False)
     LinkEnd_LinkParams_Fields = _rt.TypedDict("LinkEnd_LinkParams_Fields", {
         "id": "int", "pid": "int", "witness": "Witness | Witness_Server | None",

@@ -1,4 +1,4 @@
-"""What `ww token` and `ww template` share."""
+"""What `ww token`, `ww template` and `ww sandbox` share."""
 
 from __future__ import annotations
 
@@ -17,7 +17,14 @@ if TYPE_CHECKING:
     from wetware.cli.results import Block
     from wetware.tokens.client import TokenAdmin
 
-__all__ = ["EMBEDDED_NAMESPACE", "ClientOptions", "Report", "administer", "is_namespace_given"]
+__all__ = [
+    "EMBEDDED_NAMESPACE",
+    "ClientOptions",
+    "Report",
+    "administer",
+    "is_namespace_given",
+    "prefer_embedded_node",
+]
 
 T = TypeVar("T")
 
@@ -57,16 +64,21 @@ def is_namespace_given() -> bool:
     return click.get_current_context().get_parameter_source("ns") is not click.core.ParameterSource.DEFAULT
 
 
-def administer(options: ClientOptions, request: Callable[[TokenAdmin], Awaitable[T]]) -> T:
-    """Send a request to the chosen cluster. By default, a local gateway's embedded node comes first."""
+def prefer_embedded_node(options: ClientOptions) -> ClientOptions:
+    """Select a local gateway's embedded node, unless the user has chosen a cluster."""
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
-    from wetware.tokens.client import TokenAdmin
 
     if not options["peers"] and not is_namespace_given() and RuntimeDirectory().entries(EMBEDDED_NAMESPACE):
-        options = {**options, "ns": EMBEDDED_NAMESPACE}
+        return {**options, "ns": EMBEDDED_NAMESPACE}
+    return options
+
+
+def administer(options: ClientOptions, request: Callable[[TokenAdmin], Awaitable[T]]) -> T:
+    """Send a request to the chosen cluster."""
+    from wetware.tokens.client import TokenAdmin
 
     async def send() -> T:
-        async with cluster_connection(**options) as client:
+        async with cluster_connection(**prefer_embedded_node(options)) as client:
             node = await client.reached()
             return await node.ask(request(TokenAdmin(node)))
 

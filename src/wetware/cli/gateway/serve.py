@@ -152,6 +152,7 @@ async def _embedded_node(
     data: Path | None, ns: str, http: Http | None, tcp: Tcp | None, *, with_token: bool
 ) -> AsyncIterator[tuple[Backend, str]]:
     """Start a node, and yield it with a new token of this user's account."""
+    from wetware.admin.command_error import check_all_saved
     from wetware.cli.start import node_key
     from wetware.cluster.core.policy import AccountLimits, Grant, Policy
     from wetware.cluster.keys.key_paths import account_key, data_path
@@ -173,7 +174,7 @@ async def _embedded_node(
             admin = TokenAdmin(node.features.tokens.admin())
             token = await _replace_startup_token(admin, str(account)) if with_token else ""
             yield EmbeddedBackend(node), token
-            await member.drain(SHUTDOWN_SECONDS)
+            check_all_saved(await member.drain(SHUTDOWN_SECONDS))
 
 
 async def _replace_startup_token(admin: TokenAdmin, account: str) -> str:

@@ -40,11 +40,12 @@ from wetware.cluster.net.addresses import Address, parse_address
 from wetware.errors import LocalError, WetwareError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
+    from collections.abc import Callable, Iterable, Iterator, Mapping
 
 __all__ = ["Entry", "Registration", "RuntimeDirectory", "runtime_path"]
 
 _MAX_ENTRY_BYTES: Final = 4096
+_MAX_REPORT_BYTES: Final = 1 << 20
 _MAX_ENTRIES: Final = 1024
 
 
@@ -114,6 +115,12 @@ class Registration:
                 there = False
             if not there:
                 self._write()
+
+    def report_unsaved(self, lines: Iterable[str]) -> None:
+        """Append what the stopping node could not save. `ww stop` has the file open, and reads it later."""
+        if self._file is not None:
+            with contextlib.suppress(OSError):  # the node's log and exit code report it too
+                os.write(self._file.fileno(), "\n".join(lines).encode(errors="replace"))
 
     def keep_lock_until_exit(self) -> None:
         """Hold the entry's lock until this process exits, even after `close` has removed the entry."""
@@ -186,6 +193,18 @@ class RuntimeDirectory:
             return
         with file:
             yield lambda: bool(is_locked(file))
+
+    @contextlib.contextmanager
+    def collect_unsaved(self, entry: Entry, lines: list[str]) -> Iterator[None]:
+        """Add to `lines` what a node passes to `Registration.report_unsaved` during the block."""
+        try:
+            file = (self._nodes / f"{entry.peer}.json").open("rb")
+        except OSError:
+            yield
+            return
+        with file:
+            yield
+            lines += file.read(_MAX_REPORT_BYTES).decode(errors="replace").splitlines()[1:]
 
     def entries(self, ns: str | None = None) -> list[Entry]:
         """Return the entries of running nodes, newest first, optionally only those in namespace `ns`."""

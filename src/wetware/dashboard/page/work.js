@@ -8,7 +8,7 @@ import {
 } from "./widgets.js";
 
 const MAX_REPLICA_LOGS = 5;
-const rowKey = (row) => `${row.account}/${row.queue}/${row.name}`;
+const rowKey = (row) => `${row.account}/${row.queue}/${row.id ?? row.name}`;
 const isFinished = ({ state }) => ["done", "failed", "cancelled"].includes(state);
 const timesOf = (schedule) => (schedule.every ? `every ${duration(schedule.every)}` : code(schedule.cron));
 const clamped = (text) => text && h("span.detail", null, text);
@@ -255,6 +255,19 @@ export async function durableFunction({ path: [kind, account, name] }, { questio
 // --- schedules
 function runNow({ account, queue, name }) {
   return button("Run now", () => act({ what: "run now", kind: "schedule", account, queue, name }, `Added a job for ${name}.`), { about: name });
+}
+
+export async function sandboxes(route) {
+  const { content } = await list(route, { kind: "sandboxes" }, {
+    Sandbox: (row) => [code(row.id), " ", row.name, owner(row)],
+    Template: (row) => row.template,
+    State: (row) => [badge(row.state), " ", row.save_error],
+    Node: (row) => row.node,
+    Saved: (row) => time(row.saved),
+    "#Unsaved for": (row) => row.unsaved_since > 0 && duration(Math.max(Date.now() / 1000 - row.unsaved_since, 0)),
+    Expires: (row) => time(row.expires),
+  }, ["There are no kept sandboxes. Clients of ", code("ww gateway"), " create them."]);
+  return [heading([], "Sandboxes"), content];
 }
 
 export async function schedules(route) {

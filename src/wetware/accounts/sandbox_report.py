@@ -1,0 +1,62 @@
+"""Lists kept sandboxes and named sessions for `ww sandbox` and `ww ui`, without waking them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from wetware.kept.node.ledger import KEY_PREFIXES, RECORD_PREFIX, Address, Entry
+from wetware.work.monitor.reports import PAGE_SIZE
+
+if TYPE_CHECKING:
+    from wetware.kv.client import Store
+    from wetware.kv.core.transaction import Item
+    from wetware.work.monitor.reports import Query
+
+__all__ = ["sandbox_page", "sandboxes_after"]
+
+_BATCH_ROWS: Final = 100
+
+
+def _address_of(key: str) -> Address:
+    return Address(*key.split("/")[-2:])
+
+
+def _matches(item: Item, search: str) -> bool:
+    if search in item.key:
+        return True
+    record = Entry.decode(_address_of(item.key), item.value).record  # its `env` must not be searchable
+    return any(search in each for each in (record.name, record.template, *record.metadata.values()))
+
+
+async def _rows(store: Store, records: list[tuple[str, bytes]]) -> list[dict[str, object]]:
+    entries = [Entry.decode(_address_of(key), value) for key, value in records]
+    held = {item.key: item.value for item in await store.get_all([each.address.holder for each in entries])}
+    rows: list[dict[str, object]] = []
+    for entry in entries:
+        node = held.get(entry.address.holder, b"").decode(errors="replace")
+        info = entry._replace(holder=node).info()
+        state = "failing" if info.save_error else "awake" if node else "paused" if info.paused else "asleep"
+        rows.append({**vars(info), "account": entry.address.account, "node": node, "state": state})
+    return rows
+
+
+async def sandbox_page(store: Store, query: Query) -> dict[str, object]:
+    """Return a page, awake sandboxes first. `name` is an id; `search` matches ids, names and metadata."""
+    scope = f"{query.account}/" if query.account else ""
+    _, holder_prefix, _ = KEY_PREFIXES
+    awake = {_address_of(item.key).record async for item in store.items(holder_prefix + scope)}
+    found = [
+        (item.key, item.value)
+        async for item in store.items(RECORD_PREFIX + scope)
+        if query.name in ("", _address_of(item.key).id) and _matches(item, query.search)
+    ]
+    found.sort(key=lambda each: each[0] not in awake)
+    return {"rows": await _rows(store, found[query.offset :][:PAGE_SIZE]), "total": len(found)}
+
+
+async def sandboxes_after(store: Store, query: Query) -> dict[str, object]:
+    """Return the rows that follow `name`, which is ACCOUNT/ID. Unlike offsets, this never skips a row."""
+    prefix = RECORD_PREFIX + (f"{query.account}/" if query.account else "")
+    after = max(prefix, RECORD_PREFIX + query.name)
+    page = await store.capability.list(prefix=prefix, after=after, limit=_BATCH_ROWS)
+    return {"rows": await _rows(store, [(item.key, bytes(item.value)) for item in page.items])}

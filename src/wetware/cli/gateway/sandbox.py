@@ -1,0 +1,154 @@
+"""`ww sandbox`: the kept sandboxes and named sessions of a cluster."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import time
+from functools import partial
+from typing import TYPE_CHECKING, ClassVar, TypeVar, Unpack
+
+import click
+
+from wetware.admin.command_error import CommandError
+from wetware.base.units import format_duration, format_size
+from wetware.cli.app import LazyGroup, json_option
+from wetware.cli.connection_options import client_options
+from wetware.cli.exit_codes import ExitCode
+from wetware.cli.gateway.operator import ClientOptions, Report, prefer_embedded_node
+from wetware.cli.removal import Removal
+from wetware.cli.results import Fields, Table
+from wetware.errors import WetwareError
+from wetware.kept.records import NoSandboxError, SandboxInfo
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from wetware.admin.health import ClusterHealth
+    from wetware.schema.accounts_capnp import Monitor
+
+__all__ = ["ls", "rm", "sandbox", "show"]
+
+T = TypeVar("T")
+_Row = dict[str, object]
+
+
+class _Commands(LazyGroup):
+    table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
+        "ls": (__name__, "ls", "List kept sandboxes."),
+        "show": (__name__, "show", "Describe a kept sandbox."),
+        "rm": (__name__, "rm", "Delete kept sandboxes."),
+    }
+
+
+@click.group(cls=_Commands, epilog="Example: ww sandbox ls")
+def sandbox() -> None:
+    """Manage kept sandboxes (docs/kept-sandboxes.md). An operator sees those of all accounts."""
+
+
+def _query(options: ClientOptions, request: Callable[[ClusterHealth], Awaitable[T]]) -> T:
+    from wetware.admin.health import ClusterHealth
+    from wetware.cli.fleet_connection import fleet
+
+    async def send() -> T:
+        async with fleet(**prefer_embedded_node(options)) as cluster:
+            try:
+                return await request(ClusterHealth(cluster))
+            except WetwareError as error:
+                if error.error_code != "unknown-report":
+                    raise
+                raise CommandError("the node is too old to list sandboxes: upgrade it") from None
+
+    return asyncio.run(send())
+
+
+async def _find(sandbox_id: str, health: ClusterHealth) -> _Row | None:
+    rows: list[_Row] = (await health.list_work_page(kind="sandboxes", name=sandbox_id))["rows"]
+    return next((row for row in rows if row["id"] == sandbox_id), None)
+
+
+def _describe(row: _Row) -> dict[str, str]:
+    info = SandboxInfo.decode(json.dumps(row).encode())
+
+    def moment(at: float) -> str:
+        return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at)) if at else "never"
+
+    age = max(0, round(time.time() - info.unsaved_since))
+    return {
+        **{name: str(row[name]) for name in ("id", "name", "template", "state", "node")},
+        "account": str(row["owner"] or "(you)"),
+        "created": moment(info.created),
+        "saved": moment(info.saved),
+        "unsaved": format_duration(age) if info.unsaved_since else "",
+        "save error": info.save_error,
+        "expires": moment(info.expires),
+        "on timeout": info.on_timeout if info.expires else "",
+        "memory limit": format_size(info.memory) if info.memory else "",
+        "metadata": " ".join(f"{key}={value}" for key, value in info.metadata.items()),
+        "notice": info.notice,
+    }
+
+
+@click.command(short_help="List kept sandboxes.", epilog="Example: ww sandbox ls --account ada")
+@click.option("--account", metavar="NAME", help="Only this account, by name or id. For operators.")
+@client_options
+@json_option
+def ls(*, account: str | None, **options: Unpack[ClientOptions]) -> Report:
+    """List kept sandboxes and named sessions, with the age of their unsaved changes."""
+    from wetware.admin.accounts import find_account
+
+    async def read(health: ClusterHealth) -> list[_Row]:
+        scope = "" if account is None else (await find_account(health, account)).id
+        rows: list[_Row] = []
+        after = ""
+        while page := (await health.list_work_page(kind="sandboxes after", account=scope, name=after))[
+            "rows"
+        ]:
+            rows += page
+            after = "{account}/{id}".format_map(page[-1])
+        return rows
+
+    rows = _query(options, read)
+    columns = ("id", "name", "account", "template", "state", "node", "unsaved", "expires")
+    cells = [[each[column] for column in columns] for each in map(_describe, rows)]
+    return Report(Table("sandboxes", columns, cells), {"sandboxes": rows})
+
+
+@click.command(short_help="Describe a kept sandbox.", epilog="Example: ww sandbox show 20a08c5f219d6d2690c0")
+@click.argument("sandbox_id", metavar="ID")
+@client_options
+@json_option
+def show(*, sandbox_id: str, **options: Unpack[ClientOptions]) -> Report:
+    """Describe a kept sandbox, without waking it."""
+    if (row := _query(options, partial(_find, sandbox_id))) is None:
+        raise CommandError(
+            f"{NoSandboxError.PREFIX}{sandbox_id!r}", exit_code=ExitCode.NOT_FOUND, hint="see `ww sandbox ls`"
+        )
+    return Report(Fields([each for each in _describe(row).items() if each[1]]), row)
+
+
+class RemovedSandboxes(Removal):
+    """The result of `ww sandbox rm`."""
+
+    JSON_KEY = "removed"
+
+
+@click.command(short_help="Delete kept sandboxes.", epilog="Example: ww sandbox rm 20a08c5f219d6d2690c0")
+@click.argument("ids", metavar="ID...", nargs=-1, required=True)
+@client_options
+@json_option
+def rm(*, ids: tuple[str, ...], **options: Unpack[ClientOptions]) -> RemovedSandboxes:
+    """End kept sandboxes, and delete their variables and files."""
+
+    async def kill(row: _Row, monitor: Monitor) -> None:
+        await monitor.kill_sandbox(account=str(row["account"]), sandbox=str(row["id"]))
+
+    async def remove(health: ClusterHealth) -> RemovedSandboxes:
+        removed = []
+        for each in ids:
+            if (row := await _find(each, health)) is not None:
+                await health.call_monitor(partial(kill, row))
+                removed.append(each)
+        return RemovedSandboxes(removed, [each for each in ids if each not in removed])
+
+    return _query(options, remove)
