@@ -116,3 +116,19 @@ async def test_interpreted_root_keeps_its_deep_stack_and_its_threads():
     async with Node(interpreted=True) as node:
         result = await node.run(RECURSE_AND_START_THREADS, limits={"deadline": 200})
     assert result.value == 70, result
+
+
+@pytest.mark.slow
+async def test_interpreted_worker_holds_many_threads_and_python_children(monkeypatch):
+    monkeypatch.setattr("wetware.wasm.python.command_files.shell_commands", dict)  # slow to compile
+    source = """
+import subprocess, threading
+together = threading.Barrier(17)
+for _ in range(16):
+    threading.Thread(target=together.wait).start()
+together.wait()
+children = [subprocess.Popen(["python", "-c", "input()"], stdin=subprocess.PIPE) for _ in range(6)]
+[child.communicate(b"line") and child.wait() for child in children]"""
+    async with Node(interpreted=True) as node:
+        result = await node.run(source, isolation="process", limits={"deadline": 300})
+    assert result.value == [0] * 6, result

@@ -77,8 +77,8 @@ PULLEY_STACK_BYTES: Final = 4 * MIB
 
 Pulley allocates its stack itself, where we cannot measure it, so such a subprocess pays for all of it.
 Each store also reserves a second, unused one, which a worker's `RLIMIT_DATA` of twice the limit covers.
-Python subprocesses share their root's engine and stack size. Outside a worker they pay only this much, or
-three of them would fill a sandbox.
+Python subprocesses share their root's engine and stack size. They pay only this much, or three of them would
+fill a sandbox.
 """
 PORTABLE_TARGET: Final = "pulley64"
 """The portable bytecode target, which runs on any 64-bit machine."""
@@ -179,9 +179,7 @@ class Engine(NativeEngine):
         python, machine = memories is not None, os.uname().machine
         deep_stack = PULLEY_STACK_BYTES if interpreted and subprocesses else PYTHON_STACK_BYTES
         wasm_stack = deep_stack if python else MAX_WASM_STACK_BYTES
-        # In a worker, untouched pages count towards `RLIMIT_DATA`, and Pulley aborts if that refuses them.
-        charged = min(wasm_stack, PULLEY_STACK_BYTES) if threads else wasm_stack
-        self.pulley_stack_bytes = charged if interpreted else 0
+        self.pulley_stack_bytes = min(wasm_stack, PULLEY_STACK_BYTES) if interpreted else 0
         settings = EngineSettings(
             target=f"{machine}-unknown-linux-gnu" if portable else PORTABLE_TARGET if interpreted else "",
             features=PROCESSOR_FEATURES[machine] if portable else (),

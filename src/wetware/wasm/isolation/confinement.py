@@ -86,7 +86,9 @@ def prepare() -> None:
             build_seccomp_filter(MACHINE, 0, files=files, writable=writable)
 
 
-def confine(task: Task, make_threads: Callable[[], object] = lambda: None) -> None:
+def confine(
+    task: Task, make_threads: Callable[[], object] = lambda: None, *, interpreted: bool = False
+) -> None:
     """Drop every privilege that the task does not need, before the guest's first instruction.
 
     `make_threads` starts the worker's own threads, which are confined too. Raises `LocalError` if the kernel
@@ -100,7 +102,7 @@ def confine(task: Task, make_threads: Callable[[], object] = lambda: None) -> No
         make_code_read_only()
     with _step("limiting its resources"):
         images = revoke_descriptors()
-        _set_rlimits(task)
+        _set_rlimits(task, interpreted=interpreted)
         _check(_prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
     # The order matters: earlier threads would keep their privileges, and later none can be created.
     with _step("applying Landlock"):
@@ -142,7 +144,7 @@ def _drop_capabilities(*, files: bool, writable: bool) -> None:
     set_capabilities((kept, kept, 0, 0, 0, 0))
 
 
-def _set_rlimits(task: Task) -> None:
+def _set_rlimits(task: Task, *, interpreted: bool = False) -> None:
     """Set kernel resource limits, as a backstop for the limits that the engine and the node enforce."""
     limits = task.limits
     wanted = {resource.RLIMIT_CORE: 0, resource.RLIMIT_SIGPENDING: _MAX_PENDING_SIGNALS}
@@ -153,7 +155,8 @@ def _set_rlimits(task: Task) -> None:
         + MAX_CONNECTIONS
         + _SPARE_DESCRIPTORS
     )
-    if limits.memory < _MAX_RLIMIT:
+    # Pulley reserves 128 MiB for each Python thread, and aborts if refused. The node measures what is used.
+    if limits.memory < _MAX_RLIMIT and not interpreted:
         wanted[resource.RLIMIT_DATA] = max_worker_bytes(limits)
     if limits.cpu is not None and limits.cpu < _MAX_RLIMIT:
         wanted[resource.RLIMIT_CPU] = math.ceil(limits.cpu) + _CPU_GRACE_SECONDS

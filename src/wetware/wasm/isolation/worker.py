@@ -405,7 +405,11 @@ def run(engines: Engines, connection: socket.socket, task: Task, files: list[int
         if fiber.wasi is not None and (opened := fiber.wasi.directories):
             granted = [messages.Directory(each.alias, each.guest, each.writable) for each in opened]
             task = dataclasses.replace(task, directories=granted)
-        confine(task, lambda: _set_up_watchdog(fiber, scheduler, link))
+        confine(
+            task,
+            lambda: _set_up_watchdog(fiber, scheduler, link),
+            interpreted=fiber.program.engine.interpreted,
+        )
     except (LocalError, OSError) as error:
         reason: ExitReason = Trapped(str(error))
     except Exception as error:  # noqa: BLE001 - as in `SingleFiberScheduler.run`
