@@ -50,6 +50,9 @@ async def sandbox_page(store: Store, query: Query) -> dict[str, object]:
         async for item in store.items(RECORD_PREFIX + scope)
         if query.name in ("", _address_of(item.key).id) and _matches(item, query.search)
     ]
+    if query.state == "failing":
+        held = (each for each in found if each[0] in awake)
+        found = [each for each in held if Entry.decode(_address_of(each[0]), each[1]).record.save_error]
     found.sort(key=lambda each: each[0] not in awake)
     return {"rows": await _rows(store, found[query.offset :][:PAGE_SIZE]), "total": len(found)}
 

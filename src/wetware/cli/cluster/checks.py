@@ -95,6 +95,14 @@ async def _check_for_stuck_work(health: ClusterHealth) -> Outcome:
     return "wrong" if stuck else "ok", found, "ww ui" if stuck or others else ""
 
 
+async def _check_sandbox_saves(health: ClusterHealth) -> Outcome:
+    page = await health.list_work_page(kind="sandboxes", state="failing")
+    if not page["total"]:
+        return "ok", "no saves are failing", ""
+    listed = "; ".join(f"{row['id']} on {row['node']} ({row['save_error']!r})" for row in page["rows"][:3])
+    return "wrong", f"{page['total']} of the kept sandboxes cannot be saved: {listed}", "ww sandbox ls"
+
+
 async def _check_result_expiry(health: ClusterHealth) -> Outcome:
     page = await health.list_work_page(kind="unexpiring")
     if not page["rows"]:
@@ -123,6 +131,7 @@ CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] 
     "node clocks": _check_clocks,
     "node versions": _check_versions,
     "work": _check_for_stuck_work,
+    "kept sandboxes": _check_sandbox_saves,
     "job results": _check_result_expiry,
     "tenant packages": _check_tenant_packages,
 }
