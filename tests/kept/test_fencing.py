@@ -5,28 +5,24 @@ import contextlib
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
+from kept_cluster import expire_leases, kept_cluster, new_sandbox, sandboxes_of, until
 
 from wetware.agents.async_session import AsyncSession
 from wetware.errors import BrokenError, ClosedError, RemoteError
 from wetware.kept.client import KeptSandboxes
 from wetware.kept.node.keeper import Keeper
-from wetware.kept.node.ledger import FencedError
+from wetware.kept.node.ledger import FencedError, Ledger
 from wetware.kept.records import NoSandboxError
 
 pytestmark = PYTHON_GUESTS
-
-
-async def expire_leases(cluster):
-    store = cluster.nodes[0].features.kv.store
-    holders, _, _ = await store.page("\0kept/holder/", "", 100)
-    await store.revoke_leases([item.lease for item in holders])
 
 
 @pytest.fixture
 def _unaware_holder(monkeypatch):
     """The holder does not see its lease end, as if it were cut off."""
     monkeypatch.setattr(Keeper, "_check_claims", lambda *_: None)
+    monkeypatch.setattr(Keeper, "_freeze_all", lambda _: None)
+    monkeypatch.setattr(Ledger, "_regain", lambda ledger, claim: ledger.get(claim.address))
 
 
 @pytest.mark.slow

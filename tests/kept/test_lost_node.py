@@ -31,7 +31,7 @@ class Counter:
         while not self.is_stopped:
             try:
                 result = await self.box.run(STEP)
-                assert result.ok, result.stderr
+                assert result.ok, result.stderr.decode()
                 assert result.value > self.saved
                 assert result.value == self.value + 1 or self.box.notice or not is_sure
                 self.value, is_sure = result.value, True
@@ -84,3 +84,35 @@ async def test_no_saved_state_is_lost_when_a_node_is_killed_under_load_or_stoppe
                 break
             await asyncio.sleep(0.2)
         assert ((await box.run(STEP)).value, box.notice) == (2, "")
+
+
+async def test_stop_saves_while_all_nodes_stop_and_names_what_it_cannot_save(fleet):
+    login = {"runtime": RuntimeDirectory(fleet.folder / "run"), "key": ephemeral_key(), "reconnect": False}
+
+    def start():
+        places = [str(fleet.folder / f"node{number}") for number in range(3)]
+        fleet.meet(nodes := [fleet.start("--data", each, "--blobs", f"{each}-blobs") for each in places])
+        fleet.ww("kv", "put", "a", "b", code=0)
+        wait_for_three_voters(fleet, nodes[0])
+        return nodes
+
+    async def run(node, key, source):
+        async with connect([node.address], timeout=120, **login) as client:
+            box = await new_sandbox(RemoteNode(client.session, timeout=120).sandboxes, key=key)
+            return box.id, (await box.run(source)).value
+
+    nodes = start()
+    (kept, _), (removed, _) = [await run(nodes[1], key, "x = 42") for key in "ab"]
+    fleet.ww("sandbox", "rm", removed, code=0)
+    fleet.ww("sandbox", "show", removed, code=127)
+    assert [
+        line.split()[0] for line in fleet.ww("sandbox", "ls", code=0).stdout.decode().splitlines()[1:]
+    ] == [kept]
+    assert kept in fleet.ww("sandbox", "show", kept, code=0).stdout.decode()
+    fleet.ww("stop", "--all", code=0)
+
+    nodes = start()
+    assert await run(nodes[0], "a", "x += 1; x") == (kept, 43)
+    for node in nodes[1:]:
+        node.kill()
+    assert f"could not save sandbox {kept}" in fleet.ww("stop", "--all", code=1).stderr

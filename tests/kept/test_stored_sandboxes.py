@@ -46,7 +46,9 @@ def test_stored_records_keys_and_ids_keep_their_format():
 
 def test_rewritten_record_keeps_the_fields_of_a_later_version():
     written = Record.decode(record_with(region=["eu"])).as_paused().encode()
-    assert json.loads(written) == json.loads(record_with(region=["eu"], paused=True, expires=0))
+    assert (
+        json.loads(written).items() >= json.loads(record_with(region=["eu"], paused=True, expires=0)).items()
+    )
 
 
 @pytest.mark.parametrize(
@@ -90,7 +92,7 @@ async def test_replaced_saves_leave_every_node_without_a_scan(tmp_path, monkeypa
 
 
 def test_event_from_before_the_listing_does_not_release_the_current_save():
-    index, key = SandboxIndex(None, None), Address("ada", "0").state
+    index, key = SandboxIndex(None, None, None), Address("ada", "0").state
     for cid, version in (b"current", 5), (b"older", 4), (b"current", 5):
         index._apply_state(key, cid, version)
     assert index.replaced.empty()
@@ -100,7 +102,7 @@ def test_event_from_before_the_listing_does_not_release_the_current_save():
 
 @pytest.mark.slow
 async def test_sandbox_that_cannot_be_saved_keeps_its_state(tmp_path, monkeypatch):
-    def full_disk(*_):
+    def full_disk(*_, **__):
         raise OSError(errno.ENOSPC, "No space left on device")
 
     async with kept_cluster(tmp_path, ada=f'{TENANT}\nlimits = {{ blobs = "1GiB" }}') as cluster:

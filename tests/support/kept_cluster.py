@@ -35,6 +35,12 @@ async def new_sandbox(sandboxes, source="", **options):
     return box
 
 
+async def expire_leases(cluster):
+    store = cluster.nodes[0].features.kv.store
+    holders, _, _ = await store.page("\0kept/holder/", "", 100)
+    await store.revoke_leases([item.lease for item in holders])
+
+
 async def until(condition):
     while not condition():  # noqa: ASYNC110 - there is no event for it
         await asyncio.sleep(0.01)

@@ -7,7 +7,6 @@ import contextlib
 import hashlib
 import re
 import secrets
-import time
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, Self, cast
 
@@ -114,7 +113,7 @@ class AccountWorkspace:
             timeout=needed + _SPARE_SECONDS,
         )
         box = RelayedSandbox(self._client.sandboxes[info.id])
-        if info.expires < time.time() + needed:
+        if not info.expires or info.expires_within(needed):
             await box.set_timeout(needed + _SPARE_SECONDS)
         return box, info, _NEW_SESSION if info.metadata.get(_CREATOR_LABEL) == request else ""
 

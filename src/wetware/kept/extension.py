@@ -64,7 +64,7 @@ class KeptExtension(Extension):
         self._open_session = open_session
         self._states: WeakValueDictionary[PeerId, AccountState] = WeakValueDictionary()
         self._keeper: Keeper | None = None
-        self._is_member = False
+        self._is_member = self._is_saving = False
 
     async def open(self, cluster: ClusterContext) -> None:
         self._cluster = cluster
@@ -80,6 +80,12 @@ class KeptExtension(Extension):
         return self._server(account, None, only)
 
     def peer_capability(self, method: str, account: PeerId) -> Server | None:
+        if method == "saving":
+            from wetware.kept.node.joint_stop import SavingServer
+
+            return SavingServer(
+                lambda: self._is_saving, lambda: bool(self._keeper and self._keeper.lease.held)
+            )
         return self._server(account, None) if method == "sandboxes" else None
 
     def _server(self, account: PeerId, leases: Callable[[], Store] | None, only: str = "") -> Server:
@@ -123,6 +129,7 @@ class KeptExtension(Extension):
                     InternalRecords(self._kv.store.service), sessions, str(self._cluster.heartbeat().peer)
                 ),
                 Launcher(self.templates, accounts, admission, sessions, self._guests.executor),
+                self._work.lease,
                 self._reach,
             )
         return self._keeper
@@ -150,13 +157,22 @@ class KeptExtension(Extension):
             await asyncio.wait([starting])
 
     async def finish_work(self, grace: float) -> None:
-        await self.drain()  # while other nodes can still connect, to fetch the saves
+        from wetware.kept.node.joint_stop import wait_for_saving_nodes
+
+        may_have_sandboxes = not self._keeper.index.is_empty if self._keeper else self._kv.store.exists
+        peers = self._cluster.peers() if may_have_sandboxes else None
+        # Other nodes can still connect, to fetch the saves.
+        await asyncio.gather(self.drain(), wait_for_saving_nodes(peers))
 
     async def drain(self) -> None:
         """Save the sandboxes, before the node ends their processes."""
         keeper, self._keeper, self._is_member = self._keeper, None, False
         if keeper is not None:
-            await keeper.close()
+            self._is_saving = True
+            try:
+                self.unsaved_at_stop = await keeper.close()
+            finally:
+                self._is_saving = False
 
     async def _start_with_the_store(self) -> None:
         """Start the keeper without a request too, or no node might end the sandboxes that time out."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import secrets
+import time
 from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self
 
@@ -151,6 +152,7 @@ class SandboxInfo(JsonRecord):
         notice: Describes a loss of unsaved state that no request has reported yet; usually empty.
         unsaved_since: When its oldest unsaved change was made, or 0. It appears within a few seconds.
         save_error: Why its last save failed, until one succeeds; usually empty.
+        seconds_left: The rest of its timeout, if it has one and the node reports it.
     """
 
     id: str
@@ -167,6 +169,12 @@ class SandboxInfo(JsonRecord):
     notice: str
     unsaved_since: float = 0.0
     save_error: str = ""
+    seconds_left: float | None = field(default=None, compare=False)
+
+    def expires_within(self, seconds: float) -> bool:
+        """Return whether its timeout can end within this time, even if a wall clock is wrong."""
+        is_near = self.seconds_left is not None and self.seconds_left < seconds
+        return is_near or 0 < self.expires < time.time() + seconds
 
 
 class CommandInfo(NamedTuple):

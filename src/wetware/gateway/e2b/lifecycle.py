@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import time
 from typing import TYPE_CHECKING, Final, Literal, TypeVar
 from urllib.parse import parse_qsl, unquote
 
@@ -223,7 +222,7 @@ async def _connect(request: Request, sandbox_id: str) -> Response:
     seconds, sandbox = (await _options(request, _TIMEOUT, "timeout")).timeout, _sandbox(request, sandbox_id)
     before = await sandbox.info()
     # A second client must not shorten the life of a sandbox that the first one uses.
-    renew = before.paused or 0 < before.expires < time.time() + seconds
+    renew = before.paused or before.expires_within(seconds)
     return _with_access(
         request, await sandbox.resume(seconds) if renew else before, 201 if before.paused else 200
     )

@@ -185,8 +185,8 @@ class AwakeSandbox:
         if sleep:
             await self.end()
 
-    async def force_sleep(self, why: str, *, pause: bool = False) -> None:
-        """Interrupt its code, kill its commands, and end its process even if it cannot be saved."""
+    async def force_sleep(self, why: str, *, pause: bool = False) -> str:
+        """Interrupt its code, kill its commands, and end its process. Return why the save failed, or ""."""
         self._stopping = why
         if self._interruption is not None and not self._interruption.expired():
             self._interruption.reschedule(0)
@@ -198,6 +198,8 @@ class AwakeSandbox:
         except WetwareError as error:
             lost = f"{why}, and the save failed ({error})"
             await self._release(lambda each: (each.as_paused() if pause else each).after_loss(lost))
+            return "" if self._changed_at is None or isinstance(error, NoSandboxError) else str(error)
+        return ""
 
     def _next_save(self) -> float:
         due = self.last_used + self.python.sleeps_after

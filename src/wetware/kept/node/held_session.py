@@ -12,10 +12,11 @@ from wetware.capnp.client import release
 from wetware.capnp.rpc.vat import local
 from wetware.errors import LocalError, RemoteError
 from wetware.kept.node.access import NAMED_MARK
-from wetware.kept.node.ledger import LEASE_SECONDS, Address, Claim, Entry, Record
+from wetware.kept.node.ledger import Address, Claim, Entry, Record
 from wetware.kept.records import new_id, timeout_from_wire
 from wetware.kv.client import HeldLease
 from wetware.schema import kept_capnp as wire
+from wetware.work.node.node_lease import LEASE_SECONDS
 
 if TYPE_CHECKING:
     from wetware.kept.node.access import Access

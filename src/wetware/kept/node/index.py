@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-import time
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
@@ -16,6 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
     from wetware.cluster.core.policy import AccountLimits
+    from wetware.kept.node.timeouts import Timeouts
     from wetware.kv.client import Store
 
 __all__ = ["RETRY_SECONDS", "SandboxIndex"]
@@ -33,6 +33,7 @@ class SandboxIndex:
 
     Args:
         store: The node's internal records.
+        timeouts: Learns when each timeout was first seen.
         on_release: Called when a sandbox loses its holder; with None if any sandbox may have.
 
     Attributes:
@@ -41,28 +42,38 @@ class SandboxIndex:
         counts: The number of sandboxes, by account.
     """
 
-    def __init__(self, store: Store, on_release: Callable[[Address | None], None]) -> None:
+    def __init__(
+        self, store: Store, timeouts: Timeouts, on_release: Callable[[Address | None], None]
+    ) -> None:
         self.due: asyncio.Queue[Address] = asyncio.Queue()
         self.replaced: asyncio.Queue[tuple[str, str]] = asyncio.Queue()
         self._states: dict[str, tuple[int, bytes]] = {}  # the version and the CID, by key
         self.counts: Counter[str] = Counter()
-        self._store, self._on_release = store, on_release
+        self._store, self._timeouts, self._on_release = store, timeouts, on_release
         self._bytes: Counter[str] = Counter()
         self._sizes: dict[Address, int] = {}
         self._reserved: dict[Address, int] = {}
         self._timers: dict[Address, asyncio.TimerHandle] = {}
         self._loaded = asyncio.Event()
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether the cluster is known to have no sandboxes."""
+        return self._loaded.is_set() and not self._sizes
+
     async def follow(self) -> None:
         """Keep the index current until cancelled."""
         while True:
             try:
                 since = await self._store.revision()
+                await self._timeouts.read_uptime()
                 async for item in self._store.items(RECORD_PREFIX):
                     self._apply(item.key, item.value)
                 self._states = {
                     item.key: (item.version, item.value) async for item in self._store.items(STATE_PREFIX)
                 }
+                for address in self._timeouts.seen.keys() - self._sizes.keys():
+                    self._timeouts.observe(address, 0.0)
                 self._loaded.set()
                 self._on_release(None)
                 async for event in self._store.watch(KEPT_PREFIX, since):
@@ -75,7 +86,7 @@ class SandboxIndex:
             finally:
                 self._loaded.clear()
                 for address in list(self._sizes):
-                    self._apply(address.record, None)
+                    self._remove(address)
             await asyncio.sleep(RETRY_SECONDS)
 
     def _apply_state(self, key: str, cid: bytes | None, version: int) -> None:
@@ -95,17 +106,23 @@ class SandboxIndex:
             self._on_release(address)
         if key != address.record:
             return
-        if (size := self._sizes.pop(address, None)) is not None:
-            self.counts[address.account] -= 1
-            self._bytes[address.account] -= size
-        self.remind(address, None)
-        if value is not None:
+        self._remove(address)
+        if value is None:
+            self._timeouts.observe(address, 0.0)
+        else:
             self._sizes[address] = len(value)
             self.counts[address.account] += 1
             self._bytes[address.account] += len(value)
             with contextlib.suppress(LocalError):  # each use of that sandbox reports it
-                if expires := Record.decode(value).expires:
-                    self.remind(address, expires - time.time())
+                self._timeouts.observe(address, (record := Record.decode(value)).expires)
+                if record.expires:
+                    self.remind(address, self._timeouts.seconds_left(address, record))
+
+    def _remove(self, address: Address) -> None:
+        if (size := self._sizes.pop(address, None)) is not None:
+            self.counts[address.account] -= 1
+            self._bytes[address.account] -= size
+        self.remind(address, None)
 
     def remind(self, address: Address, seconds: float | None) -> None:
         """Put a sandbox into `due` after this time, instead of any time that was set before."""

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, Unpack, cast
 
 from wetware.base.keyword_arguments import to_seconds
+from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LocalError
 from wetware.kept.node.ledger import saving
 from wetware.kept.records import SandboxBusyError
@@ -23,8 +24,10 @@ if TYPE_CHECKING:
     from contextlib import AbstractAsyncContextManager
 
     from wetware.host.executor import Executor
+    from wetware.host.process import Process
     from wetware.kept.node.ledger import Record
     from wetware.process.handle import ProcessHandle
+    from wetware.process.reasons import ExitReason
     from wetware.sandbox.connection import Connection
     from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.saved import SavedSession, Start
@@ -69,6 +72,7 @@ class KeptInterpreter(Interpreter):
 
     Attributes:
         sleeps_after: The seconds without a request after which it should be saved and ended.
+        thawed: Set unless its process is frozen.
     """
 
     def __init__(
@@ -82,6 +86,8 @@ class KeptInterpreter(Interpreter):
     ) -> None:
         super().__init__(spawner, PRACTICALLY_INFINITE_SECONDS, spec, start, renewed=renewed)
         self._spawner, self.sleeps_after = spawner, sleeps_after
+        self.thawed = asyncio.Event()
+        self.thawed.set()
         if start is None and (directory := spawner.env.get("PWD")):
             self._start_up_source = (
                 f"import os; os.makedirs({directory!r}, exist_ok=True); os.chdir({directory!r}); del os"
@@ -99,6 +105,17 @@ class KeptInterpreter(Interpreter):
         """Omit the output of a successful start, which would shift the streamed output."""
         result = await super()._start_up(seconds)
         return replace(result, stdout_bytes=b"", stderr_bytes=b"") if result.ok else result
+
+    async def _interrupt(self, why: ExitReason) -> dict[str, object] | None:
+        async def once_thawed() -> dict[str, object] | None:
+            await self.thawed.wait()  # a frozen process cannot react, and would be killed for that
+            return await Interpreter._interrupt(self, why)  # noqa: SLF001 - of this class
+
+        return await (once_thawed() if self.thawed.is_set() else uninterrupted(once_thawed()))
+
+    def process(self) -> Process:
+        """Return its process."""
+        return self._spawner.process
 
     @property
     def snippets(self) -> int:

@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. A node holds one lease for all its sandboxes. A sleeping sandbox has no task, and at most one timer.
+1. All sandboxes use the node's lease. A sleeping sandbox has no task, and at most one timer.
 2. A sandbox is claimed before its saved state runs.
 3. A change of a sandbox's holder is not interrupted when its caller is cancelled.
 """
@@ -21,25 +21,28 @@ from weakref import WeakValueDictionary
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, WetwareError
 from wetware.kept.node.awake import AwakeSandbox
+from wetware.kept.node.claim_guard import ClaimGuard
 from wetware.kept.node.index import RETRY_SECONDS, SandboxIndex
-from wetware.kept.node.ledger import KEPT_PREFIX, LEASE_SECONDS, Address, Claim, Entry, Record, saving
+from wetware.kept.node.joint_stop import SHUTDOWN_SECONDS
+from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record, saving
 from wetware.kept.records import NoSandboxError
 from wetware.services.blobs.store import NoBlobError
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 
+    from wetware.host.process import Process
     from wetware.kept.node.interpreter import KeptInterpreter, Launcher
     from wetware.kept.node.ledger import Ledger
-    from wetware.kv.client import HeldLease
     from wetware.sandbox.snapshots.saved import Start
     from wetware.schema.kept_capnp import KeptSandbox
+    from wetware.work.node.node_lease import NodeLease
 
 __all__ = ["Keeper"]
 
 HOLDER_WAIT_SECONDS: Final = 30.0
 """How long a request waits for an unreachable holder to answer, or to lose its lease."""
-SHUTDOWN_SECONDS: Final = 20.0
+_SHUTDOWN_RETRY_SECONDS: Final = 15.0
 _REACH_SECONDS: Final = 2.0
 _POLL_SECONDS: Final = 0.2
 _EXPIRY_TASKS: Final = 4
@@ -52,17 +55,22 @@ class Keeper:
     """The kept sandboxes of a node. `reach` returns a sandbox's capability at another node."""
 
     def __init__(
-        self, ledger: Ledger, launcher: Launcher, reach: Callable[[str, Address, str], Awaitable[KeptSandbox]]
+        self,
+        ledger: Ledger,
+        launcher: Launcher,
+        lease: NodeLease,
+        reach: Callable[[str, Address, str], Awaitable[KeptSandbox]],
     ) -> None:
         self.ledger, self.launcher, self._reach = ledger, launcher, reach
         self.awake: dict[Address, AwakeSandbox] = {}
-        self.index = SandboxIndex(ledger.store, self._check_claims)
+        self.index = SandboxIndex(ledger.store, ledger.timeouts, self._check_claims)
         self._locks: WeakValueDictionary[Address, asyncio.Lock] = WeakValueDictionary()
-        self._lease: HeldLease | None = None
-        self._lease_lock, self._held = asyncio.Lock(), contextlib.AsyncExitStack()
+        self.lease, lease.on_doubt = lease, self._freeze_all
+        self._guards: dict[ClaimGuard, Callable[[], Awaitable[str]]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._closing = False
         self._background(self.index.follow())
+        self._background(ledger.timeouts.count_uptime())
         self._background(self._release_replaced_states())
         for _ in range(_EXPIRY_TASKS):
             self._background(self._expire_due_sandboxes())
@@ -101,7 +109,9 @@ class Keeper:
                         f"this is a named session: use `interpreter(keep={entry.record.name!r})`"
                     )
                 if (box := self.awake.get(address)) is not None and box.claim.token != entry.token:
-                    await box.end()
+                    with contextlib.suppress(FencedError):
+                        await box.check()  # it regains its claim, or ends
+                    continue
                 # If this node is the holder but has no process, it has restarted, or could not release it.
                 if entry.holder in ("", self.ledger.me):
                     found = self.awake.get(address) or (
@@ -159,6 +169,7 @@ class Keeper:
         return entry
 
     async def _wake(self, asleep: Entry) -> AwakeSandbox | None:
+        lease = await self.lease.take()
         if (entry := await self._claim(asleep)) is None:
             return None
         try:
@@ -171,7 +182,7 @@ class Keeper:
             with contextlib.suppress(WetwareError):  # it would hide the first error
                 await self.ledger.update_claimed(Claim(entry.address, entry.token), undo, release=True)
             raise
-        return self._register(entry, python)
+        return self._register(entry, python, is_certain=lease is self.lease.held)
 
     async def _launch(
         self, account: str, record: Record, start: Start | None, *, renewed: bool
@@ -202,9 +213,26 @@ class Keeper:
                 with contextlib.suppress(WetwareError):  # another one is tried
                     await box.save(sleep=True)
 
-    def _register(self, entry: Entry, python: KeptInterpreter) -> AwakeSandbox:
+    def _register(self, entry: Entry, python: KeptInterpreter, *, is_certain: bool = True) -> AwakeSandbox:
         address = entry.address
-        claim, on_end = Claim(address, entry.token), partial(self.awake.pop, address)
+        claim = Claim(address, entry.token, self.lease.take_checked)
+
+        def on_end() -> None:
+            del self.awake[address]
+            self.unguard(guard)
+
+        async def on_lost() -> None:
+            async with box.lock:  # its own last save also removes the holder
+                await box.end()
+
+        async def on_stop() -> str:
+            async with box.lock:
+                return "" if box.has_ended else await box.force_sleep("its node was stopped")
+
+        guard = self.guard(claim, python.process, on_lost, on_stop)
+        python.thawed = guard.thawed
+        if not (is_certain and self.lease.is_confirmed):
+            guard.freeze()
         box = AwakeSandbox(self.ledger, claim, python, self.lock_of(address), self._background, on_end)
         self.awake[address], box.has_notice = box, bool(entry.record.notice)
         return box
@@ -212,33 +240,40 @@ class Keeper:
     # --- the lease
     async def _claim(self, entry: Entry) -> Entry | None:
         self._check_open()
-        lease = await self._current_lease()
+        lease = await self.lease.take()
         try:
             return await self.ledger.claim(entry, lease)
         except WetwareError as error:
-            if isinstance(error, BrokenError) or await self.ledger.store.get(_lease_key(lease)) is not None:
+            if isinstance(error, BrokenError) or await self.lease.take_checked() is lease:
                 raise
-        return await self.ledger.claim(entry, await self._current_lease(ended=lease))
+        return await self.ledger.claim(entry, await self.lease.take())
 
-    async def _current_lease(self, ended: HeldLease | None = None) -> HeldLease:
-        async with self._lease_lock:
-            if self._lease is None or self._lease is ended:
-                self._lease = None
-                await self._held.aclose()
-                lease = await self._held.enter_async_context(self.ledger.store.lease(LEASE_SECONDS))
-                await self.ledger.store.put(_lease_key(lease), self.ledger.me, lease=lease)
-                self._lease = lease
-            return self._lease
+    def guard(
+        self,
+        claim: Claim,
+        process: Callable[[], Process | None],
+        on_lost: Callable[[], Awaitable[None]],
+        on_stop: Callable[[], Awaitable[str]],
+    ) -> ClaimGuard:
+        """Guard a claim until `unguard`. `on_stop` saves its process, and returns the problem if it fails."""
+        on_paused = partial(self.index.due.put_nowait, claim.address)
+        guard = ClaimGuard(self.ledger, self.lease, claim, process, on_lost, on_paused)
+        self._guards[guard] = on_stop
+        return guard
+
+    def unguard(self, guard: ClaimGuard) -> None:
+        """See `guard`."""
+        self._guards.pop(guard, None)
+        guard.close()
+
+    def _freeze_all(self) -> None:
+        for guard in self._guards:
+            guard.freeze()
 
     def _check_claims(self, address: Address | None) -> None:
-        async def check(box: AwakeSandbox) -> None:
-            async with box.lock:  # its own last save also removes the holder
-                with contextlib.suppress(WetwareError):
-                    if not box.has_ended:
-                        await box.check()
-
-        for each in self.awake if address is None else self.awake.keys() & {address}:
-            self._background(check(self.awake[each]))
+        for guard in self._guards:
+            if address in (None, guard.claim.address):
+                guard.check()
 
     # --- ending
     async def kill(self, address: Address) -> None:
@@ -268,10 +303,15 @@ class Keeper:
     async def _expire(self, address: Address) -> None:
         async with self.lock_of(address):
             entry = await self.ledger.find_or_clear(address)
-            if entry is None or not entry.record.expires:
+            if entry is not None and entry.record.paused and (box := self.awake.get(address)) is not None:
+                await box.force_sleep("it was paused", pause=True)
+            elif entry is None or not entry.record.expires:
                 self.index.remind(address, None)
-            elif not entry.record.is_due:  # the two clocks have drifted
-                self.index.remind(address, entry.record.expires - time.time())
+            elif entry.seconds_left:
+                self.index.remind(address, entry.seconds_left)
+            elif entry.record.name and not entry.holder:  # it was in use until its holder was lost
+                record = entry.record.without_holder()
+                await self.ledger.write(entry, record.with_timeout(record.timeout))
             elif (box := self.awake.get(address)) is not None:
                 await box.force_sleep("its timeout ended", pause=True)
             elif entry.holder in ("", self.ledger.me) and not entry.record.name:
@@ -281,29 +321,30 @@ class Keeper:
         if self._closing:
             raise BrokenError("this node is stopping: use another node")
 
-    async def close(self) -> None:
-        """Save the sandboxes that are awake, and end them."""
-        self._closing = True
+    async def close(self) -> list[str]:
+        """Save the sandboxes and named sessions that run here, and end them. Describe each failure."""
+        self._closing, self.ledger.retries_until = True, time.monotonic() + _SHUTDOWN_RETRY_SECONDS
+        problems: dict[ClaimGuard, str] = {}
 
-        async def sleep(box: AwakeSandbox) -> None:
-            async with box.lock:
-                if not box.has_ended:
-                    await box.force_sleep("its node was stopped")
+        async def save(guard: ClaimGuard, on_stop: Callable[[], Awaitable[str]]) -> None:
+            problems[guard] = await on_stop()
 
         try:
-            async with asyncio.timeout(SHUTDOWN_SECONDS):
-                await asyncio.gather(*map(sleep, self.awake.values()))
-        except TimeoutError:
-            _log.warning(
-                "%d sandboxes were not saved in time: they lose their latest changes", len(self.awake)
-            )
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(SHUTDOWN_SECONDS):
+                    # A wake-up that was in progress adds a guard.
+                    while new := self._guards.keys() - problems.keys():
+                        problems |= dict.fromkeys(new, f"saving took more than {SHUTDOWN_SECONDS:g} s")
+                        await asyncio.gather(*(save(each, self._guards[each]) for each in new))
         finally:
             await asyncio.gather(*(box.end() for box in self.awake.values()))
+            for guard in list(self._guards):
+                self.unguard(guard)
             for task in self._tasks:
                 task.cancel()
-            await asyncio.gather(*self._tasks, self._held.aclose(), return_exceptions=True)
-
-
-def _lease_key(lease: HeldLease) -> str:
-    """Return the key that shows whether a lease still exists."""
-    return f"{KEPT_PREFIX}lease/{lease.number}"
+            await asyncio.gather(*self._tasks, return_exceptions=True)
+        failed = [(guard.claim.address, problem) for guard, problem in problems.items() if problem]
+        unsaved = [f"sandbox {address.id} of {address.account}: {problem!r}" for address, problem in failed]
+        for line in unsaved:
+            _log.warning("could not save %s", line)
+        return unsaved

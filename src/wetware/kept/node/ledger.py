@@ -3,12 +3,13 @@
     kept/record/ACCOUNT/ID   the `Record`
     kept/state/ACCOUNT/ID    the CID of the last save; the store replicates its blob
     kept/holder/ACCOUNT/ID   the node on which the sandbox is awake; attached to a lease
+    kept/uptime              see `timeouts.py`
 
 Invariants:
 
 1. The version of the holder's key is the fencing token. Each write by a holder requires that version.
 2. `Record.running` is set with the claim, and cleared with the last save. If it is set while the sandbox has
-   no holder, state was lost.
+   no holder, state was lost, unless the last holder regains its claim before another node makes one.
 3. A node that rewrites a record keeps the fields of later versions, and never rewrites a damaged record.
 4. A full store rejects only new sandboxes. The others use its reserve, since their records hardly grow.
 
@@ -21,19 +22,21 @@ import asyncio
 import contextlib
 import json
 import logging
+import math
 import time
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final, NamedTuple, Self
 from weakref import WeakValueDictionary
 
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
+from wetware.kept.node.timeouts import Timeouts
 from wetware.kept.records import NoSandboxError, SandboxInfo, SandboxOptions
 from wetware.kv.core.transaction import Space
 from wetware.kv.named_blobs import NOT_REPLICATED
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
+    from collections.abc import Awaitable, Callable, Iterator, Mapping
 
     from wetware.kv.client import HeldLease
     from wetware.kv.internal_records import InternalRecords
@@ -43,7 +46,6 @@ if TYPE_CHECKING:
 __all__ = [
     "KEPT_PREFIX",
     "KEY_PREFIXES",
-    "LEASE_SECONDS",
     "MAX_NOTICE_LENGTH",
     "RECORD_PREFIX",
     "STATE_PREFIX",
@@ -61,10 +63,9 @@ RECORD_PREFIX: Final = "kept/record/"
 STATE_PREFIX: Final = "kept/state/"
 _HOLDER_PREFIX: Final = "kept/holder/"
 KEY_PREFIXES: Final = (RECORD_PREFIX, _HOLDER_PREFIX, STATE_PREFIX)
-LEASE_SECONDS: Final = 6.0
-"""How long a sandbox stays with a node that is unreachable."""
 MAX_NOTICE_LENGTH: Final = 900
 """An error must carry a notice whole, or its client could not confirm it."""
+_RETRY_SECONDS: Final = 1.0
 _PAGE_ITEMS: Final = 100
 _CONCURRENT_UPDATES: Final = 32
 _CONCURRENT_SAVES: Final = 4
@@ -107,11 +108,24 @@ class Address(NamedTuple):
         return f"{_HOLDER_PREFIX}{self.account}/{self.id}"
 
 
-class Claim(NamedTuple):
-    """The right to answer for a sandbox and to save it, with the fencing token."""
+class Claim:
+    """The right to answer for a sandbox and to save it.
 
-    address: Address
-    token: int
+    Attributes:
+        token: The fencing token. It changes when the claim is regained.
+        new_lease: Returns a lease with which to regain the claim; None if it has no state to continue.
+    """
+
+    def __init__(
+        self, address: Address, token: int, new_lease: Callable[[], Awaitable[HeldLease]] | None = None
+    ) -> None:
+        self.address, self.token, self.new_lease = address, token, new_lease
+        self.regaining = asyncio.Lock()
+        self._first_token = token
+
+    def sign(self, record: Record) -> Record:
+        """Mark a record as this claim's. A save by an earlier version keeps the mark, but outdates it."""
+        return replace(record, claim=f"{self._first_token}/{record.saved}")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -129,6 +143,8 @@ class Record(SandboxOptions):
     notice: str = ""
     unsaved_since: float = 0.0
     save_error: str = ""
+    claim: str = ""
+    expires_at_uptime: float = 0.0
     later_fields: Mapping[str, object] = field(default_factory=dict)
 
     def encode(self) -> bytes:
@@ -145,18 +161,13 @@ class Record(SandboxOptions):
 
     def _check_values(self) -> None:
         super()._check_values()
-        times = self.created, self.expires, self.saved, self.unsaved_since
+        times = self.created, self.expires, self.saved, self.unsaved_since, self.expires_at_uptime
         if not (
             all(0 <= each <= _MAX_UNIX_TIME for each in times)
             and all(isinstance(each, int) for each in (self.paused, self.running, self.memory, self.snippets))
             and all(isinstance(each, str) for each in (self.name, self.notice, self.save_error))
         ):
             raise LocalError("a field has an invalid value")
-
-    @property
-    def is_due(self) -> bool:
-        """Whether its timeout has ended."""
-        return 0 < self.expires <= time.time()
 
     def with_timeout(self, seconds: float | None) -> Self:
         """Return the record with a timeout that starts now, or at the end of its pause."""
@@ -169,7 +180,9 @@ class Record(SandboxOptions):
 
     def as_resumed(self) -> Self:
         """Return the record after the end of any pause."""
-        return replace(self, paused=False).with_timeout(self.timeout) if self.paused or self.is_due else self
+        # Only the pause itself may still be pending. A wrong clock would merely restart the timeout.
+        is_paused = self.paused or (self.on_timeout == "pause" and 0 < self.expires <= time.time())
+        return replace(self, paused=False).with_timeout(self.timeout) if is_paused else self
 
     def after_loss(self, why: str) -> Self:
         """Return the record of a sandbox whose process has ended without a save."""
@@ -200,6 +213,7 @@ class Entry(NamedTuple):
     token: int = 0
     cid: str = ""
     is_damaged: bool = False
+    seconds_left: float = math.inf
 
     @classmethod
     def decode(cls, address: Address, content: bytes) -> Entry:
@@ -214,13 +228,15 @@ class Entry(NamedTuple):
     def has_expired(self) -> bool:
         """Whether it only waits to be deleted. A named session does not expire while it is in use."""
         record = self.record
-        return record.is_due and record.on_timeout == "kill" and not (record.name and self.holder)
+        is_used = record.name and (self.holder or record.running)
+        return not self.seconds_left and record.on_timeout == "kill" and not is_used
 
     def info(self) -> SandboxInfo:
         """Return what its account may see."""
         record = self.record if self.holder else self.record.without_holder()
         shared = {name: value for name, value in vars(record).items() if name in SandboxInfo.__annotations__}
-        return SandboxInfo(id=self.address.id, awake=bool(self.holder), **shared)
+        left = self.seconds_left if math.isfinite(self.seconds_left) else None
+        return SandboxInfo(id=self.address.id, awake=bool(self.holder), seconds_left=left, **shared)
 
 
 class Ledger:
@@ -228,6 +244,8 @@ class Ledger:
 
     def __init__(self, store: InternalRecords, sessions: SessionStore, me: str) -> None:
         self.store, self.sessions, self.me = store.with_space(Space.START), sessions, me
+        self.timeouts = Timeouts(self.store)
+        self.retries_until = 0.0
         self._stores = {space: store.with_space(space) for space in Space}
         self._slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
 
@@ -248,7 +266,10 @@ class Ledger:
         cid = state.value.decode(errors="replace") if state else ""
         if (entry := Entry.decode(address, record.value)).is_damaged and not even_damaged:
             raise LocalError(entry.record.notice)
-        return entry._replace(version=record.version, holder=node, token=token, cid=cid)
+        return self._timed(entry._replace(version=record.version, holder=node, token=token, cid=cid))
+
+    def _timed(self, entry: Entry) -> Entry:
+        return entry._replace(seconds_left=self.timeouts.seconds_left(entry.address, entry.record))
 
     async def get(self, address: Address, *, even_damaged: bool = False) -> Entry:
         """Return a sandbox's entry. Raises `NoSandboxError`."""
@@ -266,12 +287,23 @@ class Ledger:
     async def check(self, claim: Claim) -> Entry:
         """Return the entry of a claimed sandbox. Raises `FencedError` or `NoSandboxError`."""
         entry = await self.get(claim.address)
-        if entry.token != claim.token:
+        if entry.token != claim.token and (entry := await self._regain(claim)).token != claim.token:
             raise FencedError(
                 f"the lease on sandbox {entry.record.name or claim.address.id} has ended: use it again to "
                 "continue from its last saved state"
             )
         return entry
+
+    async def _regain(self, claim: Claim) -> Entry:
+        """Renew a claim whose lease has ended, unless another one has followed. Return the current entry."""
+        async with claim.regaining:
+            while True:
+                record = (entry := await self.get(claim.address)).record
+                # This node is already the holder if the response to an earlier attempt was lost.
+                is_free = entry.holder in ("", self.me) and record.running and record == claim.sign(record)
+                if entry.token == claim.token or claim.new_lease is None or not is_free:
+                    return entry
+                claim.token = await self._hold(entry, await claim.new_lease()) or claim.token
 
     async def page(self, account: str, after: str, limit: int) -> tuple[list[SandboxInfo], str]:
         """See `Sandboxes.list`."""
@@ -287,20 +319,24 @@ class Ledger:
         holders = {item.key: item.value.decode(errors="replace") for item in held}
         entries = [entry._replace(holder=holders.get(entry.address.holder, "")) for entry in entries]
         following = entries[-1].address.id if page.more else ""
-        return [each.info() for each in entries if not each.has_expired], following
+        return [each.info() for each in map(self._timed, entries) if not each.has_expired], following
 
     async def write(
         self, entry: Entry, record: Record, *, cid: str = "", release: bool = False
     ) -> Entry | None:
         """Replace a record, and with `cid` the saved state. Return None if `entry` is no longer current."""
         address = entry.address
+        if record.expires and (record.expires != entry.record.expires or not entry.version):
+            uptime = await self.timeouts.uptime_after(record.timeout or 0.0)
+            record = replace(record, expires_at_uptime=min(uptime, _MAX_UNIX_TIME))
         done = await self._store_for(entry, Space.FINISH if cid or release else Space.START).commit(
             expect={address.record: entry.version, address.holder: entry.token},
             put={address.record: record.encode(), **({address.state: cid} if cid else {})},
             delete=[address.holder] if release else (),
             blobs=[cid] if cid else (),
         )
-        return entry._replace(record=record, version=done.revision, cid=cid or entry.cid) if done else None
+        entry = entry._replace(record=record, version=done.revision, cid=cid or entry.cid)
+        return self._timed(entry) if done else None
 
     async def update(self, address: Address, change: Callable[[Record], Record]) -> None:
         """Change a record, on any node. Raises `NoSandboxError`."""
@@ -313,21 +349,27 @@ class Ledger:
         """Become a sandbox's holder, and create its record if it is new. None if `entry` is outdated."""
         address = entry.address
         # Two transactions, because a lease is attached to all keys of one.
+        if not (token := await self._hold(entry, lease)):
+            return None
+        record, claimed = replace(entry.record.without_holder().as_resumed(), running=True), None
+        try:
+            entry = entry._replace(holder=self.me, token=token)
+            record = Claim(address, token).sign(record)
+            claimed = await self.write(entry, record, cid="" if entry.version else entry.cid)
+        finally:
+            if claimed is None:
+                await self.store.commit(expect={address.holder: token}, delete=[address.holder])
+        return claimed
+
+    async def _hold(self, entry: Entry, lease: HeldLease) -> int:
+        """Write the holder's key, and return the fencing token; 0 if `entry` is outdated."""
+        address = entry.address
         held = await self._store_for(entry, Space.START).commit(
             expect={address.record: entry.version, address.holder: entry.token},
             put={address.holder: self.me},
             lease=lease,
         )
-        if not held:
-            return None
-        record, claimed = replace(entry.record.without_holder().as_resumed(), running=True), None
-        try:
-            entry = entry._replace(holder=self.me, token=held.revision)
-            claimed = await self.write(entry, record, cid="" if entry.version else entry.cid)
-        finally:
-            if claimed is None:
-                await self.store.commit(expect={address.holder: held.revision}, delete=[address.holder])
-        return claimed
+        return held.revision if held else 0
 
     async def update_claimed(
         self, claim: Claim, change: Callable[[Record], Record], *, cid: str = "", release: bool = False
@@ -335,7 +377,7 @@ class Ledger:
         """Change a record as its holder, and return the former entry. Raises the errors of `check`."""
         while True:
             entry = await self.check(claim)
-            if await self.write(entry, change(entry.record), cid=cid, release=release):
+            if await self.write(entry, claim.sign(change(entry.record)), cid=cid, release=release):
                 return entry
 
     async def save(
@@ -346,7 +388,21 @@ class Ledger:
         *,
         release: bool = False,
     ) -> str:
-        """Replace a sandbox's saved state, and return the new CID. Raises `WetwareError`."""
+        """Replace a sandbox's saved state, and return the new CID. Raises `WetwareError`.
+
+        Until the monotonic time `retries_until`, it outlasts a change of the store's leader or voters.
+        """
+        while True:
+            try:
+                return await self._save(claim, snapshot, change, release=release)
+            except BrokenError as error:
+                if isinstance(error, FencedError) or time.monotonic() >= self.retries_until:
+                    raise
+            await asyncio.sleep(_RETRY_SECONDS)
+
+    async def _save(
+        self, claim: Claim, snapshot: SavedSession, change: Callable[[Record], Record], *, release: bool
+    ) -> str:
         account, previous = claim.address.account, (await self.check(claim)).cid
         with saving():
             cid = str(await self.sessions.store_provisionally(snapshot, account, previous, may_grow=False))
