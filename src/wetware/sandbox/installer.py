@@ -7,6 +7,7 @@ Invariants:
 2. An interpreter has one download at a time, of bounded size, and a bounded number in total.
 3. The snippet unpacks the files itself, so they count as its memory and are saved with its session.
 4. The unread archives of all interpreters share one bound. Beyond it, the least recently used are dropped.
+5. An account has one download at a time, so its sandboxes cannot fill the queue that all accounts share.
 """
 
 from __future__ import annotations
@@ -51,6 +52,7 @@ _REQUEST: Final = re.compile(
 )
 _download_slots: Final = threading.Semaphore(2)
 _waiting: Final[deque[tuple[list[str], Collection[str], Future[_Archive | str]]]] = deque()
+_turns: Final = weakref.WeakValueDictionary[tuple[asyncio.AbstractEventLoop, str], asyncio.Lock]()
 _archives: Final[weakref.WeakSet[_Archive]] = weakref.WeakSet()
 _archives_lock: Final = threading.Lock()
 
@@ -75,8 +77,9 @@ class _Archive:
 class Installer:
     """Serves one interpreter's requests for packages. Raises `LocalError` for an invalid `installable`."""
 
-    def __init__(self, installable: Sequence[str]) -> None:
+    def __init__(self, installable: Sequence[str], account: str = "") -> None:
         check_requirements(installable)
+        self._account = account
         self._installable = [(package_name_of(each), each) for each in installable]
         self._downloads = 0
         self._request: tuple[list[str], frozenset[str]] | None = None
@@ -101,7 +104,7 @@ class Installer:
                 raise PermissionError(f"this session has used its {MAX_DOWNLOADS} downloads: start a new one")
             self._downloads += 1
             self._request, self._archive = request, None
-            self._download = _start_download(*request)
+            self._download = asyncio.create_task(_download_in_turn(self._account, *request))
         outcome = await asyncio.shield(download := self._download)
         if self._download is download:
             self._download = None
@@ -138,6 +141,15 @@ class Installer:
 def _extras(requirement: str) -> set[str]:
     names = requirement.partition("[")[2].partition("]")[0].replace(",", " ").split()
     return set(map(normalize_package_name, names))
+
+
+async def _download_in_turn(
+    account: str, requirements: list[str], present: Collection[str]
+) -> _Archive | str:
+    if not account:  # the program's own user
+        return await _start_download(requirements, present)
+    async with _turns.setdefault((asyncio.get_running_loop(), account), asyncio.Lock()):
+        return await _start_download(requirements, present)
 
 
 def _start_download(requirements: list[str], present: Collection[str]) -> asyncio.Future[_Archive | str]:

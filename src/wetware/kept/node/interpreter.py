@@ -55,7 +55,7 @@ class _Spawner(AccountSpawner):
         self, session: AccountSession, store: SessionStore, account: str, executor: Executor, *, leashed: bool
     ) -> None:
         super().__init__(session, store, account)
-        self._executor, self._leashed = executor, leashed
+        self.account, self._executor, self._leashed = account, executor, leashed
 
     async def spawn(self, program: Runnable, **spec: Unpack[StartSpec]) -> ProcessHandle:
         spawn = self._session.spawn_sandbox if self._leashed else self._session.spawn
@@ -86,6 +86,10 @@ class KeptInterpreter(Interpreter):
     ) -> None:
         super().__init__(spawner, PRACTICALLY_INFINITE_SECONDS, spec, start, renewed=renewed)
         self._spawner, self.sleeps_after = spawner, sleeps_after
+        if installable := spec.get("installable"):  # this installer takes turns with other accounts
+            from wetware.sandbox.installer import CAPABILITY_NAME, Installer  # slow to import
+
+            self._own_capabilities[CAPABILITY_NAME] = Installer(installable, spawner.account)
         self.thawed = asyncio.Event()
         self.thawed.set()
         if start is None and (directory := spawner.env.get("PWD")):
