@@ -127,7 +127,7 @@ def probes(bob, ada):
     )
     for interface, methods in {
         "KeptSandbox": "info set_timeout pause resume save kill fork run commands attach",
-        "Sandbox": "file start",
+        "Sandbox": "file start keep_files",
     }.items():
         add_unobtainable(interface, lambda: boxes.open(id=ada.sandbox).sandbox, methods)
 
@@ -179,7 +179,7 @@ def probes(bob, ada):
             Sandbox
         ),
     ):
-        add_unobtainable("Sandbox", sandbox, "file start")
+        add_unobtainable("Sandbox", sandbox, "file start keep_files")
         add_unobtainable(
             "Command", lambda s=sandbox: s().start(argv=[b"python"]).command, "write read signal wait"
         )

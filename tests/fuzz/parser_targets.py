@@ -41,6 +41,7 @@ from wetware.wasm.python.session_format import PAGE_BYTES, decode
 from wetware.wasm.wasi2.file_nodes import DEVICES, StorageSpace, folder_of
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import FileError
+from wetware.wasm.wasi2.saved_files import SavedFiles
 
 _INVALID_LAST_SECTION = b"\x7f\0"
 _MAX_DECLARED_BYTES = 1 << 24
@@ -232,7 +233,7 @@ def session(random_):
     tree.mount("usr/share/zoneinfo", zones)
     tree.mount("tmp", tree.new_folder(StorageSpace()))
     with contextlib.suppress(FileError):  # `ResumedProgram` ends the process with a message
-        tree.restore(found.files)
+        tree.restore(SavedFiles.of_paths(found.files))
     assert [_state(each) for each in (program, zones, DEVICES)] == shared, "a shared file has changed"
 
 

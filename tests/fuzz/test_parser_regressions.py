@@ -28,6 +28,7 @@ from wetware.wasm.python.session_format import InvalidSessionError, decode
 from wetware.wasm.wasi2.file_nodes import PROGRAM_MTIME_NS, SavedFile, StorageSpace, folder_of
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import FileError
+from wetware.wasm.wasi2.saved_files import SavedFiles
 
 
 def binary(text):
@@ -220,16 +221,16 @@ def tree():
 
 def test_deeply_nested_file_is_restored(tree):
     path = "d/" * 2000 + "f"
-    tree.restore(decoded(files=[[path, 9, 5, 0]]).files)
+    tree.restore(SavedFiles.of_paths(decoded(files=[[path, 9, 5, 0]]).files))
     assert tree.stat_at(3, 0, path).modified == 5
 
 
 def test_restored_and_initial_files_cannot_change_the_files_that_processes_share(tree):
     shared = folder_of([("data", b"old")])
     tree.mount("app", shared)
-    tree.restore([SavedFile("app", 9, 5, None), SavedFile("app/data", 10, 5, None)])
+    tree.restore(SavedFiles.of_paths([SavedFile("app", 9, 5, None)]))
     with pytest.raises(FileError, match="read-only"):
-        tree.restore([SavedFile("app/data", 10, 5, b"new")])
+        tree.restore(SavedFiles.of_paths([SavedFile("app/data", 10, 5, b"new")]))
     with pytest.raises(FileError, match="read-only"):
         tree.add_initial_file("app/data", b"")
     data = shared.content["data"]

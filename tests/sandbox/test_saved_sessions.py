@@ -23,6 +23,7 @@ from wetware.wasm.isolation.messages import MessageError
 from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot, create_snapshot_file
 from wetware.wasm.python.session_format import InvalidSessionError, SessionDescription, decode, encode
 from wetware.wasm.wasi2.file_tree import FileTree, SavedFile, StorageSpace
+from wetware.wasm.wasi2.saved_files import SavedFiles
 
 pytestmark = PYTHON_GUESTS
 
@@ -383,13 +384,13 @@ async def test_compromised_worker_cannot_forge_saved_state(node):
     """The state that the worker describes is refused unless it lies within the worker's own file."""
     async with node.interpreter(isolation="process") as python:
         program, file = python._process.fiber.program, create_snapshot_file(Limits(memory="64MiB"))
-        for sizes in [(1 << 40, 8, 8), (8, 1 << 30, 8)]:
+        for sizes in [(1 << 40, 8), (8, 1 << 30)]:
             with pytest.raises(MessageError):
-                WorkerSnapshot(program, file, struct.pack("<3Q", *sizes), [])
+                WorkerSnapshot(program, file, struct.pack("<2Q", *sizes), [])
         with pytest.raises(LocalError, match="cannot be saved: no room"):
             WorkerSnapshot(program, file, b" " * 32 + b"no room", [])
         with pytest.raises(InvalidSessionError):
-            WorkerSnapshot(program, file, struct.pack("<3Q", PAGE_BYTES, 100, 100), []).state()
+            WorkerSnapshot(program, file, struct.pack("<2Q", PAGE_BYTES, 100), []).state()
         with pytest.raises(PermissionError):
             os.ftruncate(file.descriptor, 0)
 
@@ -418,7 +419,7 @@ def test_mutated_session_metadata_is_refused_or_refers_only_to_saved_memory_and_
             assert (end := begin + count) * PAGE_BYTES <= found.memory <= 1 << 32
             assert (first + count) * PAGE_BYTES <= sizes[f"pages/{file}"]
         tree = FileTree(StorageSpace(), lambda _more: True)
-        tree.restore(found.files)
+        tree.restore(SavedFiles.of_paths(found.files))
     assert 0 < passed < 3000
 
 

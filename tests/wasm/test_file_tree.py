@@ -10,6 +10,7 @@ from wetware.wasm.python.session_format import concatenate_file_contents
 from wetware.wasm.wasi2.file_nodes import DEVICES, PROGRAM_FILES_SPACE, SavedFile, StorageSpace, folder_of
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import FileError
+from wetware.wasm.wasi2.saved_files import SavedFiles
 from wetware.wasm.wasi2.tree_paths import MAX_DEPTH
 
 CREATE, DIRECTORY, EXCLUSIVE, TRUNCATE = 1, 2, 4, 8
@@ -218,14 +219,16 @@ def test_exclusive_creation_does_not_follow_a_dangling_link(tree):
 
 def test_restore_recreates_hard_links_only_between_files_with_equal_content(tree):
     tree.restore(
-        [SavedFile("a", 9, 0, b"same"), SavedFile("b", 9, 0, b"same"), SavedFile("c", 9, 0, b"differs")]
+        SavedFiles.of_paths(
+            [SavedFile("a", 9, 0, b"same"), SavedFile("b", 9, 0, b"same"), SavedFile("c", 9, 0, b"differs")]
+        )
     )
     write(tree, "a", b"new")
     assert [read(tree, name) for name in "abc"] == [b"new", b"new", b"differs"]
 
 
 def test_restoring_a_forged_snapshot_cannot_change_the_mode_of_the_shared_dev_null(tree):
-    tree.restore([SavedFile("dev/null", 9, 0, None, 0o400)])
+    refused("read-only", tree.restore, SavedFiles.of_paths([SavedFile("dev/null", 9, 0, None, 0o400)]))
     assert DEVICES.content["null"].mode == 0o666
 
 
@@ -239,9 +242,9 @@ def test_every_way_to_add_an_entry_bounds_its_name_target_and_depth(tree, memory
     refused("name-too-long", tree.symlink, "t" * 4097, 3, "b")
     for path in (long, f"{deep}a"):
         refused("name-too-long", tree.add_initial_file, path, b"")
-        refused("name-too-long", tree.restore, [SavedFile(path, 9, 0, b"")])
     refused("name-too-long", tree.rename, 3, "a", opened(tree, deep), "a")
-    assert (changed(tree), len(tree.saved_files())) == ({"a": b""}, MAX_DEPTH + 1)
+    assert (changed(tree), len(tree.saved_files().paths())) == ({"a": b""}, MAX_DEPTH + 1)
+    refused("invalid", tree.restore, SavedFiles.of_paths([SavedFile(long, 9, 0, b"")]))
 
 
 def test_names_and_targets_are_charged_until_they_are_removed(tree, memory):
@@ -255,7 +258,7 @@ def test_names_and_targets_are_charged_until_they_are_removed(tree, memory):
 
 
 def test_long_target_of_an_older_session_is_restored_and_charged_but_not_followed(tree, memory):
-    tree.restore([SavedFile("link", 9, 0, "./" * 30_000)])
+    tree.restore(SavedFiles.of_paths([SavedFile("link", 9, 0, "./" * 30_000)]))
     assert memory.held > len(tree.read_link(3, "link")) == 60_000
     refused("loop", tree.stat_at, 3, 1, "link")
 
@@ -267,14 +270,14 @@ def test_path_made_too_long_by_a_rename_is_reported(tree):
     tree.rename(3, "b", 3, f"a/{deep}/b")
     refused("name-too-long", changed, tree)
     with pytest.raises(LocalError, match="paths of the session's files are too long"):
-        tree.saved_files()
+        tree.saved_files().paths()
 
 
 def test_hard_links_share_one_copy_in_a_snapshot_and_are_not_stored_beyond_its_limit(tree):
     write(tree, "tmp/a", bytes(500_000))
     for number in range(100):
         tree.link(3, 0, "tmp/a", 3, f"tmp/{number}")
-    saved = tree.saved_files()
+    saved = tree.saved_files().paths()
     assert len({id(each.content) for each in saved}) == 1
     with pytest.raises(LocalError, match="counting each hard link"):
         concatenate_file_contents(saved)

@@ -3,14 +3,16 @@
 Invariants:
 
 1. Steps run one at a time, in the order of the calls. Cancelling a call stops its code.
-2. An interpreter that has ended is replaced for the next step, with the same tools and setup.
+2. An interpreter that has ended is replaced for the next step, with the same tools, setup and files.
 3. Each loss of the session's state is reported in exactly one step.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
+import math
 from contextvars import copy_context
 from dataclasses import dataclass, replace
 from functools import partial
@@ -19,9 +21,11 @@ from typing import TYPE_CHECKING, Final, Self, TypedDict, TypeVar, Unpack
 from wetware.agents.answers import describe_failure, encodable, truncate_middle
 from wetware.agents.options import SessionSpec, describe_sandbox, limits_of_single_run, run_spec_of
 from wetware.agents.tools import Tools
+from wetware.base.keyword_arguments import to_seconds
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import ClosedError, LocalError
+from wetware.errors import ClosedError, LocalError, WetwareError
 from wetware.sandbox.interpreter import check_session_arguments
+from wetware.sandbox.named_interpreter import ENDED_NOTICE, kept_state
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
 from wetware.wasm.limits import Limits
 
@@ -35,6 +39,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.files import Files
     from wetware.sandbox.interpreter import Interpreter
     from wetware.sandbox.result import Result
+    from wetware.sandbox.snapshots.saved import SavedSession
 
 __all__ = ["DEFAULT_IDLE_SECONDS", "AsyncSession", "Step", "StepInput", "installer_source", "run_single_step"]
 
@@ -112,6 +117,9 @@ class AsyncSession:
         self._tasks: set[asyncio.Task[object]] = set()
         self._loss = self._setup_failure = ""
         self._closed = False
+        self._files: SavedSession | None = None  # those of an ended interpreter, until the next has started
+        self._files_timer: asyncio.TimerHandle | None = None
+        self._idle, self._has_files = idle, False  # whether they have survived the latest loss
 
     async def __aenter__(self) -> Self:
         try:
@@ -218,19 +226,47 @@ class AsyncSession:
         python = await self._interpreter()
         with self._tools.step(copy_context()):
             result = await step(python)
-        state = "from its last saved state" if self._is_kept else "without its variables, imports and files"
         notices = (
-            [f"Before this call, the session was restarted {state}: {self._loss}."] if self._loss else []
+            [f"Before this call, the session was restarted {self._state}: {self._loss}."]
+            if self._loss
+            else []
         )
         if self._setup_failure:
             notices.append(f"Tools or variables may be missing, because setup failed: {self._setup_failure}.")
         ended = None if python.alive or self._closed else python.ended
         if ended is not None:
-            notices.append(f"The session ended with this call, and is restarted {state}: it {ended}.")
-            await uninterrupted(python.close())
-            self._python = None
+            await uninterrupted(self._retire(python))
+            notices.append(f"The session ended with this call, and is restarted {self._state}: it {ended}.")
         self._loss = self._setup_failure = ""  # only now, because a cancelled call reports nothing
         return Step(result, ended, encodable(" ".join(notices)))
+
+    @property
+    def _state(self) -> str:
+        if self._has_files:
+            return kept_state(variables=self._is_kept)
+        return "from its last saved state" if self._is_kept else "without its variables, imports and files"
+
+    async def _retire(self, python: Interpreter) -> None:
+        """Close an interpreter that has ended, and hold its files for the next one."""
+        self._python, self._has_files = None, False
+        await python.close()
+        if self._is_kept:
+            self._has_files = python._has_saved_files  # noqa: SLF001 - not for users
+            return
+        with contextlib.suppress(WetwareError):  # the notice then says that they are lost
+            self._hold_files(await python._last_files())  # noqa: SLF001 - as above
+            self._has_files = self._files is not None
+
+    def _hold_files(self, files: SavedSession | None) -> None:
+        def expire() -> None:
+            self._files, self._has_files, self._loss = None, False, "it was idle for too long"
+
+        if self._files_timer is not None:
+            self._files_timer.cancel()
+        self._files = None if self._closed else files
+        if self._files is not None:
+            seconds = to_seconds("idle", self._idle, maximum=math.inf)
+            self._files_timer = asyncio.get_running_loop().call_later(seconds, expire)
 
     async def _interpreter(self) -> Interpreter:
         async with self._start_lock:
@@ -243,9 +279,16 @@ class AsyncSession:
     async def _start(self) -> Interpreter:
         if self._python is not None:
             self._loss = self.unreported_loss
-            await self._python.close()
-        self._python = python = await self._create_interpreter().__aenter__()
-        if python.notice:
+            await self._retire(self._python)
+        python = self._create_interpreter()
+        python._continue_with(self._files)  # noqa: SLF001 - not for users
+        self._python = await python.__aenter__()
+        self._hold_files(None)
+        if python.notice.startswith(ENDED_NOTICE):
+            if not self._has_files:  # otherwise this session has seen it end
+                self._has_files, self._loss = True, self._loss or "its previous interpreter has ended"
+        elif python.notice:
+            self._has_files = False
             self._loss = self._loss or "its node or its previous client was lost"
         self._setup_failure = ""
         for source, values in self._setup.items():
@@ -274,6 +317,7 @@ class AsyncSession:
     async def _close(self) -> None:
         async with self._start_lock:
             python, self._python = self._python, None
+            self._hold_files(None)
             if python is not None:
                 await python.close()
         await self.wait_until_idle()

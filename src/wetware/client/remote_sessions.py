@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from wetware.base.limit_table import DEFAULTS
+from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import LocalError
 from wetware.sandbox.snapshots.saved import SavedSession
+from wetware.schema.sandbox_capnp import Sandbox
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.wire_limits import decode_limits, encode_limits
 from wetware.wasm.limits import Limits
@@ -18,7 +20,8 @@ if TYPE_CHECKING:
 
     from wetware.client.remote import RemoteNode
     from wetware.client.remote_process import RemoteProcess
-    from wetware.sandbox.snapshots.saved import Start
+    from wetware.process.handle import ProcessHandle
+    from wetware.sandbox.snapshots.saved import CurrentFiles, Start
     from wetware.schema.core_capnp import State
 
 __all__ = ["RemoteSession", "RemoteSessions"]
@@ -42,6 +45,14 @@ class RemoteSession(SavedSession):
         self.state = state
 
 
+class _RemoteFiles:
+    def __init__(self, sessions: RemoteSessions, state: State, limits: Limits) -> None:
+        self._sessions, self._state, self._limits = sessions, state, limits
+
+    async def snapshot(self) -> SavedSession:
+        return await self._sessions.snapshot_from_capture(self._state, self._limits)
+
+
 class RemoteSessions:
     """The saved interpreter sessions that this account has on a remote node.
 
@@ -61,7 +72,9 @@ class RemoteSessions:
         info = await self._call_without_timeout(state.info())
         # An older node sends a limit of 0 as "not given", but it gives every limit that has a default.
         limits = {name: 0 for name, default in DEFAULTS.items() if default} | decode_limits(info.limits)
-        return RemoteSession(self._node, state, Limits.of(limits), info.memory, cid)
+        found = RemoteSession(self._node, state, Limits.of(limits), info.memory, cid)
+        found.files_are_newer = info.files_are_newer
+        return found
 
     async def program(self, saved: SavedSession, _limits: Limits) -> SavedSession:
         """Return the object to pass to `spawn` to resume a saved session. See `Sessions.program`."""
@@ -88,6 +101,16 @@ class RemoteSessions:
         """Wrap the state of a suspended process as a session. See `Sessions.snapshot_from_capture`."""
         info = await self._call_without_timeout(capture.info())
         return RemoteSession(self._node, capture, limits, info.memory)
+
+    async def keep_files(
+        self, process: ProcessHandle, start: SavedSession | None, limits: Limits
+    ) -> CurrentFiles:
+        """Make the files of an interpreter outlive it. See `Sessions.keep_files`."""
+        keeping = Sandbox(hook_of(cast("RemoteProcess", process).sandbox())).keep_files(
+            start=None if start is None else cast("RemoteSession", start).state,
+            limits=encode_limits({"output": limits.output}),
+        )
+        return _RemoteFiles(self, (await self._call_without_timeout(keeping)).state, limits)
 
     async def keep(
         self, saved: SavedSession, _name: str = "", *, copies: int = 1, expires: float = 0.0

@@ -12,6 +12,8 @@ Invariants:
 3. Connections and files in granted directories cannot be restored. Using one raises an error that names it.
 4. The number of a lost file stays reserved until its owner closes it. Native code would otherwise write to
    the next file that is opened.
+5. The files can be newer than the snapshot. One that has changed is lost, unless it is open for appending:
+   the old offset and buffers would overwrite its newer content.
 """
 
 from __future__ import annotations
@@ -59,6 +61,7 @@ class _File(NamedTuple):
     lock: int
     blocking: bool
     number: int  # the host's number for the open file, which duplicates share
+    version: tuple[int, int]  # its modification time and its size
 
 
 _files: Final[list[_File]] = []
@@ -99,7 +102,8 @@ def record_open_resources() -> Collection[str]:
                 flags |= os.O_APPEND
             offset = 0 if stat.S_ISFIFO(state.st_mode) else os.lseek(descriptor, 0, os.SEEK_CUR)
             number = int(file_control.run_command(descriptor, "number"))
-            _files.append(_File(descriptor, f"/{path}", flags, offset, state.st_ino, lock, blocking, number))
+            details = state.st_ino, lock, blocking, number, (state.st_mtime_ns, state.st_size)
+            _files.append(_File(descriptor, f"/{path}", flags, offset, *details))
         elif is_socket:
             _lost[descriptor] = "a connection"
         elif not stat.S_ISDIR(state.st_mode):
@@ -163,6 +167,10 @@ def _try_reopen(file: _File, duplicate_of: int | None) -> bool:
         if duplicate_of is not None:
             host.duplicate_descriptor(duplicate_of)
             return True
+        state = os.stat(file.path)  # noqa: PTH116 - avoids importing pathlib
+        has_changed = stat.S_ISREG(state.st_mode) and (state.st_mtime_ns, state.st_size) != file.version
+        if has_changed and not file.flags & os.O_APPEND:
+            return False
         descriptor = os.open(file.path, file.flags)
     except OSError:
         return False

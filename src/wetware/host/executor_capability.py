@@ -443,7 +443,7 @@ class ExecutorFacade(Executor_Server):
         # Calls on it run on the event loop, where a program's CPU limit would not count them.
         if self.root is not None or (self.client_session is not None and self.client_session.for_program):
             return None
-        return SandboxFacade(spawned, self.check)
+        return SandboxFacade(spawned, self.check, self._session_states)
 
     async def _inherit_executor(self, plan: SpawnPlan, seconds: float | None) -> None:
         """If the executor in a plan is behind a proxy, arrange for the child's own to be behind it too."""

@@ -13,7 +13,7 @@ import asyncio
 import errno
 import os
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, cast, get_args
+from typing import TYPE_CHECKING, Final, Protocol, cast, get_args
 
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.host.handle_charge import charge_for
@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 
     from wetware.host.process import Process
     from wetware.schema import sandbox_capnp as wire
+    from wetware.schema.core_capnp import Limits, State, State_Server
     from wetware.wasm.sandbox_access import SandboxAccess, StartedCommand
     from wetware.wasm.streams.waker import Waker
 
@@ -52,10 +53,22 @@ _MAX_OFFSET: Final = 1 << 62
 _MAX_SIGNAL: Final = 31
 
 
+class _States(Protocol):
+    async def keep_files(
+        self, process: Process, start: State, lower: Limits, check: Callable[[], None]
+    ) -> State_Server: ...
+
+
 class SandboxFacade(Sandbox_Server):
     """The files and commands of a Python process. It stops working when that process ends."""
 
-    def __init__(self, process: Process, check_account: Callable[[], None] = lambda: None) -> None:
+    def __init__(
+        self,
+        process: Process,
+        check_account: Callable[[], None] = lambda: None,
+        states: Callable[[], _States] | None = None,
+    ) -> None:
+        self._states = states
         self._process, self._check_account = process, check_account
         self._charge = charge_for(process)
         self._commands: set[_Streams] = set()
@@ -118,6 +131,15 @@ class SandboxFacade(Sandbox_Server):
                 problem = f"{error.filename!r:.200}: {problem}"
             return {"errno": error.errno or errno.EIO, "problem": problem}
         return {"command": _CommandFacade(self, started, streams), "pid": started.pid}
+
+    async def keep_files(
+        self, *, start: State, limits: Limits, context: object
+    ) -> wire.Sandbox_KeepFilesResults_Fields:
+        self.check_running()
+        states, self._states = self._states, None
+        if states is None:
+            raise LocalError("the sandbox's files are already kept: use the `State` of the first call")
+        return {"state": await states().keep_files(self._process, start, limits, self._check_account)}
 
     @cached_property
     def _access(self) -> SandboxAccess:

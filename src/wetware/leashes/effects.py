@@ -76,6 +76,7 @@ EFFECTS: Final = {
     "http:Requester": "request get>request post>request narrowed*",
     "kept:HeldSession": "save end",
     "kept:KeptSandbox sandbox:Sandbox": (
+        "keepFiles>file "
         "file start>file run>file,start info setTimeout>kill pause resume save kill fork commands attach"
     ),
     "kept:OutputSink": "write",

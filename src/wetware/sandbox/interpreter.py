@@ -78,7 +78,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.commands import Commands
     from wetware.sandbox.connection import Connection
     from wetware.sandbox.files import Files
-    from wetware.sandbox.snapshots.saved import SavedSession, Start
+    from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, Start
     from wetware.sandbox.spawner import Spawner
     from wetware.sandbox.traced_calls import TracedCalls
 
@@ -154,13 +154,18 @@ class Interpreter:
         renewed: Whether to reseed the random number generators when resuming.
 
     Attributes:
-        notice: With `keep` on a remote node, says if the name's previous interpreter was lost.
+        notice: With `keep`, says if the name's previous interpreter was lost.
             Also names the threads and subprocesses that a save has ended.
     """
 
     notice = ""
     _start_up_source = "None"
     _argv_source = ""
+    _keeps_files = False  # its files outlive its process
+    _has_saved_files = False  # under its name, after its process has ended
+    _resumed: SavedSession | None = None  # what its process has started from, until `_keep_files`
+    _keeping: asyncio.Task[None] | None = None
+    _current_files: CurrentFiles | None = None
     _is_old_guest = False  # it lacks `guest/background_work.py`
 
     def __init__(
@@ -180,7 +185,7 @@ class Interpreter:
         apply_pool_processes(options)
         self._command_env = options.get("env")  # a saved session has only Python's own `os.environ`
         self._start, self._renewed = start, renewed
-        if start is not None:
+        if start is not None and getattr(start, "has_memory", True):
             for name in _CREATION_ONLY_ARGUMENTS:
                 if spec.get(name):
                     raise LocalError(
@@ -238,17 +243,22 @@ class Interpreter:
         options.pop("step_limits", None)
         options.pop("installable", None)
         apply_pool_processes(options)
-        if self._start is not None:
-            sessions = self._node.sessions
-            start = await sessions.find(self._start)
+        start = None if self._start is None else await self._node.sessions.find(self._start)
+        self._is_new = start is None or not start.has_memory
+        if start is not None:
             self._limits = self._limits_for_resumed_session(start)
-            program: Any = await sessions.program(start, self._limits)
+            if self._is_new:
+                options.pop("files", None)  # the saved ones replace them
+            else:
+                program: Any = await self._node.sessions.program(start, self._limits)
+        self._resumed = start if self._keeps_files or self._is_new else None
+        self._keeping = self._current_files = None
         self._calls = trace_calls(options)
         options["limits"] = replace(self._limits, output=None)
         first = initial_request(self._token, options)
         # These are added after the first request is built, so that they do not become variables.
         options["capabilities"] |= export_capabilities(self._own_capabilities)[1]
-        if self._start is None:
+        if self._is_new:
             program = await snippet_runner_for(self._node, options)
             first["persistent"] = True
         else:
@@ -428,9 +438,9 @@ class Interpreter:
 
         An empty snippet runs beforehand, so that the real one is not charged for the startup of the process.
         """
-        self._is_starting = False
         allowed = max(seconds, DEFAULT_DEADLINE_SECONDS) if self._has_step_limits else seconds
         startup = await self._start_up(allowed)
+        self._is_starting = False  # only now, because a cancelled start must be repeated
         if not self.alive or (isinstance(startup.reason, Limit) and startup.reason.which == "deadline"):
             return startup
         result = await self._run(message, seconds, max_cpu)
@@ -443,13 +453,38 @@ class Interpreter:
 
     async def _start_up(self, seconds: float) -> Result:
         if self._startup is None:
-            report = "" if self._start is None else background_work.report_source("after_resume")
+            report = "" if self._is_new else background_work.report_source("after_resume")
             self._startup, has_reported = await self._run_own(
                 report + self._argv_source + self._start_up_source, seconds
             )
             self._is_old_guest = bool(report) and not has_reported
+        if self._keeps_files or self._resumed is not None:
+            self._keeping = self._keeping or asyncio.create_task(self._keep_files())
+            await asyncio.shield(self._keeping)
         self._ready.set()
         return self._startup
+
+    async def _keep_files(self) -> None:
+        """Give a new process the files of its session, and make them outlive it."""
+        start = self._resumed
+        try:
+            files = await self._node.sessions.keep_files(self._process, start, self._limits)
+        except WetwareError:  # it has ended, its node is too old, or this client may not save sessions
+            if start is not None and self._is_new and self.alive:
+                await self._kill(Killed())  # or its empty files could be saved in their place
+                await self._wait_for_exit()
+                raise
+        else:
+            self._current_files, self._resumed = files if self._keeps_files else None, None
+
+    def _continue_with(self, files: SavedSession | None) -> None:
+        """Before the start, make the files outlive the process, and take over another's `_last_files`."""
+        self._keeps_files, self._start = True, files
+
+    async def _last_files(self) -> SavedSession | None:
+        """Hand over the files of the ended process, with its last saved variables; None if none were kept."""
+        files, self._current_files = self._current_files, None
+        return None if files is None else await files.snapshot()
 
     async def _run_own(self, source: str, seconds: float) -> tuple[Result, bool]:
         """Run a snippet of the host's. Also return whether it has reported on ended work."""
@@ -515,6 +550,9 @@ class Interpreter:
 
         The caller must hold the lock.
         """
+        if self._is_new and self._resumed is not None:  # it does not have its files yet
+            await self._start_up(DEFAULT_DEADLINE_SECONDS)
+            self._ready.clear()
         if self._argv_source and self._is_starting and self._startup is None:
             await self._run_own(self._argv_source, DEFAULT_DEADLINE_SECONDS)
         try:
@@ -709,4 +747,5 @@ class Interpreter:
             self._idle_task = asyncio.ensure_future(self._on_idle_timeout())
 
     async def _on_idle_timeout(self) -> None:
+        self._start = self._resumed = self._current_files = None
         await self._kill(Limit("idle", self._idle, self._idle))

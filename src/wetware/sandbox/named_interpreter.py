@@ -8,7 +8,8 @@ Invariants:
    its process ends. It then uses only disk space.
 2. Only one interpreter at a time can use a name: two would overwrite each other's snapshots.
 3. If an idle session cannot be saved, its process keeps running and a warning is logged.
-4. If the process ends unexpectedly, the next interpreter with this name resumes from the last snapshot.
+4. If the process ends unexpectedly, the next interpreter with this name gets its files, and the variables
+   of the last snapshot.
 """
 
 from __future__ import annotations
@@ -16,10 +17,10 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.limit_table import resolve
-from wetware.errors import LocalError, WetwareError
+from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, expiry_time
 from wetware.sandbox.snapshots.session_index import NoSessionError
 from wetware.wasm.limits import Limits
@@ -31,9 +32,19 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.session_index import SessionLock
     from wetware.sandbox.snapshots.session_store import SessionStore
 
-__all__ = ["NamedInterpreter", "interpreter"]
+__all__ = ["ENDED_NOTICE", "NamedInterpreter", "interpreter", "kept_state"]
 
 _log = logging.getLogger(__name__)
+
+ENDED_NOTICE: Final = "The session's previous interpreter has ended unexpectedly"
+
+
+def kept_state(*, variables: bool) -> str:
+    """Say what is left of a session whose interpreter has ended, given whether it has saved variables."""
+    rest = (
+        "and the variables of its last saved state" if variables else "but without its variables and imports"
+    )
+    return f"with its files, {rest}"
 
 
 class NamedInterpreter(Interpreter):
@@ -45,6 +56,8 @@ class NamedInterpreter(Interpreter):
         name: The name under which the session is saved.
         expires: How long an unused session is retained: seconds, text, or None for forever.
     """
+
+    _keeps_files = True
 
     def __init__(
         self,
@@ -90,11 +103,16 @@ class NamedInterpreter(Interpreter):
 
     async def _start_process(self) -> None:
         try:
-            self._start = await self._take_name()
-            omitted = () if self._start is None else NEW_SESSION_ARGUMENTS
+            cid = await self._take_name()
+            self._start = start = None if cid is None else await self._node.sessions.find(cid)
+            omitted = NEW_SESSION_ARGUMENTS if start is not None and start.has_memory else ()
+            if start is not None and start.files_are_newer and not self.notice:
+                self.notice = f"{ENDED_NOTICE}, so it was restarted {kept_state(variables=start.has_memory)}."
             given: Any = {name: what for name, what in self._full_spec.items() if name not in omitted}
             self._spec = given
             await super()._start_process()
+            self._start = cid  # or a suspended session would stay in memory
+            self._streams.exit.add_done_callback(self._on_exit)
         except BaseException:
             await self._release_name()
             raise
@@ -140,6 +158,28 @@ class NamedInterpreter(Interpreter):
         sessions = self._node.sessions
         taken = await sessions.snapshot_from_capture(await self._capture_process(force=force), self._limits)
         await self._store_under_name(taken)
+        self._current_files = self._resumed = None  # its process is ended next
+
+    def _on_exit(self, _exit: object) -> None:
+        async def save() -> None:
+            async with self._lock:
+                try:
+                    await self._save_files()
+                except WetwareError as error:  # `close` tries again
+                    _log.warning("cannot save the files of session %s: %s", self._name, error)
+
+        if self._current_files is not None:  # `close` may be hours away
+            self._saving_files = asyncio.create_task(save())
+
+    async def _save_files(self) -> None:
+        """Save the files of a process that has ended unsaved. The caller must hold the lock."""
+        if self._current_files is not None:
+            try:
+                taken = await self._current_files.snapshot()
+            except (BrokenError, ClosedError):  # its node is lost, as the name's next interpreter is told
+                return
+            await self._store_under_name(taken)
+            self._current_files, self._has_saved_files = None, True
 
     async def close(self) -> None:
         """Save the session, and end its process."""
@@ -153,7 +193,9 @@ class NamedInterpreter(Interpreter):
                             await self._save_under_name(force=True)
                     finally:
                         await super().close()
+                        await self._save_files()
         finally:
+            self._current_files = None
             await self._release_name()
 
 

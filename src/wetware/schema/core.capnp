@@ -118,8 +118,8 @@ interface Executor {
 interface State {
   # A snapshot of a Python interpreter. To resume a process from it, set `SpawnRequest.state`.
 
-  info @0 () -> (memory :UInt64, limits :Limits);
-  # Return its memory size in bytes, and its limits.
+  info @0 () -> (memory :UInt64, limits :Limits, filesAreNewer :Bool);
+  # Return its memory size in bytes, and its limits. Without memory it has only files; see `Sandbox.keepFiles`.
 
   keep @1 (copies :UInt32, until :Int64, now :Int64) -> (cid :Data);
   # Save the snapshot for the requesting account on `copies` nodes, and return its CID. `until` is the expiry

@@ -618,12 +618,13 @@ class Executor_Server(_rt.Server, client=Executor):
         self, *, cid: memoryview, context: _rt.CallContext,
     ) -> _rt.Returns[Executor_SavedResults, Executor_SavedResults_Fields]: ...
 
-class State_InfoResults(_rt.StructReader, size=(1, 1), id=0xfc6ee86f71c38b37):
+class State_InfoResults(_rt.StructReader, size=(2, 1), id=0xfc6ee86f71c38b37):
     __slots__ = ()
     Builder: _rt.TypeAlias = "State_InfoResults_Builder"
     memory: _rt.UInt64 = _rt.at(0)
     limits: _rt.Struct[Limits, Limits_Builder, Limits_Fields] = _rt.at(0)
     has_limits = _rt.has("limits")
+    files_are_newer: _rt.Bool = _rt.at(64)
     @staticmethod
     def new(**fields: _rt.Unpack[State_InfoResults_Fields]) -> State_InfoResults_Builder:
         return _rt.new_message(State_InfoResults_Builder, fields)
@@ -665,7 +666,7 @@ class State(_rt.Client, id=0xcf772c368d7b2587):
     Server: _rt.TypeAlias = "State_Server"
     @_rt.method(0)
     def info(self) -> State_InfoResults_Promise:
-        """Return its memory size in bytes, and its limits."""
+        """Return its memory size in bytes, and its limits. Without memory it has only files; see `Sandbox.keepFiles`."""
         ...
     @_rt.method(1)
     def keep(self, **params: _rt.Unpack[State_KeepParams_Fields]) -> State_KeepResults_Promise:
@@ -1181,7 +1182,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "state": "State | State_Server | None",
     }, total=False)
     State_InfoResults_Fields = _rt.TypedDict("State_InfoResults_Fields", {
-        "memory": "int", "limits": "Limits | Limits_Fields",
+        "memory": "int", "limits": "Limits | Limits_Fields", "files_are_newer": "bool",
     }, total=False)
     State_KeepParams_Fields = _rt.TypedDict("State_KeepParams_Fields", {
         "copies": "int", "until": "int", "now": "int",

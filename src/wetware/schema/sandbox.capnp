@@ -4,6 +4,8 @@
 # Paths and arguments are `Data`, because they need not be UTF-8. An `errno` is a Linux error number, or 0 for
 # success. Once the sandbox has ended, calls fail with `disconnected`, except `Command.read` and `signal`.
 
+using Core = import "core.capnp";
+
 interface Sandbox {
   # Gives all authority of the sandbox's subprocesses. Only `Executor.spawn` returns it.
 
@@ -14,6 +16,10 @@ interface Sandbox {
   start @1 (argv :List(Data), env :List(Data), cwd :Data, mergeStderr :Bool)
     -> (command :Command, pid :UInt32, errno :UInt16, problem :Text);
   # Start a command in a new process group. `env` has the form NAME=value, and is added to the sandbox's.
+
+  keepFiles @2 (start :Core.State, limits :Core.Limits) -> (state :Core.State);
+  # Make the files outlive the sandbox. Once that has ended, `state` has them, with the memory of `start`.
+  # If `start` has only files, they replace the sandbox's. Call it once; `limits` is as in `Executor.rest`.
 }
 
 interface Command {

@@ -74,6 +74,32 @@ class Sandbox_StartResults_Pipeline(_rt.Pipeline):
     command: _rt.Pipelined[Command] = _rt.pipelined(0)
 class Sandbox_StartResults_Promise(Sandbox_StartResults_Pipeline, _rt.PendingCall[Sandbox_StartResults]): __slots__ = ()
 
+class Sandbox_KeepFilesParams(_rt.StructReader, size=(0, 2), id=0xbb39258b34be9fec):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandbox_KeepFilesParams_Builder"
+    start: _rt.Interface[core_capnp.State, core_capnp.State_Server] = _rt.at(0)
+    limits: _rt.Struct[core_capnp.Limits, core_capnp.Limits_Builder, core_capnp.Limits_Fields] = _rt.at(1)
+    has_limits = _rt.has("limits")
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandbox_KeepFilesParams_Fields]) -> Sandbox_KeepFilesParams_Builder:
+        return _rt.new_message(Sandbox_KeepFilesParams_Builder, fields)
+class Sandbox_KeepFilesParams_Builder(Sandbox_KeepFilesParams, _rt.StructBuilder):
+    __slots__ = ()
+    init_limits: _rt.InitStruct[core_capnp.Limits_Builder] = _rt.init("limits")
+
+class Sandbox_KeepFilesResults(_rt.StructReader, size=(0, 1), id=0xda00aab95a097279):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandbox_KeepFilesResults_Builder"
+    state: _rt.Interface[core_capnp.State, core_capnp.State_Server] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandbox_KeepFilesResults_Fields]) -> Sandbox_KeepFilesResults_Builder:
+        return _rt.new_message(Sandbox_KeepFilesResults_Builder, fields)
+class Sandbox_KeepFilesResults_Builder(Sandbox_KeepFilesResults, _rt.StructBuilder): __slots__ = ()
+class Sandbox_KeepFilesResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    state: _rt.Pipelined[core_capnp.State] = _rt.pipelined(0)
+class Sandbox_KeepFilesResults_Promise(Sandbox_KeepFilesResults_Pipeline, _rt.PendingCall[Sandbox_KeepFilesResults]): __slots__ = ()
+
 class Sandbox(_rt.Client, id=0xadb445bc97ae2831):
     """Gives all authority of the sandbox's subprocesses. Only `Executor.spawn` returns it."""
     __slots__ = ()
@@ -81,6 +107,8 @@ class Sandbox(_rt.Client, id=0xadb445bc97ae2831):
     FileResults: _rt.TypeAlias = "Sandbox_FileResults"
     StartParams: _rt.TypeAlias = "Sandbox_StartParams"
     StartResults: _rt.TypeAlias = "Sandbox_StartResults"
+    KeepFilesParams: _rt.TypeAlias = "Sandbox_KeepFilesParams"
+    KeepFilesResults: _rt.TypeAlias = "Sandbox_KeepFilesResults"
     Server: _rt.TypeAlias = "Sandbox_Server"
     @_rt.method(0)
     def file(self, **params: _rt.Unpack[Sandbox_FileParams_Fields]) -> Sandbox_FileResults_Promise:
@@ -89,6 +117,12 @@ class Sandbox(_rt.Client, id=0xadb445bc97ae2831):
     @_rt.method(1)
     def start(self, **params: _rt.Unpack[Sandbox_StartParams_Fields]) -> Sandbox_StartResults_Promise:
         """Start a command in a new process group. `env` has the form NAME=value, and is added to the sandbox's."""
+        ...
+    @_rt.method(2)
+    def keep_files(self, **params: _rt.Unpack[Sandbox_KeepFilesParams_Fields]) -> Sandbox_KeepFilesResults_Promise:
+        """Make the files outlive the sandbox. Once that has ended, `state` has them, with the memory of `start`.
+        If `start` has only files, they replace the sandbox's. Call it once; `limits` is as in `Executor.rest`.
+        """
         ...
 class Sandbox_Server(_rt.Server, client=Sandbox):
     __slots__ = ()
@@ -102,6 +136,10 @@ class Sandbox_Server(_rt.Server, client=Sandbox):
         self, *, argv: _rt.ListReader[memoryview], env: _rt.ListReader[memoryview], cwd: memoryview,
         merge_stderr: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Sandbox_StartResults, Sandbox_StartResults_Fields]: ...
+    @_rt.abstractmethod
+    async def keep_files(
+        self, *, start: core_capnp.State, limits: core_capnp.Limits, context: _rt.CallContext,
+    ) -> _rt.Returns[Sandbox_KeepFilesResults, Sandbox_KeepFilesResults_Fields]: ...
 
 class Command_WriteParams(_rt.StructReader, size=(1, 1), id=0xb4d12a29286d1cfa):
     __slots__ = ()
@@ -216,6 +254,11 @@ class FileInfo(_rt.StructReader, size=(3, 1), id=0xb0ab3c8c29a7864c):
 class FileInfo_Builder(FileInfo, _rt.StructBuilder): __slots__ = ()
 class FileInfo_Promise(_rt.PendingCall[FileInfo]): __slots__ = ()
 
+if _rt.TYPE_CHECKING:
+    from . import core_capnp
+else:
+    core_capnp = _rt.schema_module(globals(), 'core.capnp', 'core_capnp', 0xe82706a772b0927b)
+
 if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Sandbox_FileParams_Fields = _rt.TypedDict("Sandbox_FileParams_Fields", {
         "operation": "str | None", "path": "_rt.Bytes | None", "offset": "int", "content": "_rt.Bytes | None",
@@ -230,6 +273,13 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Sandbox_StartResults_Fields = _rt.TypedDict("Sandbox_StartResults_Fields", {
         "command": "Command | Command_Server | None", "pid": "int", "errno": "int", "problem": "str",
+    }, total=False)
+    Sandbox_KeepFilesParams_Fields = _rt.TypedDict("Sandbox_KeepFilesParams_Fields", {
+        "start": "core_capnp.State | core_capnp.State_Server | None",
+        "limits": "core_capnp.Limits | core_capnp.Limits_Fields | None",
+    }, total=False)
+    Sandbox_KeepFilesResults_Fields = _rt.TypedDict("Sandbox_KeepFilesResults_Fields", {
+        "state": "core_capnp.State | core_capnp.State_Server | None",
     }, total=False)
     Command_WriteParams_Fields = _rt.TypedDict("Command_WriteParams_Fields", {
         "content": "_rt.Bytes | None", "last": "bool",

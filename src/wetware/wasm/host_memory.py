@@ -61,6 +61,10 @@ class HostMemory:
                 Limit("memory", None, self._process.limits.memory, f"was ended for its {what}")
             )
 
+    @property
+    def is_closed(self) -> bool:
+        return self._process is None
+
     def close(self) -> None:
         """Stop counting, because the process has ended."""
         self._process = None

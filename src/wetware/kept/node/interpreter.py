@@ -30,8 +30,9 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.connection import Connection
     from wetware.sandbox.result import Result
+    from wetware.sandbox.snapshots.current_files import LocalFiles
     from wetware.sandbox.snapshots.saved import SavedSession, Start
-    from wetware.sandbox.snapshots.session_store import SessionStore
+    from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
     from wetware.sandbox.spawner import Runnable, StartSpec
     from wetware.services.tcp.guest_network import GuestNetwork
     from wetware.work.node.admission import AdmissionControl
@@ -66,6 +67,9 @@ class _Spawner(AccountSpawner):
         self.process = process
         return handle if self._leashed else process
 
+    async def keep_files(self, _handle: object, start: SavedSession | None, limits: Limits) -> LocalFiles:
+        return await self._store.keep_files(self.process, start, limits)
+
 
 class KeptInterpreter(Interpreter):
     """The process of a kept sandbox.
@@ -75,11 +79,14 @@ class KeptInterpreter(Interpreter):
         thawed: Set unless its process is frozen.
     """
 
+    _keeps_files = True
+    _current_files: LocalFiles | None
+
     def __init__(
         self,
         spawner: _Spawner,
         spec: InterpreterSpec,
-        start: Start | None,
+        start: SavedSession | None,
         sleeps_after: float,
         *,
         renewed: bool,
@@ -92,7 +99,7 @@ class KeptInterpreter(Interpreter):
             self._own_capabilities[CAPABILITY_NAME] = Installer(installable, spawner.account)
         self.thawed = asyncio.Event()
         self.thawed.set()
-        if start is None and (directory := spawner.env.get("PWD")):
+        if (start is None or not start.has_memory) and (directory := spawner.env.get("PWD")):
             self._start_up_source = (
                 f"import os; os.makedirs({directory!r}, exist_ok=True); os.chdir({directory!r}); del os"
             )
@@ -153,6 +160,27 @@ class KeptInterpreter(Interpreter):
                 raise
             raise SandboxBusyError(SandboxBusyError.PREFIX + str(error).partition(": ")[2]) from None
 
+    async def snapshot_files(self) -> SavedSession | None:
+        """Return its current files with the variables of the last save, or None if that has these files.
+
+        This does not wait for its code, and works after its process has ended, until `stop`.
+        """
+        if (files := self._current_files) is None:
+            return None
+        snapshot = await files.snapshot()
+        return None if files.is_saved(snapshot) else snapshot
+
+    def mark_saved(self, snapshot: SavedSession) -> None:
+        """Record that one of its snapshots is now its last save."""
+        self._start = snapshot
+        if self._current_files is not None:
+            self._current_files.saved = cast("LoadedSession", snapshot)
+
+    @property
+    def has_saved_variables(self) -> bool:
+        """Whether its last save has more than files."""
+        return self._start is not None and cast("SavedSession", self._start).has_memory
+
     def connect(self) -> AbstractAsyncContextManager[Connection]:
         """Give access to its files and commands."""
         return self._connect()
@@ -165,7 +193,8 @@ class KeptInterpreter(Interpreter):
             await self.close()
         # Reference cycles keep this object and its process until a full garbage collection, which is rare.
         self._streams.clear()
-        self._start, fiber = None, self._spawner.process.fiber
+        self._start = self._resumed = self._current_files = None
+        fiber = self._spawner.process.fiber
         if isinstance(fiber.program, ResumedProgram):
             fiber.program = fiber.program.state.program
 
@@ -237,7 +266,8 @@ class Launcher:
         spec["values"] = {**spec.get("values", {}), "__inline_figures__": True}
         spawner = _Spawner(session, self._sessions, account, self._executor, leashed=self.is_leashed(account))
         spawner.env = {**record.env, **spec.pop("env", {})}
-        if start is not None:
+        start = None if start is None else await spawner.find(start)
+        if start is not None and start.has_memory:
             spec = {name: each for name, each in spec.items() if name not in NEW_SESSION_ARGUMENTS}
         python = KeptInterpreter(
             spawner,

@@ -17,8 +17,9 @@ if TYPE_CHECKING:
     from collections.abc import Coroutine
 
     from wetware.base.limit_table import LimitSpec
+    from wetware.process.handle import ProcessHandle
 
-__all__ = ["SavedSession", "Sessions", "Start"]
+__all__ = ["CurrentFiles", "SavedSession", "Sessions", "Start"]
 
 
 class SavedSession:
@@ -66,6 +67,13 @@ Start = SavedSession | BlobCid | str
 """A saved session, or its CID."""
 
 
+class CurrentFiles(Protocol):
+    """The files of a session, which outlive its process."""
+
+    async def snapshot(self) -> SavedSession:
+        """Return them with the variables of the last save, if any. The process must have ended."""
+
+
 class Sessions(Protocol):
     """The interface through which an interpreter uses a node's saved sessions."""
 
@@ -100,6 +108,14 @@ class Sessions(Protocol):
 
     async def snapshot_from_capture(self, capture: Any, limits: Limits, /) -> SavedSession:
         """Turn the result of `capture_when_idle` into a snapshot, without storing it."""
+
+    async def keep_files(
+        self, process: ProcessHandle, start: SavedSession | None, limits: Limits, /
+    ) -> CurrentFiles:
+        """Make the files of an interpreter that has started outlive it. Raises `WetwareError`.
+
+        `start` is the session that it has resumed, or one without memory, whose files then replace its own.
+        """
 
     async def keep(
         self, saved: SavedSession, name: str = "", *, copies: int = 1, expires: float = 0.0

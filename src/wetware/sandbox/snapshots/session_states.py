@@ -10,19 +10,23 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.base.deadline import on_this_clock
 from wetware.base.limit_table import resolve
-from wetware.errors import LimitError
+from wetware.capnp.rpc.vat import local
+from wetware.errors import LimitError, LocalError
 from wetware.schema.core_capnp import State_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.spawn.wire_limits import encode_limits
+from wetware.spawn.wire_limits import decode_limits, encode_limits
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
 
     from wetware.base.limit_table import Values
+    from wetware.host.process import Process
+    from wetware.sandbox.snapshots.current_files import LocalFiles
     from wetware.sandbox.snapshots.held_snapshots import HeldSnapshots
     from wetware.sandbox.snapshots.saved import SavedSession
     from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
+    from wetware.schema import core_capnp as wire
     from wetware.wasm.program import Program
 
 __all__ = ["SessionStates", "state_of"]
@@ -70,6 +74,25 @@ class SessionStates:
         waiting.cancel()
         return state
 
+    async def keep_files(
+        self, process: Process, start: wire.State, lower: wire.Limits, check: Callable[[], None]
+    ) -> State_Server:
+        """Serve `Sandbox.keepFiles`."""
+        saved, limits = None, Limits.of(resolve({}, process.fiber.limits.given, decode_limits(lower)))
+        if start:
+            if not isinstance(given := local(start), _SnapshotCapability):
+                raise LocalError(
+                    "cannot restore the files: their `State` capability must come from this node"
+                )
+            saved = await given.wait_for_snapshot()
+        files = await self._store.keep_files(process, saved, limits)
+
+        async def take(files: LocalFiles) -> LoadedSession:
+            await process.monitor()  # until then, the process pays for them
+            return await files.snapshot()
+
+        return _SnapshotCapability(self._store, self._charged(take(files)), check)
+
     async def state_for_cid(self, cid: bytes, check: Callable[[], None]) -> State_Server:
         """Return a `State` capability for the session with this CID. See `Sessions.find` for errors."""
         state = _SnapshotCapability(self._store, self._charged(self._store.open(BlobCid(cid))), check)
@@ -116,7 +139,11 @@ class _SnapshotCapability(State_Server):
 
     async def info(self, *, context: Any) -> Any:
         saved = await self.wait_for_snapshot()
-        return {"memory": saved.size, "limits": encode_limits(saved.limits.as_dict())}
+        return {
+            "memory": saved.size,
+            "limits": encode_limits(saved.limits.as_dict()),
+            "files_are_newer": saved.files_are_newer,
+        }
 
     async def keep(self, *, copies: int, until: int, now: int, context: Any) -> Any:
         expires = on_this_clock(until, now)

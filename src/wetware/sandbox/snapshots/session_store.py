@@ -20,7 +20,7 @@ from copy import copy
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 from weakref import WeakKeyDictionary
 
 from wetware.base.linux import fill_holes, memfd_create
@@ -28,6 +28,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import format_size
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, LimitError, LocalError
+from wetware.sandbox.snapshots.current_files import LocalFiles, reader_of_files
 from wetware.sandbox.snapshots.file_packs import PackedFiles, pack_files
 from wetware.sandbox.snapshots.saved import SavedSession
 from wetware.sandbox.snapshots.session_files import SessionFiles
@@ -54,6 +55,8 @@ from wetware.wasm.wasi2.saved_files import SavedFiles
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable
 
+    from wetware.host.process import Process
+    from wetware.process.handle import ProcessHandle
     from wetware.sandbox.snapshots.saved import Start
     from wetware.sandbox.snapshots.session_copies import SessionReplicator
     from wetware.services.blobs.core.manifest import Entry
@@ -93,7 +96,7 @@ class LoadedSession(SavedSession):
         blob: Its blob, if it has been stored.
     """
 
-    __slots__ = ("blob", "files", "state")
+    __slots__ = ("__weakref__", "blob", "files", "state")
 
     def __init__(
         self,
@@ -105,7 +108,7 @@ class LoadedSession(SavedSession):
         files_are_newer: bool = False,
     ) -> None:
         self.state = None if isinstance(state, SavedFiles) else state
-        self.files: SavedFiles = state if isinstance(state, SavedFiles) else SavedFiles.of_paths(state.files)
+        self.files: SavedFiles = state if isinstance(state, SavedFiles) else state.files
         super().__init__(limits, self.state.image.size if self.state else 0, blob.cid if blob else cid)
         self.blob, self.files_are_newer = blob, files_are_newer or self.state is None
 
@@ -194,10 +197,19 @@ class SessionStore:
         """See `Sessions.snapshot_from_capture`."""
         return LoadedSession(await asyncio.to_thread(capture.state), limits)
 
+    async def keep_files(
+        self, process: ProcessHandle, start: SavedSession | None, limits: Limits
+    ) -> LocalFiles:
+        """See `Sessions.keep_files`."""
+        if start is not None and not isinstance(start, LoadedSession):
+            start = await self.open(start.cid)
+        replacement = None if start is None or start.has_memory else start.files
+        return LocalFiles(self, await reader_of_files(cast("Process", process), replacement), start, limits)
+
     def with_files(self, saved: SavedSession | None, files: SavedFiles, limits: Limits) -> LoadedSession:
         """Return a snapshot of newer files, with the unchanged memory of `saved` or without any."""
         assert saved is None or isinstance(saved, LoadedSession)  # it was captured or opened on this node
-        state = files if saved is None or saved.state is None else replace(saved.state, files=files.paths())
+        state = files if saved is None or saved.state is None else replace(saved.state, files=files)
         return LoadedSession(state, limits, files_are_newer=True)
 
     async def keep(
@@ -515,7 +527,7 @@ def _load_state(
         program=program,
         name=found.name,
         image=MemoryImage(program.runner.parts.image.file, runs, found.memory, lazy=True),
-        files=saved.paths(),
+        files=saved,
         clock=found.clock,
         cpu_ns=found.cpu_ns,
         source=files.file(layout.PROGRAM_PATH),

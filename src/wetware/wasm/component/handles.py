@@ -22,7 +22,7 @@ from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.wasi2.file_types import FileUser
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from wetware.wasm.host_memory import HostMemory
     from wetware.wasm.streams.inputs import BytesInput
@@ -61,6 +61,7 @@ class Handles:
         shared: None until the sandbox has subprocesses.
         snippet_input: See `wasi2/snippet_input.py`.
         memory: The charges for the resources and their buffers.
+        on_files: If the files outlive the process, this gets the tree before each reply, and at the end.
     """
 
     __slots__ = (
@@ -72,6 +73,7 @@ class Handles:
         "files",
         "lock",
         "memory",
+        "on_files",
         "shared",
         "snippet_input",
         "tree",
@@ -85,6 +87,7 @@ class Handles:
         self.user = FileUser()
         self.shared: SharedFiles | None = None
         self.tree: FileTree | None = None
+        self.on_files: Callable[[FileTree], object] | None = None
         self.snippet_input: BytesInput | None = None
         self._capacity = 0
         self._objects: dict[int, Any] = {}
@@ -147,6 +150,12 @@ class Handles:
         while dropped:
             _close_resource(self._objects.pop(dropped.pop(), None))
 
+    def report_files(self) -> None:
+        """Call `on_files`."""
+        with self.lock:
+            if self.on_files is not None and self.tree is not None:
+                self.on_files(self.tree)
+
     def close(self) -> None:
         """Close all objects and files, because the process has ended."""
         self.memory.close()
@@ -157,6 +166,9 @@ class Handles:
         self._types.clear()
         self.snippet_input = None
         with self.lock:
+            if keep := self.on_files is not None:
+                self.report_files()
+                self.on_files = None
             # This object may outlive the run, and must not keep the files alive.
             shared, tree, self.shared, self.tree = self.shared, self.tree, None, None
             if shared is not None and not shared.is_root and tree is not None:
@@ -166,7 +178,7 @@ class Handles:
             if self.files is not None:
                 self.files.release()
             if tree is not None:
-                tree.release()
+                tree.release(keep=keep)
 
 
 def _close_resource(resource: Any) -> None:

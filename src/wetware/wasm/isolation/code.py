@@ -327,7 +327,7 @@ def _code_for_snapshot(code: WorkerCode, state: ProcessSnapshot) -> WorkerCode:
     whole = MemoryImage(image.file).with_changed_pages(image.size, image.overlay_ranges())
     runs = [(run.begin, run.size, run.offset) for run in whole.runs]
     pages = whole.runs[0].file  # a snapshot always has dirty pages
-    details = runs, image.size, state.name, state.files, state.clock, state.cpu_ns
+    details = runs, image.size, state.name, state.clock, state.cpu_ns
 
     def recipe(memory: int) -> Recipe:
         python: Any = code.recipe(memory)

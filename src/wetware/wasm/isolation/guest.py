@@ -49,6 +49,7 @@ if TYPE_CHECKING:
     from wetware.process.budget import Budgets
     from wetware.wasm.dirty_pages import OwnedFile
     from wetware.wasm.isolation.code import WorkerCode
+    from wetware.wasm.isolation.file_mirror import FileMirror
     from wetware.wasm.isolation.worker_snapshot import LatestMemory, WorkerSnapshot
     from wetware.wasm.limits import Limits
     from wetware.wasm.node_memory import NodeMemory
@@ -58,6 +59,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.wasi.setup import WasiSetup
     from wetware.wasm.wasi2.network import Network
+    from wetware.wasm.wasi2.saved_files import SavedFiles
 
 __all__ = ["IsolatedGuest", "Worker"]
 
@@ -177,6 +179,9 @@ class IsolatedGuest:
     open_sandbox: Callable[[], object] | None = None
     sandbox: _SandboxServer | None = None
     _sandbox_socket: socket.socket | None = None  # the worker's end, until there is a worker
+    _mirror: FileMirror | None = None
+    _mirror_bytes = 0
+    _is_snapshot_written = False
 
     def __init__(
         self,
@@ -278,7 +283,7 @@ class IsolatedGuest:
                 self.end(Limit("memory", used, self.limits.memory))
             elif threads > MAX_WORKER_THREADS:
                 self.end(Trapped(f"its worker started {threads} threads (maximum {MAX_WORKER_THREADS})"))
-        return self.size
+        return self.size + self._mirror_bytes
 
     @property
     def state(self) -> Literal["ready", "running", "waiting", "parked", "ended"]:
@@ -324,6 +329,12 @@ class IsolatedGuest:
         for connection in passed:
             connection.close()
         self._server.start_serving(content[sent:])
+        state = getattr(self.program, "state", None)  # importing `ResumedProgram` would slow other programs
+        if state is not None and state.files.nodes:
+            try:
+                self._open_mirror(self._server, state.files)
+            except LocalError as error:
+                self.end(Trapped(str(error)))
         self._send_sandbox_socket()
         if self.suspended:
             worker.signal(signal.SIGSTOP)
@@ -426,6 +437,33 @@ class IsolatedGuest:
         """Return the compiled code of one of the program's Python files."""
         return self.program.module_code(asker, path)
 
+    def _open_mirror(self, server: StreamServer, start: SavedFiles | None = None) -> FileMirror:
+        from wetware.wasm.isolation.file_mirror import FileMirror
+
+        if self._mirror is None:
+            try:
+                own, other = socket.socketpair()
+            except OSError as error:
+                raise LocalError(f"cannot transfer the session's files: {error.strerror}") from error
+            other.setblocking(True)
+            self._mirror = FileMirror(self, own, start)
+            server.send_files_socket(other, has_files=start is not None)
+        return self._mirror
+
+    def keep_files(self, replacement: SavedFiles | None) -> FileMirror:
+        """Keep a current copy of a Python guest's files, after replacing them. Raises `LocalError`."""
+        if self._server is None or self._server.is_closed() or (self._mirror and replacement):
+            raise LocalError("cannot keep the session's files: it is not a new, running interpreter")
+        mirror = self._open_mirror(self._server, replacement)
+        mirror.is_kept = True
+        self._server.request_file_changes()
+        return mirror
+
+    def charge_files(self, size: int) -> None:
+        """Charge for the node's copy of the guest's files, and end the guest if that exceeds a limit."""
+        self._mirror_bytes = size
+        self.on_memory_size(self.size)
+
     def capture_when_idle(self, callback: Callable[[WorkerSnapshot | Exception], object]) -> None:
         """Like `resumed.capture_when_idle`, but `callback` is called on the event loop."""
         from wetware.wasm.isolation.worker_snapshot import create_snapshot_file
@@ -436,6 +474,7 @@ class IsolatedGuest:
         if self._snapshot_request is not None:  # the worker still has the file of an earlier request
             self._snapshot_request = self._snapshot_request[0], callback
             return
+        self._open_mirror(self._server).awaits_snapshot = True
         spare = self._spare_snapshot_files
         file = spare.pop() if spare else create_snapshot_file(self.limits)
         self._snapshot_request = file, callback
@@ -451,20 +490,27 @@ class IsolatedGuest:
             self.end(Trapped(str(error)))
 
     def on_snapshot_written(self, content: bytes) -> None:
+        if self._snapshot_request is None or self._mirror is None or self._is_snapshot_written:
+            raise MessageError("the worker sent a snapshot that was not requested")
+        self._is_snapshot_written = True
+        self._mirror.take_snapshot(partial(self._deliver_snapshot, content))
+
+    def _deliver_snapshot(self, content: bytes, files: SavedFiles | None) -> None:
         from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot, recycle_snapshot_file
 
-        if self._snapshot_request is None:
-            raise MessageError("the worker sent a snapshot that was not requested")
+        self._is_snapshot_written = False
+        if self._snapshot_request is None:  # the guest has ended meanwhile
+            return
         (file, callback), self._snapshot_request = self._snapshot_request, None
         program: Any = self.program
         try:
-            snapshot = WorkerSnapshot(program, file, content, self._latest_memory)
+            snapshot = WorkerSnapshot(program, file, content, self._latest_memory, files)
         except LocalError as error:
             recycle_snapshot_file(file, self._spare_snapshot_files)
             callback(error)
         except MessageError as error:
             callback(LocalError(f"the session cannot be saved: {error}"))
-            raise
+            self.on_protocol_error(error)
         else:
             weakref.finalize(snapshot, recycle_snapshot_file, file, self._spare_snapshot_files)
             callback(snapshot)
@@ -539,10 +585,10 @@ class IsolatedGuest:
         if self.worker is not None:
             self.worker.close()
             self.worker = None
-        for part in (self.sandbox, self._sandbox_socket):
+        for part in (self.sandbox, self._sandbox_socket, self._mirror):
             if part is not None:
                 part.close()
-        self.network = self._snapshot_request = self.sandbox = self.open_sandbox = None
+        self.network = self._snapshot_request = self.sandbox = self.open_sandbox = self._mirror = None
         self._spare_snapshot_files, self._latest_memory = [], []
         self._code = None  # that of a resumed session holds its pages, its files, and descriptors
         for carrier in self._relays:

@@ -46,10 +46,12 @@ class WatchdogThread:
 
     Attributes:
         lock: Held while buffered output is flushed, so that two threads do not write the same bytes.
+        on_tick: Called after each poll, with its argument `last`.
     """
 
     def __init__(self) -> None:
         self.lock = threading.Lock()
+        self.on_tick: Callable[..., object] = lambda **_: None
         self._watched: Pollable | None = None
         self._wakeup = threading.Event()
         self._never_set = threading.Event()  # never set: a sleep that uses only permitted system calls
@@ -69,10 +71,12 @@ class WatchdogThread:
             while idle < MAX_IDLE_TICKS:
                 self._never_set.wait(TICK_SECONDS)
                 idle = 0 if watched.poll_output() else idle + 1
+                self.on_tick(last=False)
             self._wakeup.clear()
             for _ in range(3):  # the guest may be about to write, or to compute
                 watched.poll_output(last=True)
                 self._never_set.wait(TICK_SECONDS)
+            self.on_tick(last=True)
 
 
 class SliceTimer:
@@ -92,6 +96,10 @@ class SliceTimer:
         self._is_computing = False
         self._sharing: Fiber | None = None
         self.lock = watch.lock
+
+    def call_periodically(self, callback: Callable[..., object]) -> None:
+        """Set `WatchdogThread.on_tick`."""
+        self._watch.on_tick = callback
 
     def share_thread(self, fiber: Fiber | None) -> None:
         """Preempt a fiber that is about to run, because others may be waiting. Pass None after its slice."""

@@ -60,7 +60,7 @@ CONNECT_REQUEST: Final = 10
 CONNECTION_CLOSED: Final = 11
 """A notice that the guest has closed a connection. The payload is the connection id (u32)."""
 SNAPSHOT_WRITTEN: Final = 12
-"""A notice that the requested snapshot is written. The payload is three sizes (u64), or an error message."""
+"""A notice that the requested snapshot is written. The payload is two sizes (u64), or an error message."""
 SANDBOX_REQUEST: Final = 13
 """A request for `SANDBOX_SOCKET`, because the guest starts its first subprocess."""
 # --- from the node ---
@@ -90,6 +90,10 @@ SANDBOX_SOCKET: Final = 24
 """The socket for `sandbox_messages.py` is attached. It is sent at most once."""
 INPUT_ERROR: Final = 25
 """The errno (u32) of a failed read of stdin, in place of `INPUT_DATA`."""
+FILES_SOCKET: Final = 26
+"""The socket for `file_mirror.py` is attached. The payload is not empty if the node sends files on it."""
+KEEP_FILES: Final = 27
+"""A request to send the changes of files before each reply, and periodically."""
 
 MAX_CHUNK_BYTES: Final = 64 * 1024
 """The maximum number of output bytes in one message."""
@@ -137,6 +141,11 @@ class MessageParser:
 
     def feed(self, content: bytes) -> None:
         self._buffer += content
+
+    def missing_bytes(self) -> int:
+        """Return how many bytes would complete the first message, or its header."""
+        length: int = _HEADER.unpack_from(self._buffer)[1] if len(self._buffer) >= _HEADER.size else 0
+        return _HEADER.size + length - len(self._buffer)
 
     def __iter__(self) -> Iterator[tuple[int, bytes]]:
         """Remove and yield the complete messages. Raises `MessageError`."""

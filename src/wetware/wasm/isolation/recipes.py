@@ -34,7 +34,6 @@ if TYPE_CHECKING:
     from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
     from wetware.wasm.python.loaded_interpreter import Runner
     from wetware.wasm.python.program import PythonProgram
-    from wetware.wasm.wasi2.file_tree import SavedFile
 
 __all__ = [
     "ComponentRecipe",
@@ -128,6 +127,7 @@ class Engines:
         """
         if command not in self._components:
             import wetware.wasm.component.reader
+            import wetware.wasm.isolation.file_mirror
             import wetware.wasm.isolation.worker_snapshot
             import wetware.wasm.python.loaded_interpreter
             import wetware.wasm.python.program  # noqa: F401 - for workers forked after this
@@ -269,14 +269,13 @@ class ResumedProgramRecipe:
         python: The program's own recipe.
         runs: The overlay pages, each as (memory offset, size, file offset).
         memory: The memory size in bytes.
-        name, files, clock, cpu_ns: See `ProcessSnapshot`.
+        name, clock, cpu_ns: See `ProcessSnapshot`.
     """
 
     python: PythonRecipe
     runs: Sequence[tuple[int, int, int]]
     memory: int
     name: str
-    state_files: Sequence[SavedFile]
     clock: int
     cpu_ns: int
 
@@ -292,15 +291,14 @@ class ResumedProgramRecipe:
         from wetware.wasm.dirty_pages import OwnedFile
         from wetware.wasm.memory_image import MemoryImage, PageRun
         from wetware.wasm.python.resumed import ProcessSnapshot, ResumedProgram
+        from wetware.wasm.wasi2.saved_files import NO_FILES
 
         *modules, pages = others
         file = OwnedFile(pages)
         runs = [PageRun(begin, count, file, offset) for begin, count, offset in self.runs]
         program = self.python.build_program(engines, cid, size, code, image, *modules)
         content = MemoryImage(image, runs, self.memory)
-        return ResumedProgram(
-            ProcessSnapshot(program, self.name, content, self.state_files, self.clock, self.cpu_ns)
-        )
+        return ResumedProgram(ProcessSnapshot(program, self.name, content, NO_FILES, self.clock, self.cpu_ns))
 
 
 Recipe = CoreModuleRecipe | ComponentRecipe | PythonRecipe | ResumedProgramRecipe

@@ -203,6 +203,14 @@ class StreamServer:
         """Hand the socket for `sandbox_messages.py` over to the worker."""
         self._send(messages.SANDBOX_SOCKET, b"", connection)
 
+    def send_files_socket(self, connection: socket.socket, *, has_files: bool) -> None:
+        """Hand the socket for `file_mirror.py` over to the worker."""
+        self._send(messages.FILES_SOCKET, bytes(has_files), connection)
+
+    def request_file_changes(self) -> None:
+        """Send `KEEP_FILES`."""
+        self._send(messages.KEEP_FILES, b"")
+
     def _send(self, kind: int, content: bytes, file: socket.socket | IO[bytes] | None = None) -> None:
         self._unread_responses += 1
         if file is None and not self._messages_with_files:

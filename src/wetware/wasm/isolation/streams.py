@@ -42,7 +42,7 @@ class Link:
         stdin: The stdin that comes through the node; None if the worker has it locally.
         code: The node's compiled code for Python modules.
         network: The guest's network, if it has one.
-        on_snapshot_file: The receiver of the file to which the guest's snapshot is written.
+        on_saving: Handles the messages about snapshots and files, given the received descriptors.
         waiting: The guest to wake once all bytes are sent, if its message was not accepted.
         response_waiter: The guest to wake when messages arrive, if it is waiting for a response.
         sandbox_socket: The socket for `sandbox_messages.py`, once the node has sent it.
@@ -60,7 +60,7 @@ class Link:
         self.stdin: RelayedInput | None = None
         self.code = ModuleCodeFetcher(self)
         self.network: NodeNetwork | None = None
-        self.on_snapshot_file: Callable[[int], object] = os.close
+        self.on_saving: Callable[[int, bytes, list[int]], object] = lambda *_: None
         self._files: list[int] = []
         self.waiting: Waker | None = None
         self.response_waiter: Waker | None = None
@@ -128,8 +128,8 @@ class Link:
                     output.broken = U32.unpack_from(content, 1)[0]
             elif kind == messages.CODE_RESPONSE:
                 self.code.on_response(content)
-            elif kind == messages.SNAPSHOT_REQUEST:
-                self.on_snapshot_file(self._files.pop(0))
+            elif kind in {messages.SNAPSHOT_REQUEST, messages.FILES_SOCKET, messages.KEEP_FILES}:
+                self.on_saving(kind, content, self._files)
             elif kind == messages.SANDBOX_SOCKET:
                 self.sandbox_socket = socket_from_descriptor(self._files.pop(0))
             elif kind in {messages.LOOKUP_RESPONSE, messages.CONNECT_RESPONSE}:

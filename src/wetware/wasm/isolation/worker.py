@@ -21,7 +21,6 @@ import pickle
 import select
 import socket
 import time
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.errors import LocalError
@@ -387,10 +386,25 @@ def _set_up_watchdog(fiber: Fiber, scheduler: SingleFiberScheduler, link: Link) 
         fiber.output_watch = WatchdogThread()
 
 
-def _snapshot_when_idle(fiber: Fiber, link: Link, file: int) -> None:
-    from wetware.wasm.isolation.worker_snapshot import SnapshotWriter
+class _Saving:
+    """Handles the node's messages about snapshots and files. `FILES_SOCKET` precedes the others."""
 
-    fiber.on_rest = SnapshotWriter(link, file)
+    def __init__(self, fiber: Fiber, scheduler: SingleFiberScheduler, link: Link) -> None:
+        self._fiber, self._scheduler, self._link = fiber, scheduler, link
+
+    def __call__(self, kind: int, content: bytes, files: list[int]) -> None:
+        from wetware.wasm.isolation.file_mirror import FileSender
+        from wetware.wasm.isolation.worker_snapshot import SnapshotWriter
+
+        fiber = self._fiber
+        if kind == messages.FILES_SOCKET:
+            self._sender = FileSender(fiber, socket_from_descriptor(files.pop(0)), has_files=bool(content))
+        elif kind == messages.SNAPSHOT_REQUEST:
+            fiber.on_rest = SnapshotWriter(self._link, files.pop(0), self._sender)
+        elif self._scheduler.slices is not None:
+            fiber.handles.on_files = self._sender.send
+            self._scheduler.slices.call_periodically(self._sender.send_if_due)
+            fiber.handles.report_files()
 
 
 def run(engines: Engines, connection: socket.socket, task: Task, files: list[int]) -> None:
@@ -400,7 +414,7 @@ def run(engines: Engines, connection: socket.socket, task: Task, files: list[int
     used = {"memory": 0, "output": 0}
     try:
         fiber = _create_fiber(engines, scheduler, link, task, files)
-        link.on_snapshot_file = partial(_snapshot_when_idle, fiber, link)
+        link.on_saving = _Saving(fiber, scheduler, link)
         fiber.program.precompile_helpers(fiber)  # after confinement, new code cannot become executable
         if fiber.wasi is not None and (opened := fiber.wasi.directories):
             granted = [messages.Directory(each.alias, each.guest, each.writable) for each in opened]
@@ -429,7 +443,8 @@ def receive_task(connection: socket.socket) -> tuple[Task, list[int]]:
     received = messages.MessageParser(max_bytes=1 << 32)
     files: list[int] = []
     while True:
-        content, descriptors, _, _ = socket.recv_fds(connection, _RECEIVE_BYTES, messages.MAX_DESCRIPTORS)
+        wanted = min(received.missing_bytes(), _RECEIVE_BYTES)  # the next message is for the `Link`
+        content, descriptors, _, _ = socket.recv_fds(connection, wanted, messages.MAX_DESCRIPTORS)
         if not content:
             os._exit(0)
         files += descriptors

@@ -194,6 +194,8 @@ class WorkerSandbox:
     def _send(self, kind: ToNode, number: int, content: bytes) -> None:
         if kind == ToNode.CLOSE:
             del self._streams[number]
+        elif kind in (ToNode.FILE_REPLY, ToNode.EXITED):
+            self._root.handles.report_files()
         self._unsent += encode_message(kind, U64.pack(number) + content)
 
     def _flush(self) -> None:

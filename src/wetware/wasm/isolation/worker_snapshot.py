@@ -1,7 +1,7 @@
 """Transfers the snapshot of an isolated guest from its worker to the node.
 
 A worker can neither create nor send files. So the node gives it one, into which it writes the guest's dirty
-pages, the description (`wasm/python/session_format.py`), and the content of the guest's files.
+pages and the description (`wasm/python/session_format.py`). Its files arrive through `file_mirror.py`.
 
 Invariants:
 
@@ -17,6 +17,7 @@ from __future__ import annotations
 import contextlib
 import mmap
 import os
+import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.linux import memfd_create, seal_size
@@ -30,12 +31,13 @@ from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import (
     ProcessSnapshot,
     ResumedProgram,
-    capture_files_and_clock,
     check_no_threads,
 )
+from wetware.wasm.wasi2.saved_files import NO_FILES, SavedFiles
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Guest
+    from wetware.wasm.isolation.file_mirror import FileSender
     from wetware.wasm.isolation.streams import Link
     from wetware.wasm.limits import Limits
     from wetware.wasm.python.program import PythonProgram
@@ -48,8 +50,6 @@ __all__ = [
     "recycle_snapshot_file",
 ]
 
-_MAX_DESCRIPTION_AND_FILES_BYTES: Final = layout.MAX_DESCRIPTION_BYTES + layout.MAX_CONTENT_BYTES
-"""The maximum size of a snapshot, excluding its memory pages."""
 _CODE_BYTES: Final = 32
 
 LatestMemory = list[tuple[MemoryImage, list[PageRun]]]
@@ -60,14 +60,16 @@ LatestMemory = list[tuple[MemoryImage, list[PageRun]]]
 class SnapshotWriter:
     """Writes an idle guest's snapshot to the node's file, and notifies the node (`SNAPSHOT_WRITTEN`)."""
 
-    def __init__(self, link: Link, file: int) -> None:
-        self._link = link
+    def __init__(self, link: Link, file: int, sender: FileSender) -> None:
+        self._link, self._sender = link, sender
         self._file = file
         self.prepared = False
 
     def __call__(self, fiber: Guest) -> None:
         try:
             report = b"".join(map(U64.pack, _write_snapshot(fiber, self._file)))
+            with fiber.handles.lock:
+                self._sender.send(fiber.handles.tree, snapshot=True)
         except (OSError, WetwareError) as error:
             code = error.error_code if isinstance(error, WetwareError) else ""
             # The padding keeps a short message from having the size of a successful report.
@@ -77,8 +79,8 @@ class SnapshotWriter:
             self._link.drain()
 
 
-def _write_snapshot(fiber: Guest, file: int) -> tuple[int, int, int]:
-    """Write a guest's snapshot. Return the sizes of its three parts: memory pages, description and files."""
+def _write_snapshot(fiber: Guest, file: int) -> tuple[int, int]:
+    """Write a guest's snapshot. Return the sizes of its memory pages and of its description."""
     check_no_threads(fiber)
     program: Any = fiber.program
     memory = idle_memory_of(fiber)
@@ -88,18 +90,16 @@ def _write_snapshot(fiber: Guest, file: int) -> tuple[int, int, int]:
     for begin, count in runs:
         placed.append((begin // PAGE_BYTES, count // PAGE_BYTES, 0, at // PAGE_BYTES))
         at += count
-    files, clock = capture_files_and_clock(fiber)
+    clock = time.monotonic_ns() - fiber.clock_base
     name = program.traceback_name(fiber)
     described = layout.encode(
-        layout.SessionDescription(name, size, placed, files, clock, fiber.cpu_now_ns(), fiber.limits)
+        layout.SessionDescription(name, size, placed, (), clock, fiber.cpu_now_ns(), fiber.limits)
     )
-    contents = layout.concatenate_file_contents(files, fiber.limits)
-    for part in (described, contents):
-        rest = memoryview(part)
-        while rest:
-            written = os.pwrite(file, rest, at)
-            rest, at = rest[written:], at + written
-    return pages, len(described), len(contents)
+    rest = memoryview(described)
+    while rest:
+        written = os.pwrite(file, rest, at)
+        rest, at = rest[written:], at + written
+    return pages, len(described)
 
 
 # --- in the node
@@ -107,8 +107,7 @@ def create_snapshot_file(limits: Limits) -> OwnedFile:
     """Create the snapshot file for a guest with these limits. Raises `OSError`."""
     file = memfd_create("ww-rested", sealable=True)
     held = OwnedFile(file)
-    rest = layout.MAX_DESCRIPTION_BYTES + layout.max_content_bytes(limits)
-    os.ftruncate(file, min(limits.memory, layout.MAX_MEMORY_BYTES) + rest)
+    os.ftruncate(file, min(limits.memory, layout.MAX_MEMORY_BYTES) + layout.MAX_DESCRIPTION_BYTES)
     seal_size(file)
     return held
 
@@ -128,33 +127,43 @@ class WorkerSnapshot:
         file: The file.
         report: The worker's `SNAPSHOT_WRITTEN` message.
         latest: The snapshot with which this one shares unchanged pages. `state` replaces it.
+        files: The files that the worker has sent for it.
     """
 
-    def __init__(self, program: PythonProgram, file: OwnedFile, report: bytes, latest: LatestMemory) -> None:
-        if len(report) != 3 * U64.size:
+    def __init__(
+        self,
+        program: PythonProgram,
+        file: OwnedFile,
+        report: bytes,
+        latest: LatestMemory,
+        files: SavedFiles | None = NO_FILES,
+    ) -> None:
+        if len(report) != 2 * U64.size:
             problem = report[_CODE_BYTES:].decode(errors="replace")[:200]
             code = (
                 "sandbox-busy" if report.startswith(b"sandbox-busy ") else ""
             )  # a worker gets no other code
             raise LocalError(f"the session cannot be saved: {problem}").with_code(code)
-        self._program, self._latest = program, latest
+        if files is None:
+            raise MessageError("the snapshot lacks its files")
+        self._program, self._latest, self._files = program, latest, files
         self._file = file
-        self._sizes = [U64.unpack_from(report, at * U64.size)[0] for at in range(3)]
+        self._sizes = [U64.unpack_from(report, at * U64.size)[0] for at in range(2)]
         if (
             sum(self._sizes) > os.fstat(file.descriptor).st_size
-            or sum(self._sizes[1:]) > _MAX_DESCRIPTION_AND_FILES_BYTES
+            or self._sizes[1] > layout.MAX_DESCRIPTION_BYTES
         ):
             raise MessageError("the reported snapshot size exceeds the size of its file")
 
     def state(self) -> ProcessSnapshot:
         """Copy the state out of the worker's file. Raises `InvalidSessionError`."""
-        pages, described, contents = self._sizes
+        pages, described = self._sizes
         start = self._program.state if isinstance(self._program, ResumedProgram) else None
         image = self._program.runner.parts.image if start is None else start.image
         previous, earlier = self._latest[0] if self._latest else (image, [])
         found = layout.decode(
             os.pread(self._file.descriptor, described, pages),
-            os.pread(self._file.descriptor, contents, pages + described),
+            b"",
             image.size,
             {layout.pages_file_path(0): pages},
         )
@@ -174,7 +183,7 @@ class WorkerSnapshot:
             program=self._program if start is None else start.program,
             name=found.name,
             image=made,
-            files=found.files,
+            files=self._files,
             clock=found.clock,
             cpu_ns=found.cpu_ns,
             source=None if start is None else start.source,

@@ -19,24 +19,27 @@ from wetware.wasm.image_memory import MemoryCopy, idle_memory_of
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.session_format import PROTOCOL_VERSION
 from wetware.wasm.traps import EndOfProcess, trap
+from wetware.wasm.wasi2.descriptors import tree_of
 from wetware.wasm.wasi2.file_types import FileError
+from wetware.wasm.wasi2.saved_files import NO_FILES, SavedEntry, SavedFiles
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator
 
     from wetware.wasm.caller import Caller, Guest
     from wetware.wasm.dirty_pages import OwnedFile
     from wetware.wasm.memory_image import MemoryImage
     from wetware.wasm.unsafe.store import Store
-    from wetware.wasm.wasi2.file_tree import FileTree, SavedFile
+    from wetware.wasm.wasi2.file_tree import FileTree
 
 __all__ = [
     "IdleProcessCapture",
     "ProcessSnapshot",
     "ResumedProgram",
-    "capture_files_and_clock",
     "capture_when_idle",
     "check_no_threads",
+    "initial_files",
+    "replace_files",
 ]
 
 
@@ -58,7 +61,7 @@ class ProcessSnapshot:
     program: PythonProgram
     name: str
     image: MemoryImage
-    files: Sequence[SavedFile]
+    files: SavedFiles
     clock: int
     cpu_ns: int
     source: OwnedFile | None = None
@@ -104,15 +107,9 @@ def check_no_threads(fiber: Guest) -> None:
         )
 
 
-def capture_files_and_clock(fiber: Guest) -> tuple[Sequence[SavedFile], int]:
-    """Return a process's in-memory files, and the current time of its monotonic clock in nanoseconds."""
-    tree, program = fiber.handles.tree, fiber.program
-    if tree is not None:
-        with tree.lock:  # the host may be writing a file
-            files: Sequence[SavedFile] = tree.saved_files()
-    else:  # it has not accessed any since it started
-        files = program.state.files if isinstance(program, ResumedProgram) else ()
-    return files, time.monotonic_ns() - fiber.clock_base
+def initial_files(program: object) -> SavedFiles:
+    """Return the files of a process that has not accessed any since it started."""
+    return program.state.files if isinstance(program, ResumedProgram) else NO_FILES
 
 
 class IdleProcessCapture:
@@ -129,7 +126,10 @@ class IdleProcessCapture:
         except LocalError as error:
             raise LocalError(f"the session cannot be saved: {error}").with_code(error.error_code) from None
         self._program, self._name = program, program.traceback_name(fiber)
-        self._files, self._clock = capture_files_and_clock(fiber)
+        with fiber.handles.lock:  # the host may be writing a file
+            tree = fiber.handles.tree
+            self._files = initial_files(program) if tree is None else tree.saved_files(snapshot=True)
+        self._clock = time.monotonic_ns() - fiber.clock_base
         self._cpu_ns = fiber.cpu_now_ns() + fiber.subprocess_ns
         self._memory = MemoryCopy(idle_memory_of(fiber))
 
@@ -149,7 +149,7 @@ class IdleProcessCapture:
         )
 
 
-def _until_ended(caller: Caller, files: Sequence[SavedFile]) -> Iterator[SavedFile]:
+def _until_ended(caller: Caller, files: Iterable[SavedEntry]) -> Iterator[SavedEntry]:
     """Yield the files, but stop at a kill or a deadline: restoring the largest session takes seconds."""
     for each in files:
         if caller.ending is not None:
@@ -157,10 +157,24 @@ def _until_ended(caller: Caller, files: Sequence[SavedFile]) -> Iterator[SavedFi
         yield each
 
 
+def _restore(caller: Caller, tree: FileTree, files: SavedFiles, entries: Iterable[SavedEntry] | None) -> None:
+    try:
+        tree.restore(files, _until_ended(caller, entries or files.walk()))
+    except FileError as error:  # the host call that needs the tree may have no way to return an error
+        raise trap(f"the files of the saved session cannot be restored: {error.code}") from None
+
+
+def replace_files(caller: Caller, files: SavedFiles, entries: Iterable[SavedEntry] | None = None) -> None:
+    """Give a new interpreter the files of an earlier one, like `FileTree.restore`. Raises `EndOfProcess`."""
+    with caller.handles.lock:
+        if (tree := tree_of(caller)) is not None:
+            _restore(caller, tree, files, entries)
+
+
 class ResumedProgram(PythonProgram):
     """A program whose processes resume from a snapshot."""
 
-    __slots__ = ("spent_ns", "state")
+    __slots__ = ("entries", "spent_ns", "state")
 
     def __init__(self, state: ProcessSnapshot) -> None:
         program = state.program
@@ -170,6 +184,7 @@ class ResumedProgram(PythonProgram):
         self.spent_ns = state.cpu_ns
         self.maps = program.maps + state.image.maps
         self.state = state
+        self.entries: Iterable[SavedEntry] | None = None  # in a worker, the files arrive on a socket
 
     def image_of(self, _fiber: Guest) -> MemoryImage:
         return self.state.image
@@ -179,10 +194,7 @@ class ResumedProgram(PythonProgram):
 
     def file_tree(self, caller: Caller) -> FileTree:
         tree = super().file_tree(caller)
-        try:
-            tree.restore(_until_ended(caller, self.state.files))
-        except FileError as error:  # the host call that needs the tree may have no way to return an error
-            raise trap(f"the files of the saved session cannot be restored: {error.code}") from None
+        _restore(caller, tree, self.state.files, self.entries)
         return tree
 
     def begin_instance(self, fiber: Guest, store: Store) -> None:

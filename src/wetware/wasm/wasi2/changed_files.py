@@ -6,6 +6,7 @@ once for all of its names, and at the process's expense.
 
 from __future__ import annotations
 
+import contextlib
 from bisect import bisect_right
 from typing import TYPE_CHECKING, Final
 
@@ -65,6 +66,12 @@ class ChangedFiles:
             current = {_state(*each) for each in walk("", self._top)}
             self._known &= current
             self._prune_at = 2 * len(current) + _MIN_PRUNED_STATES
+
+    def mark_all_unchanged(self) -> None:
+        """Like `mark_unchanged`, for all files."""
+        self._known, self.possible = set(), False
+        with contextlib.suppress(FileError):  # `take` reports a path that is too long
+            self._known.update(_state(*each) for each in walk("", self._top))
 
     def take(self) -> Iterator[tuple[str, int]]:
         """Yield the path and size of each file written since the last call. Raises `FileError`."""

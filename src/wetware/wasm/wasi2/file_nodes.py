@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import stat
 import sys
 import time
 from pathlib import Path
@@ -157,15 +156,6 @@ class Node:
                 self.content = dict(self.content.items())
         elif sys.getsizeof(self.content) > 128 + count + count // 4:
             self.content = bytearray(self.content)
-
-    def to_saved_file(self, path: str) -> SavedFile:
-        """Return the node's entry in a snapshot."""
-        is_link = self.kind == abi.FILETYPE_SYMBOLIC_LINK
-        content = None if self.is_folder else self.content if is_link else bytes(self.content)
-        mode = None if self.mode == _DEFAULT_MODES[self.kind] else self.mode
-        if self.kind == FILETYPE_FIFO:
-            mode = self.mode | stat.S_IFIFO
-        return SavedFile(path, self.inode, self.modified, content, mode)
 
     def touch(self) -> None:
         """Record that the content was modified now."""

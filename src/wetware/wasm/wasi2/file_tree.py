@@ -19,10 +19,8 @@ import contextlib
 import posixpath
 import stat
 import threading
-import time
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import LocalError
 from wetware.wasm.buffers import copy_range
 from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.wasi import abi
@@ -30,12 +28,21 @@ from wetware.wasm.wasi.listing import DIRENT_HEADER
 from wetware.wasm.wasi2.file_nodes import Node, OpenFile, SavedFile, StorageSpace
 from wetware.wasm.wasi2.file_types import (
     FILETYPE_FIFO,
-    MAX_PATH_BYTES,
     MAX_TRANSFER_BYTES,
     FileError,
     FileUser,
 )
 from wetware.wasm.wasi2.pipes import Pipes
+from wetware.wasm.wasi2.saved_files import (
+    ROOT,
+    TMP,
+    UNLINKED,
+    UNLINKED_PREFIX,
+    SavedEntry,
+    SavedFiles,
+    is_valid_name,
+)
+from wetware.wasm.wasi2.tree_changes import KINDS, MAX_NUMBER, Change, FilesBuilder, TreeJournal
 from wetware.wasm.wasi2.tree_locks import TreeLocks
 from wetware.wasm.wasi2.tree_paths import PathFinder, check_move, resolve, walk
 from wetware.wasm.wasi2.tree_storage import ENTRY_BYTES, TreeStorage, check_writable
@@ -49,16 +56,11 @@ __all__ = ["FileTree", "SavedFile"]
 
 MAX_OPEN_FILES: Final = 1024
 """The maximum number of open files in a tree."""
-MAX_SAVED_PATH_CHARACTERS: Final = 32 << 20
-"""The maximum total length of the paths in a snapshot, each of which repeats its folders' names."""
 _FREE_ANCESTORS: Final = 8
 
 _ROOT_FD: Final = 3
 _CREATE, _DIRECTORY, _EXCLUSIVE, _TRUNCATE = 1, 2, 4, 8
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
-
-_UNLINKED_PREFIX: Final = "tmp/.open-"
-"""The path prefix in snapshots for files that are open but unlinked."""
 
 
 class FileTree(TreeLocks):
@@ -79,7 +81,7 @@ class FileTree(TreeLocks):
 
     __slots__ = (
         *("_mnt", "_next", "_storage", "_top", "changed", "has_data_files", "lock", "pipes", "places"),
-        *("roots", "user"),
+        *("_saved", "roots", "user"),
     )
 
     def __init__(self, space: StorageSpace, reserve: Callable[[int], bool]) -> None:
@@ -93,6 +95,7 @@ class FileTree(TreeLocks):
         self._next = _ROOT_FD + 1
         self.has_data_files = False
         self._mnt: Node | None = None
+        self._saved: FilesBuilder | None = None
         self._open[_ROOT_FD] = OpenFile(self._top, [])
 
     # --- the whole tree
@@ -165,66 +168,88 @@ class FileTree(TreeLocks):
         node = self._open[descriptor].node
         return node.data_only and (not node.is_folder or all(each.data_only for _, each in walk("", node)))
 
-    def saved_files(self) -> list[SavedFile]:
-        """Return the writable files and folders, parents first, for `restore`. Raises `LocalError`."""
-        found, length = [], 0
-        copies: dict[Node, SavedFile] = {}  # all names of a file share one copy
-        try:
-            for path, node in self._writable_nodes():
-                if (length := length + len(path)) > MAX_SAVED_PATH_CHARACTERS:
-                    break
-                copies[node] = (
-                    copies[node]._replace(path=path) if node in copies else node.to_saved_file(path)
-                )
-                found.append(copies[node])
-            else:
-                return found
-        except FileError:
-            pass
-        raise LocalError(
-            f"the paths of the session's files are too long (at most {MAX_PATH_BYTES} characters each, and "
-            f"{MAX_SAVED_PATH_CHARACTERS} in total); remove deeply nested files"
-        )
+    def _tops(self) -> dict[Node, int]:
+        tops = {self._top: ROOT}
+        if (tmp := self._top.content.get("tmp")) is not None and tmp.space is not self._top.space:
+            tops[tmp] = TMP
+        return {node: number for node, number in tops.items() if node.space.writable}
 
-    def _writable_nodes(self) -> Iterator[tuple[str, Node]]:
-        unused = self._unused_data_folders()
-        for number, (place, writable) in zip(self.roots, self.places, strict=True):
-            if writable:
-                found = walk(f"{place.strip('/')}/".lstrip("/"), self._open[number].node)
-                yield from (each for each in found if each[1] not in unused)
-        nameless = {each.node.inode: each.node for each in self._open.values() if not each.node.names}
-        yield from (
-            (f"{_UNLINKED_PREFIX}{inode}", node) for inode, node in nameless.items() if not node.is_folder
-        )
+    def take_changes(self, *, snapshot: bool = False) -> Iterator[Change]:
+        """Yield the changes since the last call or `restore`, and with `snapshot` those of open files."""
+        if (journal := self._storage.journal) is None:
+            journal = self._storage.journal = TreeJournal(self._tops())
+            journal.add_all()
+        journal.hide(self._top, "mnt", self._unused_data_folders())
+        yield from journal.take()
+        if snapshot:
+            yield from journal.open_files(dict.fromkeys(each.node for each in self._open.values()))
 
-    def restore(self, saved: Iterable[SavedFile]) -> None:
-        """Recreate the files from `saved`, without marking them as changed. Raises `FileError`."""
-        # Hard links share an inode. Earlier versions restored them as copies, which may differ by now.
-        nodes: dict[tuple[int, object], Node] = {}
-        restored = []
-        if unused := self._unused_data_folders():  # saved files may have their names or inode numbers
-            self._storage.unlink(unused[0], "data")
-            self._storage.unlink(self._top, "mnt")
-        for each in saved:
-            above, name = self._make_parents(each.path)
-            node = None if each.content is None else nodes.get((each.inode, each.content))
-            if node is not None and node.space is above[-1].space and name not in above[-1].content:
-                self._storage.link(above, name, node, saved=True)
-            else:
-                node = nodes[each.inode, each.content] = self._put_entry(above, name, each.content)
-            if node.space.writable:  # a forged path must not change what all processes share
-                restored.append((each, node))
-        for each, node in restored:  # only now, because adding files changes the times of the folders
-            node.inode, node.modified = each.inode, each.modified
-            if node.space is self._top.space:
-                self.changed.mark_unchanged(each.path, node)
-            self._storage.inodes = max(self._storage.inodes, each.inode)
-            if each.mode is not None:
-                node.mode = stat.S_IMODE(each.mode)
-                if stat.S_ISFIFO(each.mode) and node.kind == abi.FILETYPE_REGULAR:
-                    node.kind = FILETYPE_FIFO
-        if unused:
+    def saved_files(self, *, snapshot: bool = False) -> SavedFiles:
+        """Return the writable files and folders, for `restore`. This uses up `take_changes`."""
+        saved = self._saved = self._saved or FilesBuilder()
+        for change in self.take_changes(snapshot=snapshot):
+            saved.apply(*change)
+        files, saved.snapshot = saved.snapshot or saved.files, None
+        return files
+
+    def restore(self, saved: SavedFiles, entries: Iterable[SavedEntry] | None = None) -> None:
+        """Replace all files, without marking them as changed. Raises `FileError`.
+
+        `entries` takes the place of `saved.walk()`.
+        """
+        storage, tops = self._storage, self._tops()
+        storage.journal, journal, had_data_folder = None, TreeJournal(tops), self._mnt is not None
+        for top in tops:
+            storage.empty(top)
+        nodes, times = {number: top for top, number in tops.items()}, {}
+        for entry in saved.walk() if entries is None else entries:
+            folder = nodes.get(TMP if entry.folder == UNLINKED else entry.folder)
+            if folder is None:
+                raise FileError(abi.EROFS)
+            mounted = folder.content.get(entry.name)
+            if mounted is not None and mounted.is_folder and stat.S_ISDIR(entry.mode):
+                nodes[entry.inode] = mounted  # all processes may share it, so it stays as it is
+                continue
+            node = nodes[entry.inode] = self._restore_entry(folder, entry, nodes.get(entry.inode))
+            times[node] = entry.modified
+            if entry.folder == UNLINKED:  # it has a name until the interpreter has reopened it
+                journal.rename(folder, entry.name, removed=False)
+                journal.add(node)
+            elif node.kind == FILETYPE_FIFO:  # its bytes belong only to this snapshot
+                journal.edit(node)
+        for node, modified in times.items():  # only now, because adding files changes the times of folders
+            node.modified = modified
+        storage.inodes = max([storage.inodes, *nodes])
+        for opened in self._open.values():
+            if not opened.node.names:  # a restored file may have its number
+                opened.node.inode = storage.inodes = storage.inodes + 1
+        if unreachable := saved.nodes.keys() - nodes.keys() - {UNLINKED}:  # nothing would ever remove them
+            saved = saved.branch().followed_by(
+                {inode: each for inode, each in saved.nodes.items() if inode not in unreachable}
+            )
+        storage.journal, self._saved = journal, FilesBuilder(saved)
+        self.changed.mark_all_unchanged()
+        if had_data_folder:
             self.add_data_folder()
+
+    def _restore_entry(self, folder: Node, entry: SavedEntry, node: Node | None) -> Node:
+        """Add an entry. `node` is given if it is a further name of a file."""
+        kind = KINDS.get(stat.S_IFMT(entry.mode))
+        if kind is None or not is_valid_name(entry.name) or entry.inode > MAX_NUMBER:
+            raise FileError(abi.EINVAL)
+        if node is None:
+            node = self._storage.new_node(folder.space, kind)
+            node.inode, node.mode = entry.inode, stat.S_IMODE(entry.mode)
+            if kind == abi.FILETYPE_SYMBOLIC_LINK:
+                node.content = b"".join(entry.chunks).decode(errors="surrogateescape")
+            elif not node.is_folder:
+                for chunk in entry.chunks:
+                    self._storage.prepare_write(node, len(chunk), 0, 0)
+                    node.content += chunk
+        elif node.space is not folder.space:
+            raise FileError(abi.EXDEV)
+        self._storage.link([folder], entry.name, node, saved=True)
+        return node
 
     def storage_space_containing(self, path: str) -> StorageSpace:
         """Return the `StorageSpace` (mounted part of the tree) that contains a path. Raises `FileError`."""
@@ -235,7 +260,7 @@ class FileTree(TreeLocks):
         finder = PathFinder(self._top)
         for descriptor in descriptors:
             opened = self._open[descriptor]
-            yield finder.path_of(opened) if opened.node.names else f"{_UNLINKED_PREFIX}{opened.node.inode}"
+            yield finder.path_of(opened) if opened.node.names else f"tmp/{UNLINKED_PREFIX}{opened.node.inode}"
 
     def _make_parents(self, path: str) -> tuple[list[Node], str]:
         """Create the missing folders above a path. Return all folders above it, and its last component."""
@@ -252,19 +277,15 @@ class FileTree(TreeLocks):
                 raise FileError(abi.ENOTDIR)
         return above, name
 
-    def _put_entry(self, above: list[Node], name: str, content: bytes | str | None) -> Node:
-        """Create or overwrite an entry, given its content as in `SavedFile`."""
-        if isinstance(content, str):
-            node = self._storage.new_node(above[-1].space, abi.FILETYPE_SYMBOLIC_LINK, content)
-            self._storage.link(above, name, node, saved=True)
-            return node
+    def _put_entry(self, above: list[Node], name: str, content: bytes | None) -> Node:
+        """Create or overwrite a file, or create a folder if `content` is None."""
         kind = abi.FILETYPE_DIRECTORY if content is None else abi.FILETYPE_REGULAR
         node = above[-1].content.get(name) or self._storage.create(above, name, kind, self.user.umask)
         if content is not None:
             if node.kind != kind:
                 raise FileError(abi.EISDIR)
             check_writable(node)
-            self._storage.prepare_write(node, len(content) - len(node.content))
+            self._storage.prepare_write(node, len(content) - len(node.content), 0, len(content))
             node.content = bytearray(content)
         return node
 
@@ -312,7 +333,7 @@ class FileTree(TreeLocks):
                     self._storage.resize(node, 0)
         opened = OpenFile(node, above, reads=read, writes=write, created=created)
         # A resumed session reopens its unnamed pipes by path, and their other end may be closed for good.
-        opened.awaits_peer = node.kind == FILETYPE_FIFO and not f"tmp/{name}".startswith(_UNLINKED_PREFIX)
+        opened.awaits_peer = node.kind == FILETYPE_FIFO and not name.startswith(UNLINKED_PREFIX)
         return self.add_open_file(opened)
 
     def count_open_files(self) -> int:
@@ -397,7 +418,7 @@ class FileTree(TreeLocks):
         kept, end = node.content, offset + len(content)
         if offset > len(kept):
             self._storage.resize(node, offset)
-        self._storage.prepare_write(node, max(0, end - len(kept)))
+        self._storage.prepare_write(node, max(0, end - len(kept)), offset, end)
         kept[offset:end] = content
         return len(content)
 
@@ -432,8 +453,8 @@ class FileTree(TreeLocks):
         self._set_times(self._existing_node(directory, path, lookup), accessed, modified, flags)
 
     def _set_times(self, node: Node, accessed: int, modified: int, flags: int) -> None:
-        check_writable(node)
-        node.changed = now = time.time_ns()
+        self._storage.touch_status(node)
+        now = node.changed
         if flags & (_ATIM | _ATIM_NOW):
             node.accessed = now if flags & _ATIM_NOW else accessed
         if flags & (_MTIM | _MTIM_NOW):
@@ -443,8 +464,8 @@ class FileTree(TreeLocks):
     def set_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
         """Change the permission bits of an open file, or of the file at `path` below an open folder."""
         node = self._open[descriptor].node if path is None else self._existing_node(descriptor, path, 1)
-        check_writable(node)
-        node.mode, node.changed = mode, time.time_ns()
+        self._storage.touch_status(node)
+        node.mode = mode
 
     def set_creation_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
         """Set the mode of a file that `open` has just created. With `path`, set that of a new directory."""
@@ -541,12 +562,14 @@ class FileTree(TreeLocks):
             raise FileError(abi.ENOENT if node is None else abi.EEXIST)
         return above, name
 
-    def release(self) -> None:
-        """Free the files, because the process has ended."""
+    def release(self, *, keep: bool = False) -> None:
+        """Close the files, and free them unless they are kept, because the process has ended."""
         self._open.clear()
         self._ranges.clear()
         self.pipes.release()
-        self._top.content, self._mnt, self._storage.has_room = {}, None, None
+        self._storage.has_room = None
+        if not keep:
+            self._top.content, self._mnt, self._saved, self._storage.journal = {}, None, None, None
 
 
 def _ancestor_bytes(opened: OpenFile) -> int:

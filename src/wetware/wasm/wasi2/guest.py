@@ -276,6 +276,8 @@ def _encode_file_list(caller: Caller, rows: Iterable[Sequence[object]]) -> str:
 
 
 def _changed_files(caller: Caller) -> str:
+    if caller.handles.on_files is not None:
+        caller.handles.report_files()
     tree = caller.handles.tree
     try:
         return _encode_file_list(caller, () if tree is None else tree.changed.take())

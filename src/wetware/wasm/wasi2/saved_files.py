@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "CHUNK_BYTES",
+    "ITEM_BYTES",
     "NO_FILES",
     "ROOT",
     "TMP",
@@ -34,6 +35,8 @@ __all__ = [
 ]
 
 CHUNK_BYTES: Final = 64 << 10
+ITEM_BYTES: Final = 256
+"""The memory that is counted for a node, and for a name."""
 MAX_SAVED_PATH_CHARACTERS: Final = 32 << 20
 """The maximum total length of `SavedFiles.paths`, each of which repeats its folders' names."""
 ROOT, TMP, UNLINKED = 0, 1, 2
@@ -67,6 +70,11 @@ class SavedNode(NamedTuple):
     @property
     def size(self) -> int:
         return (len(self.chunks) - 1) * CHUNK_BYTES + len(self.chunks[-1]) if self.chunks else 0
+
+    @property
+    def weight(self) -> int:
+        """The memory that is counted for it, in bytes. A tree charges at least as much."""
+        return self.size + ITEM_BYTES * (1 + len(self.names))
 
 
 class SavedEntry(NamedTuple):
@@ -116,17 +124,24 @@ class SavedFiles:
         if self._history.serial <= self._serial:
             self._history.serial, self._history.stored = self._serial, stored
 
+    def weight(self) -> int:
+        """Return the sum of `SavedNode.weight`."""
+        return sum(each.weight for each in self.nodes.values())
+
     def names_in(self, folder: int) -> dict[str, int]:
         """Return the entries of a folder, which may be missing."""
         return self.nodes[folder].names if folder in self.nodes else {}
 
     def walk(self) -> Iterator[SavedEntry]:
-        """Yield all entries, parents first."""
+        """Yield all entries, parents first. Only the first name of a file comes with its chunks."""
         pending, seen = [UNLINKED, TMP, ROOT], set(_PREFIXES)
+        files: set[int] = set()
         while pending:
             for name, inode in self.names_in(folder := pending.pop()).items():
                 if (node := self.nodes.get(inode)) is not None and inode not in seen:
-                    yield SavedEntry(folder, name, inode, node.mode, node.modified, node.chunks)
+                    chunks = () if inode in files else node.chunks
+                    yield SavedEntry(folder, name, inode, node.mode, node.modified, chunks)
+                    files.add(inode)
                     if stat.S_ISDIR(node.mode):
                         seen.add(inode)
                         pending.append(inode)

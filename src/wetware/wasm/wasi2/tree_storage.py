@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. Every entry that a process or a saved session adds goes through `link`, which bounds its name, its target
-   and its depth.
+1. Every entry that a process or a saved session adds goes through `link`, which bounds its name and its
+   target, and the depth of a new one.
 2. An entry costs `ENTRY_BYTES`, plus a long name and a link's target. Content is charged once per node.
 3. Files leave some of a sandbox's memory free, or `rm` could not start once they have filled it.
 """
@@ -21,6 +21,8 @@ from wetware.wasm.wasi2.tree_paths import MAX_DEPTH
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+
+    from wetware.wasm.wasi2.tree_changes import TreeJournal
 
 __all__ = ["ENTRY_BYTES", "TreeStorage", "check_writable"]
 
@@ -56,14 +58,16 @@ class TreeStorage:
         inodes: The highest inode number in use.
         changed: The files that the process has written.
         has_room: Given the files' bytes and their growth, returns whether that keeps invariant 3.
+        journal: The changes since the files were last saved or restored; None before that.
     """
 
-    __slots__ = ("_charged", "_reserve", "changed", "has_room", "inodes", "top")
+    __slots__ = ("_charged", "_reserve", "changed", "has_room", "inodes", "journal", "top")
 
     def __init__(self, space: StorageSpace, reserve: Callable[[int], bool]) -> None:
         self._reserve = reserve
         self.inodes = self._charged = 0
         self.has_room: Callable[[int, int], bool] | None = None
+        self.journal: TreeJournal | None = None
         self.top = self.new_node(space, abi.FILETYPE_DIRECTORY)
         self.top.names = 1
         self.changed = ChangedFiles(self.top, reserve)
@@ -120,6 +124,8 @@ class TreeStorage:
             saved: Whether the entry comes from a saved session.
         """
         check_writable(folder := above[-1])
+        if not folder.names:  # it was removed while it was open
+            raise FileError(abi.ENOENT)
         if (
             len(name.encode(errors="replace")) > MAX_NAME_BYTES
             or len(_target_of(node).encode(errors="replace"))
@@ -135,6 +141,10 @@ class TreeStorage:
             self.unlink(folder, name)
         if moved:
             self._pop(*moved)
+        if self.journal is not None:
+            self.journal.rename(folder, name, removed=False)
+            if not moved and not node.names:
+                self.journal.add(node)
         folder.content[name] = node
         node.names += 1
         self._touch(folder)
@@ -142,12 +152,16 @@ class TreeStorage:
     def unlink(self, folder: Node, name: str) -> None:
         """Remove an entry. A file without other names is freed once it is closed."""
         node = self._pop(folder, name)
+        if self.journal is not None and not node.names:
+            self.journal.drop(node)
         self.charge(-_entry_bytes(name, node))
         self.free_if_unused(node)
 
     def _pop(self, folder: Node, name: str) -> Node:
         node: Node = folder.content.pop(name)
         node.names -= 1
+        if self.journal is not None:
+            self.journal.rename(folder, name, removed=True)
         folder.trim()
         self._touch(folder)
         return node
@@ -155,6 +169,22 @@ class TreeStorage:
     def _touch(self, node: Node) -> None:
         node.touch()
         self.changed.possible = True
+
+    def touch_status(self, node: Node) -> None:
+        """Record a change of a node's mode or times. Raises `FileError`."""
+        check_writable(node)
+        node.changed = time.time_ns()
+        if self.journal is not None:
+            self.journal.edit(node)
+
+    def empty(self, top: Node) -> None:
+        """Remove everything below a folder, except mounts."""
+        pending = [top]
+        while pending:
+            for name, node in list((folder := pending.pop()).content.items()):
+                if node.space is folder.space:
+                    self.unlink(folder, name)
+                    pending += [node] * node.is_folder
 
     # --- content
     def free_if_unused(self, node: Node) -> None:
@@ -166,8 +196,8 @@ class TreeStorage:
                 self.changed.preserve(node)
             node.content = bytearray()
 
-    def prepare_write(self, node: Node, more: int) -> None:
-        """Account for a change that makes a file `more` bytes longer. Raises `FileError`."""
+    def prepare_write(self, node: Node, more: int, start: int, end: int) -> None:
+        """Account for a change of a range, which makes a file `more` bytes longer. Raises `FileError`."""
         space = node.space
         if more > 0 and space.size is not None and space.used + more > space.size:
             raise FileError(abi.ENOSPC)
@@ -175,11 +205,13 @@ class TreeStorage:
             self.changed.preserve(node)
         self._grow(more)
         space.used += more
+        if self.journal is not None:
+            self.journal.edit(node, start, end)
         self._touch(node)
 
     def resize(self, node: Node, size: int) -> None:
         """Truncate a file, or extend it with zeros. Raises `FileError`."""
-        self.prepare_write(node, more := size - len(node.content))
+        self.prepare_write(node, more := size - len(node.content), min(size, len(node.content)), size)
         if more > 0:
             node.content.extend(bytes(more))
         else:

@@ -1,0 +1,98 @@
+"""The current files of a session, which can be read while its code runs and after its process has ended."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from wetware.errors import LocalError
+from wetware.wasm.fiber import Fiber
+from wetware.wasm.python.program import PythonProgram
+from wetware.wasm.python.resumed import ResumedProgram, initial_files, replace_files
+from wetware.wasm.traps import EndOfProcess
+from wetware.wasm.wasi2.saved_files import NO_FILES, UNLINKED
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.host.process import Process
+    from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
+    from wetware.wasm.component.handles import Handles
+    from wetware.wasm.limits import Limits
+    from wetware.wasm.wasi2.file_tree import FileTree
+    from wetware.wasm.wasi2.saved_files import SavedFiles
+
+__all__ = ["LocalFiles", "reader_of_files"]
+
+
+class _SharedFiles:
+    """Holds the tree of a guest that runs in the node's process. Nothing is copied until it is read."""
+
+    def __init__(self, fiber: Fiber, replacement: SavedFiles | None) -> None:
+        self._handles: Handles = fiber.handles
+        self._initial = initial_files(fiber.program)
+        self._tree: FileTree | None = None
+        with self._handles.lock:
+            if self._handles.memory.is_closed:  # its tree is gone, which must not look like an empty one
+                raise LocalError("cannot keep the session's files: its interpreter has ended")
+            try:
+                if replacement is not None:
+                    replace_files(fiber, replacement)
+            except EndOfProcess as end:
+                raise LocalError(f"cannot restart the session: it {end.reason}; check its limits") from None
+            self._handles.on_files = self._hold
+
+    def _hold(self, tree: FileTree) -> None:
+        self._tree = tree
+
+    def read(self) -> SavedFiles:
+        with self._handles.lock:
+            self._handles.report_files()
+            return self._initial if self._tree is None else self._tree.saved_files()
+
+
+async def reader_of_files(
+    process: Process, replacement: SavedFiles | None
+) -> Callable[[], Awaitable[SavedFiles]]:
+    """Make a started interpreter's files outlive it, after replacing them. Raises `LocalError`."""
+    guest = process.fiber
+    if not isinstance(guest.program, PythonProgram) or (isinstance(guest, Fiber) and guest.handles is None):
+        raise LocalError("cannot keep the files of this process: use an interpreter that has started")
+    if replacement is not None and isinstance(guest.program, ResumedProgram):
+        raise LocalError("cannot replace the files of a resumed session: start a new interpreter")
+    if not isinstance(guest, Fiber):
+        return guest.keep_files(replacement).read
+    shared = await asyncio.to_thread(_SharedFiles, guest, replacement)
+    return lambda: asyncio.to_thread(shared.read)
+
+
+class LocalFiles:
+    """The `CurrentFiles` of a process on this node.
+
+    Attributes:
+        saved: The session's last save, if it has one.
+    """
+
+    def __init__(
+        self,
+        store: SessionStore,
+        read: Callable[[], Awaitable[SavedFiles]],
+        saved: LoadedSession | None,
+        limits: Limits,
+    ) -> None:
+        self._store, self._read, self.saved, self._limits = store, read, saved, limits
+
+    async def snapshot(self) -> LoadedSession:
+        """See `CurrentFiles`. This also works while the process runs."""
+        saved, files = self.saved, await self._read()
+        if saved is not None and saved.files.names_in(UNLINKED):
+            whole = files.with_unlinked_of(saved.files)
+            # Newer files may have taken the place of the unlinked ones, and the session must still start.
+            if saved.size + await asyncio.to_thread(whole.weight) <= self._limits.memory * 3 // 4:
+                files = whole
+        return self._store.with_files(saved, files, self._limits)
+
+    def is_saved(self, snapshot: LoadedSession) -> bool:
+        """Return whether a snapshot has the files of the last save."""
+        before = NO_FILES if self.saved is None else self.saved.files
+        return snapshot.files.with_unlinked_of(NO_FILES) == before.with_unlinked_of(NO_FILES)
