@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NoReturn
 
 from wetware.schema import kept_capnp as wire
 
 if TYPE_CHECKING:
-    from wetware.kept.node.access import Access
+    from wetware.errors import LocalError
+from wetware.kept.node.access import Access
 
 __all__ = ["SandboxesServer"]
 
@@ -51,7 +52,11 @@ class SandboxesServer(wire.Sandboxes_Server):
     ) -> wire.Sandboxes_OpenResults_Fields:
         from wetware.kept.node.sandbox_server import KeptSandboxServer
 
-        sandbox = KeptSandboxServer(self._access, id, confirms=confirms, known=known)
+        class Server(KeptSandboxServer):
+            async def keep_files(self, **_arguments: object) -> NoReturn:
+                raise LocalError("the files of a kept sandbox are already kept: use `save` or `fork`")
+
+        sandbox = Server(self._access, id, confirms=confirms, known=known)
         await sandbox.mark_reported(reported)
         return {"sandbox": sandbox}
 
