@@ -5,11 +5,11 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, NoReturn
 
+from wetware.errors import LocalError
 from wetware.schema import kept_capnp as wire
 
 if TYPE_CHECKING:
-    from wetware.errors import LocalError
-from wetware.kept.node.access import Access
+    from wetware.kept.node.access import Access
 
 __all__ = ["SandboxesServer"]
 
