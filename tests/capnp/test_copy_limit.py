@@ -3,22 +3,25 @@
 import asyncio
 import itertools
 import struct
+from unittest.mock import Mock
 
 import pytest
 from lab import Lab, as_echo, pair
 from lab_capnp import Echo
 
 from wetware.base import steps
+from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.agenda import CallbackQueue
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.membrane import Membrane
-from wetware.capnp.rpc.transport import Options
+from wetware.capnp.rpc.runner import Runner
+from wetware.capnp.rpc.transport import Options, StreamLink
 from wetware.capnp.rpc.vat import Vat
 from wetware.capnp.wire.message import Limits as MessageLimits
 from wetware.capnp.wire.message import MessageBuilder, MessageReader
 from wetware.errors import LimitError
 from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS
-from wetware.schema.channel_capnp import Chan
+from wetware.schema.channel_capnp import Chan, Selectable
 from wetware.services.channels.channel import Channel, select
 
 LIMITED = Options(limits=Limits(copied_pointers=100))
@@ -86,6 +89,58 @@ async def test_large_call_and_its_results_are_forwarded_in_steps_and_in_order(mo
         await echo.any(value=pointers(5000, shape))
         with pytest.raises(LimitError, match="too many pointers"):
             await echo.any(value=pointers(10_001, shape))
+
+
+@pytest.mark.parametrize("end", ["eof", "lost", "malformed"])
+async def test_messages_behind_a_forwarded_one_are_handled_after_the_stream_ends(end, monkeypatch):
+    monkeypatch.setattr(steps, "STEP_NS", 0)
+    order, sent = [], []
+    onward, _ = Vat().connect_memory(Vat(Lab()))
+    target = Membrane(lambda crossing: order.append(crossing.method_id)).wrap(onward.bootstrap(Echo))
+    connection, pipe = Vat().pipe(lambda content: not sent.append(bytes(content)), Mock())
+    echo = connection.bootstrap(Echo)
+    _calls = [echo.list(caps=[{"name": "a"}] * 3000) for _ in range(2)], echo.ping(n=1)
+    pipe.flush()
+    link = StreamLink(Runner.current(), lambda: hook_of(target), Options(seconds_per_turn=100))
+    link.receive(b"".join(sent))
+    if end == "malformed":
+        link.receive(b"\xff" * 16)
+    else:
+        link.eof_received() if end == "eof" else link.connection_lost(ConnectionResetError())
+    assert not order
+    await asyncio.wait_for(link.closed, 20)
+    assert order == [14, 14, 0]
+
+
+@pytest.mark.parametrize("way", ["recv", "take", "select"])
+async def test_channel_copies_large_values_in_steps_and_in_order(way, monkeypatch):
+    monkeypatch.setattr(steps, "STEP_NS", 0)
+    options, charges = Options(limits=Limits(copied_pointers=10_000)), []
+    mine, theirs = Vat().connect_memory(Vat(Channel.make(object, 5).capability, options=options))
+    theirs.link.peer.connection.answers.sender.on_cpu = charges.append
+    channel = mine.bootstrap(Chan)
+    choose = channel._as(Selectable).select
+    slots = [{"name": str(each)} for each in range(3000)] + [{"name": "last", "cap": Lab()}]
+    large, small = Echo.ListParams.new(caps=slots), Echo.ListParams.new()
+    await asyncio.gather(
+        choose(cases=[{"channel": {"send": channel}, "value": large}])
+        if way == "select"
+        else channel.send(value=large),
+        channel.send(value=small),
+        channel.close(),
+    )
+    assert len(charges) >= 4
+    charges.clear()
+    received = await (
+        choose(cases=[{"channel": {"receive": channel}}]) if way == "select" else getattr(channel, way)()
+    )
+    assert len(charges) >= 4
+    caps = received.value.as_struct(Echo.ListParams).caps
+    assert [slot.name for slot in caps] == [slot["name"] for slot in slots]
+    await caps[3000].cap._as(Echo).ping(n=1)
+    if way != "recv":
+        await received.delivery.accept()
+    assert not (await channel.recv()).value.as_struct(Echo.ListParams).caps
 
 
 def test_slow_callbacks_that_were_queued_together_take_several_runs():

@@ -3,18 +3,23 @@
 import asyncio
 import itertools
 import random
+from contextlib import AsyncExitStack
 from dataclasses import dataclass
 from decimal import Decimal
 from unittest.mock import Mock
 
 import pytest
 
-from wetware import Node, leash
+from wetware import Cluster, Membrane, Node, connect, leash
 from wetware.base import plain_data, plain_steps, steps
 from wetware.base.plain_steps import decoding, encoding
 from wetware.base.steps import finish, in_steps
+from wetware.capnp.rpc.large_calls import in_steps_for
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.host.direct_calls import DirectCalls
 from wetware.sandbox import interpreter, session_streams
+from wetware.sandbox.replies import encode_inputs, encode_request
+from wetware.spawn import host_objects
 from wetware.spawn.host_objects import exported
 
 
@@ -127,7 +132,10 @@ async def test_large_result_is_encoded_in_steps_as_it_was_returned():
     assert len(charges) >= 10
     rows.append(Decimal("1.5"))
     send(calls, 2, "f", None)
-    assert calls.take_reply(Mock(), 2).endswith('[],"1.5"]')
+    rows[0].clear()
+    assert await turns_until(lambda: calls.oldest_answered_call(Mock())) >= 10
+    assert (reply := calls.take_reply(Mock(), 2)).startswith("r[[1],")
+    assert reply.endswith('[],"1.5"]')
 
 
 async def test_small_call_with_an_endless_check_can_be_cancelled():
@@ -142,6 +150,115 @@ async def test_small_call_with_an_endless_check_can_be_cancelled():
     calls.cancel(Mock(), 1)
     calls.deliver()
     await turns_until(lambda: calls.take_reply(Mock(), 2) == "r42")
+
+
+@pytest.mark.parametrize("leashes", [0, 1, 2])
+@pytest.mark.parametrize("event", ["cancel", "kill", "revoke"])
+async def test_kill_and_revocation_overtake_a_large_call_but_a_cancellation_does_not(event, leashes):
+    async def save(rows: list[Row]):
+        seen.append(len(rows))
+        await asyncio.Event().wait()
+
+    seen, held, membrane = [], exported(save), Membrane()
+    for _ in range(leashes):
+        held = leash(held, record=lambda _: None).client
+    calls = DirectCalls({"f": membrane.wrap(held) if event == "revoke" else held}, ())
+    send(calls, 1, "f", [{"a": 1}] * 10_000)
+    send(calls, 2, "f", [])
+    if event == "cancel":
+        calls.cancel(Mock(), 1)
+        calls.cancel(Mock(), 2)
+        calls.deliver()
+        assert calls.held_bytes() > 80_000
+    else:
+        calls.close() if event == "kill" else membrane.revoke("no more")
+    async with asyncio.timeout(30):
+        while steps.QUEUES or (event == "cancel" and calls.held_bytes()):  # noqa: ASYNC110
+            await asyncio.sleep(0.001)
+    assert seen == ([10_000, 0] if event == "cancel" else [])
+
+
+UNAWAITED = """
+import asyncio
+await started("x" * {padding})
+tasks = [asyncio.ensure_future(save([{{"a": 1}}] * count)) for count in (5000, 1)]
+await asyncio.sleep(0.05)
+"""
+
+
+@pytest.mark.parametrize("padding", [0, 300_000], ids=["direct", "connected"])
+@pytest.mark.parametrize(
+    "how",
+    ["run", *(pytest.param(each, marks=pytest.mark.slow) for each in ("isolated", "client", "session"))],
+)
+async def test_large_call_that_is_not_awaited_is_delivered_before_the_run_returns(
+    how, padding, tmp_path, monkeypatch
+):
+    def save(rows: list[Row]):
+        seen.append(len(rows))
+
+    async def late(call, work, size):
+        if 30_000 < size < 100_000:
+            await asyncio.sleep(0.2)
+        return await in_steps_for(call, work, size)
+
+    monkeypatch.setattr(host_objects, "in_steps_for", late)
+    seen, source = [], UNAWAITED.format(padding=padding)
+    spec = {"capabilities": {"save": save, "started": lambda _: None}}
+    async with Node() as node, AsyncExitStack() as stack:
+        if how == "client":
+            cluster = await stack.enter_async_context(
+                Cluster(node, runtime=RuntimeDirectory(tmp_path / "r"), multicast=False)
+            )
+            client = await stack.enter_async_context(
+                connect(cluster.address, runtime=RuntimeDirectory(tmp_path / "r"))
+            )
+            result = await (await client.reached()).run(source, **spec)
+        elif how == "session":
+            result = await (await stack.enter_async_context(node.interpreter(**spec))).run(source)
+        else:
+            result = await node.run(source, isolation="process" if how == "isolated" else "shared", **spec)
+        assert (result.ok, seen) == (True, [5000, 1])
+
+
+@pytest.mark.parametrize("limit", ["cpu", "deadline"])
+async def test_limits_end_a_process_that_exits_during_an_endless_check(limit):
+    def evaluate(_term: Sum | None):
+        pass
+
+    source = """
+import asyncio, os
+term = 0
+for _ in range(50):
+    term = {"of": term}
+task = asyncio.ensure_future(f(term))
+await asyncio.sleep(0.01)
+os._exit(0)
+"""
+    async with Node() as node:
+        result = await node.run(source, capabilities={"f": evaluate}, limits={limit: 0.3})
+        assert result.reason.which == limit
+        await turns_until(lambda: not steps.QUEUES)
+
+
+async def test_account_gets_its_share_of_steps_however_many_inputs_another_has():
+    def work(name):
+        yield steps.BRIEF_VALUES
+        for _ in range(5):
+            order.append(name)
+            yield steps.BRIEF_VALUES
+
+    order = []
+    many = [in_steps(work("a"), 1 << bits, None, "ada") for bits in range(10, 23)]
+    await asyncio.gather(*many, in_steps(work("b"), 1 << 22, None, "bob"))
+    assert order[:10].count("b") == 5
+
+
+async def test_input_of_an_accounts_snippet_is_encoded_in_steps():
+    request = {"source": "1", "values": {"rows": [[1]] * 10_000}}
+    task = asyncio.create_task(encode_inputs(request, "ada"))
+    assert await turns_until(task.done) >= 10
+    assert task.result() == encode_request(request)
 
 
 async def test_inputs_of_similar_size_are_decoded_one_at_a_time():

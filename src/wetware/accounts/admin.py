@@ -12,7 +12,7 @@ from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.plain_steps import decoding
-from wetware.base.steps import in_steps
+from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.cluster.core.policy import TENANT_PREFIX_ROOT, AccountLimits, tenant_prefix
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError
@@ -93,7 +93,7 @@ class AccountsServer(Accounts_Server):
         self._policy.decide(self._account)
         arguments = None
         with contextlib.suppress(ValueError):
-            arguments = await in_steps(decoding(spec), len(spec))
+            arguments = await in_steps_for(context, decoding(spec), len(spec))
         if not isinstance(arguments, dict):
             raise LocalError("invalid request: `spec` must be a mapping, encoded as plain data")
         return {"reason": await self._refusal(str(self._account), arguments)}

@@ -23,7 +23,7 @@ class WorkSession(RemoteNode):
     def __init__(self, accounts: Accounts, account: str) -> None:
         super().__init__(accounts.create_session(account))
         self._accounts = accounts
-        self._account = account
+        self._account = self.served_account = account
         self._programs: dict[tuple[object, ...], Path] = {}
 
     async def secret(self, name: str) -> str:

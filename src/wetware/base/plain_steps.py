@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from wetware.base.steps import Steps
 
-__all__ = ["SMALL_BYTES", "count_values", "decoding", "encoding", "encoding_of_copy"]
+__all__ = ["SMALL_BYTES", "count_values", "decoding", "encode_or_copy", "encoding"]
 
 SMALL_BYTES = 4 << 10
 """Content up to this size is decoded in one piece."""
@@ -161,15 +161,28 @@ def _restoring_key(key: list[object]) -> Steps[object]:
     return tuple(key)
 
 
-def encoding_of_copy(value: Collection[object]) -> tuple[Steps[bytes], int] | None:
-    """Copy large plain data, and return its `encoding` and the copy's size; None for any other value.
-
-    Pickling is the only deep copy that is much faster than the encoding itself.
-    """
-    items = value.values() if isinstance(value, dict) else value
+def encode_or_copy(value: object, *, is_converted: bool = False) -> bytes | tuple[Steps[bytes], int]:
+    """Like `plain_data.encode_converted`. For a large value, return the `encoding` of a copy and its size."""
+    items = (
+        value.values() if isinstance(value, dict) else value if isinstance(value, _CONTAINER_TYPES) else ()
+    )
     is_flat = len(items) <= _MAX_UNCOPIED_VALUES and _SCALAR_TYPES.issuperset(map(type, items))  # a shortcut
     if is_flat or _count_if_small([value], _MAX_UNCOPIED_VALUES):
-        return None
+        try:
+            return plain_data.encode(value)
+        except LocalError:
+            pass
+    elif (copied := _encoding_of_copy(value)) is not None:
+        return copied
+    if is_converted:
+        return plain_data.encode(value)
+    from wetware.base.plain_values import to_sendable
+
+    return encode_or_copy(to_sendable(value), is_converted=True)
+
+
+def _encoding_of_copy(value: object) -> tuple[Steps[bytes], int] | None:
+    """Copy a value of built-in types. Pickling is the only deep copy that is much faster than encoding."""
     import pickle  # most programs never get here
 
     class BuiltinsPickler(pickle.Pickler):

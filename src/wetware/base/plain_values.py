@@ -20,6 +20,7 @@ __all__ = ["MAX_ARRAY_ITEMS", "pack_image", "to_plain", "to_sendable", "unpack_i
 
 MAX_ARRAY_ITEMS: Final = 1 << 19
 MAX_IMAGE_SIDE: Final = 1 << 15
+_SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
 _IMAGE_KEY: Final = "$wetware.image"
 _PNG_COLOUR_TYPES: Final = {"L": 0, "RGB": 2, "RGBA": 6}
 """The modes in which images are sent. A pixel has one byte for each letter."""
@@ -40,13 +41,17 @@ def to_plain(
     their digits. An array with more than `max_items` elements is not converted, because the list could
     exhaust the memory. `image` converts the mode, width, height and pixels of an image or a figure.
     """
-    if type(value) in {str, int, float}:
+    if type(value) in _SCALAR_TYPES:
         return value
+    if type(value).__module__ == "datetime" and hasattr(value, "isoformat"):  # a shortcut
+        return value.isoformat()
     if isinstance(value, list | tuple):
+        if _SCALAR_TYPES.issuperset(map(type, value)):
+            return list(value)
         return [to_plain(item, max_items, image) for item in value]
     if isinstance(value, dict):
         converted = {
-            _to_plain_dict_key(key, max_items): to_plain(item, max_items, image)
+            key if type(key) is str else _to_plain_dict_key(key, max_items): to_plain(item, max_items, image)
             for key, item in value.items()
         }
         return converted if len(converted) == len(value) else value  # two keys must not become one

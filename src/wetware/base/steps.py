@@ -3,9 +3,10 @@
 A computation is a generator that yields the number of values that it has handled. Invariants:
 
 1. `briefly` runs it for a bounded number of values. If that is not enough, `in_steps` continues it.
-2. Computations on inputs of similar size run one after the other. So their partial results take little more
-   memory than the largest alone, a loop iteration runs few steps, and none waits for a far larger one.
-3. The CPU time of each step is reported, so that it can be charged.
+2. An account's computations on inputs of similar size run one after the other. So their partial results take
+   little more memory than the largest alone, and none waits for a far larger one, or for another account's.
+3. A loop iteration runs at most one step for each account, however many computations it has.
+4. The CPU time of each step is reported, so that it can be charged.
 
 Tested in `tests/host/test_large_calls.py`.
 """
@@ -19,14 +20,16 @@ from collections import OrderedDict
 from collections.abc import Callable, Generator, Hashable
 from typing import Final, TypeAlias, TypeVar
 
-__all__ = ["BRIEF_VALUES", "QUEUES", "Place", "Steps", "UnfinishedError"]
-__all__ += ["briefly", "finish", "in_steps", "run_step"]
+__all__ = ["BRIEF_VALUES", "POLL_INTERVAL_SECONDS", "QUEUES", "Place", "Steps", "UnfinishedError"]
+__all__ += ["briefly", "finish", "in_steps", "in_turns", "run_step"]
 
 _T = TypeVar("_T")
 Steps: TypeAlias = Generator[int, None, _T]
 
 BRIEF_VALUES: Final = 1024
 STEP_NS = 10_000_000
+POLL_INTERVAL_SECONDS: Final = 0.01
+"""How often a cancellation or an exit checks whether the steps before it have finished."""
 QUEUES: Final[dict[Hashable, OrderedDict[Place, None]]] = {}
 """The queues that are not empty. Callers test it before they build a key, to keep small calls cheap."""
 
@@ -64,13 +67,22 @@ def run_step(steps: Steps[_T], charge: Callable[[int], None] | None) -> _T:
             charge(time.thread_time_ns() - begun)
 
 
-async def in_steps(steps: Steps[_T], size: int, charge: Callable[[int], None] | None = None) -> _T:
+async def in_steps(
+    steps: Steps[_T], size: int, charge: Callable[[int], None] | None = None, account: Hashable = None
+) -> _T:
     """Return the result of a computation on about `size` bytes, and let other tasks run meanwhile."""
     with contextlib.suppress(UnfinishedError):
         return briefly(steps)
-    with contextlib.closing(steps), contextlib.closing(Place(size.bit_length() // 2)) as place:
+    with contextlib.closing(steps), contextlib.closing(Place((account, size.bit_length() // 2))) as place:
         await place.wait()
-        while True:
+        return await in_turns(steps, charge, account)
+
+
+async def in_turns(steps: Steps[_T], charge: Callable[[int], None] | None, account: Hashable) -> _T:
+    """Like `in_steps`, but alongside the account's other computations. For those that need little memory."""
+    while True:
+        with contextlib.closing(Place((account, "step"))) as place:
+            await place.wait()
             await asyncio.sleep(0)
             with contextlib.suppress(UnfinishedError):
                 return run_step(steps, charge)

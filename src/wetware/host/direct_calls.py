@@ -15,7 +15,7 @@ Invariants:
    `PAUSE_AT_UNREAD_BYTES` of unread replies, and a reply that finds more than `MAX_UNREAD_BYTES` becomes
    an error.
 4. A call keeps its slot until its reply is read or its cancellation is carried out.
-5. The end of the process cancels its calls, and releases the capabilities.
+5. The end of the process cancels its calls, even those that are being read, and releases the capabilities.
 6. The guest's connection has the same `sender`, so a call cannot overtake a large one by the other way.
 """
 
@@ -27,8 +27,10 @@ from collections import deque
 from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+from wetware.base.steps import QUEUES, Place
 from wetware.capnp.client import hook_of
 from wetware.capnp.pending import when_done
+from wetware.capnp.rpc.core.capability import Answer
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.exceptions import FIRST_CALL_WITH_DETAILS, OverloadedError, encode_error_for_peer
@@ -210,8 +212,10 @@ class DirectCalls:
         if self._cancelled:
             with self._lock:
                 cancelled, self._cancelled = self._cancelled, []
+                is_reading = QUEUES and Place.is_taken(self.sender)
                 for call in cancelled:
-                    self._calls.pop(call.number, None)
+                    if call.pending is None or not is_reading:  # otherwise `_finish` frees the slot
+                        self._calls.pop(call.number, None)
                     if call in self._queued:
                         self._queued.remove(call)
             _cancel_all(cancelled)
@@ -250,6 +254,8 @@ class DirectCalls:
             reply = reply.partition("\0")[0]  # an older interpreter would show the details in the message
         with self._lock:
             if call.is_cancelled:
+                if self._calls.get(call.number) is call and call not in self._cancelled:
+                    del self._calls[call.number]
                 return
             self._replies[call.number] = reply
             self._unread_bytes += len(reply)
@@ -285,7 +291,11 @@ def _send_as_message(client: HostObject, call: _Call) -> HostObject_CallResults_
 
 
 def _cancel_calls_and_drop_clients(calls: Sequence[_Call], clients: list[HostObject]) -> None:
-    _cancel_all(calls)
+    for call in calls:
+        if isinstance(answer := getattr(call.pending, "_answer", call.pending), Answer):
+            answer.force_cancel()
+        elif answer is not None:
+            answer.cancel()
     clients.clear()
 
 

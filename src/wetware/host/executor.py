@@ -18,6 +18,7 @@ from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.steps import POLL_INTERVAL_SECONDS, QUEUES
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.host.exit_records import ExitRecords
 from wetware.host.heap import HeapTrimmer
@@ -465,7 +466,7 @@ class Executor:
         else:  # the fiber must not run before it has joined its sandbox
             assert isinstance(fiber, Fiber)
             launch.process.sandbox.lock_queue.run(partial(self._scheduler.prestart, fiber))
-        if reason is None:
+        if reason is None or (QUEUES and self._postpones_exit(process, reason)):
             self._stimuli.append(Started(entry))
             if process.root is not None and process.root.entry.state == PAUSED:
                 self._stimuli.append(Pause(entry, force=True))
@@ -496,8 +497,23 @@ class Executor:
         if fiber.owner is None and isinstance(fiber, Fiber):
             self._ahead.ended(fiber)
             return
-        self._on_process_ended(fiber, fiber.owner.entry, reason)
-        self._handle_queued_events()
+        if not (QUEUES and self._postpones_exit(fiber.owner, reason)):
+            self._on_process_ended(fiber, fiber.owner.entry, reason)
+            self._handle_queued_events()
+
+    def _postpones_exit(self, process: Process, reason: ExitReason) -> bool:
+        """Keep a process that has exited alive, within its limits, until its last calls are delivered."""
+        if must_wait := isinstance(reason, Exited) and process.entry.live and process.is_reading_calls:
+            asyncio.get_running_loop().call_later(POLL_INTERVAL_SECONDS, self._retry_exit, process, reason)
+        return must_wait
+
+    def _retry_exit(self, process: Process, reason: ExitReason) -> None:
+        fiber, entry = process.fiber, process.entry
+        allowed = fiber.limits.deadline
+        is_extended = fiber.deadline is not None and fiber.deadline.seconds_left(fiber.cpu_ns / 1e9)
+        if allowed is not None and time.time() - entry.created > allowed and not is_extended:
+            reason = Limit("deadline", allowed, allowed)
+        self._on_end(fiber, entry.cause or reason)
 
     # --- queries ---
     @property

@@ -22,6 +22,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+from wetware.base.steps import POLL_INTERVAL_SECONDS, QUEUES, Place
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.limits import Limits as ConnectionLimits
 from wetware.capnp.rpc.membrane import methods
@@ -102,6 +103,7 @@ class GuestConnection:
     """
 
     __slots__ = (
+        "_account",
         "_backpressured",
         "_channel",
         "_closed",
@@ -138,6 +140,7 @@ class GuestConnection:
         self.events: Events | None = None
         self.asked = False
         self.itself = itself
+        self._account = process.account_name
         self._channel = channel
         self._vat = vat
         self._connection: Connection | None = None
@@ -172,12 +175,17 @@ class GuestConnection:
                 answers.sender = self.process.direct_calls.sender
             elif (sender := answers.sender) is not None:
                 sender.on_growth = self.process.buffers.add_source(lambda: sender.decoded_bytes)
-                sender.on_cpu = self.process.charge_cpu
+                sender.on_cpu, sender.account = self.process.charge_cpu, self._account
             self._pipe = pipe
         if not pipe.feed(content) and not pipe.has_ended:
             self._backpressured = True
             self._channel.pause()
         self._on_traffic(len(content))
+
+    @property
+    def is_reading_calls(self) -> bool:
+        """Whether the node is working on one of the guest's messages in steps."""
+        return bool(QUEUES and self._pipe and Place.is_taken(self._pipe.peer.connection.answers.sender))
 
     def _held_bytes(self) -> int:
         """Estimate the memory that the connection keeps alive."""
@@ -254,7 +262,11 @@ class GuestConnection:
         is_busy = (
             pipe.peer.held and pipe.peer.messages_in < last_message and not (pipe.blocked or pipe.has_ended)
         )
-        if is_busy and isinstance(self.process.reason, Exited | None):
+        if self.is_reading_calls and self.process.reason is None:
+            pipe.runner.loop.call_later(POLL_INTERVAL_SECONDS, self._end_pipe, pipe, last_message)
+        elif self.is_reading_calls and isinstance(self.process.reason, Exited):
+            pipe.end_after_input("the guest has closed its connection")  # its last bytes came after its exit
+        elif is_busy and isinstance(self.process.reason, Exited | None):
             pipe.drained()
             pipe.runner.loop.call_soon(self._end_pipe, pipe, last_message)
         else:
@@ -271,7 +283,9 @@ class GuestConnection:
         self.unregister_event_handler()
         if self._connection is not None:
             answers = self._connection.link.peer.connection.answers
-            if answers.surviving:
+            if self.is_reading_calls:  # nobody would pay for the remaining steps
+                answers.cancel_surviving_calls()
+            elif answers.surviving:
                 asyncio.get_running_loop().call_later(SURVIVING_CALL_SECONDS, answers.cancel_surviving_calls)
             error = self._connection.link.peer.connection.exceeded
             if error is not None:

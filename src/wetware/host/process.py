@@ -6,6 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING, Protocol, Self, TypeVar, cast, overload
 
 from wetware.base.completed import COMPLETED, CompletedAwaitable
+from wetware.base.steps import Place
 from wetware.errors import LocalError
 from wetware.host.bootstrap import Offer
 from wetware.process.entry import Entry
@@ -220,6 +221,19 @@ class Process:
                 source.on_traffic = self.buffers.add_source(source.held_bytes)
         if (calls := self.direct_calls) is not None:
             calls.sender.on_growth, calls.sender.on_cpu = calls.on_traffic, self.charge_cpu
+            calls.sender.account = self.account_name
+
+    @property
+    def account_name(self) -> str | None:
+        """The account for which the process runs; None for the node itself, and after the exit."""
+        return None if self.entry.owner is None else str(self.entry.owner.name)
+
+    @property
+    def is_reading_calls(self) -> bool:
+        """Whether the node is working on one of the process's calls in steps."""
+        if self.direct_calls is not None:
+            return Place.is_taken(self.direct_calls.sender)
+        return self.connection is not None and self.connection.is_reading_calls
 
     def charge_cpu(self, nanoseconds: int) -> None:
         """Count work of the event loop as this process's CPU time, and end the process beyond a limit."""

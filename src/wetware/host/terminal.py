@@ -76,5 +76,7 @@ class Terminal(Terminal_Server):
         finally:
             self._pending -= 1
         name = login.finish(bytes(answer.signed), loop.time())
+        if context.sender is not None:
+            context.sender.account = str(name)
         keyless_sender = None if answer.sends_dial_key else context.sender
         return {"session": self._session(name, self._policy.decide(name), keyless_sender)}

@@ -37,10 +37,12 @@ from wetware.base import plain_data
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.plain_steps import count_values, decoding
 from wetware.base.renamed import renamed_keywords
-from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly, in_steps
+from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
+from wetware.capnp.rpc.large_calls import in_steps_for
+from wetware.capnp.rpc.runner import Runner
 from wetware.capnp.runtime import outcome
 from wetware.capnp.values import converting_to_dict
 from wetware.capnp.wire.message import MessageBuilder
@@ -299,10 +301,16 @@ class Leash:
                 pass
             else:
                 return self._decide(crossing, info, ruled, *decoded)
-        place = Place(crossing.params.sender)
+        place, crossing.is_being_read = Place(crossing.params.sender), True
         task = asyncio.create_task(self._decide_in_turn(crossing, info, ruled, steps, place))
-        # Not inside the task: until the membrane's callback forwards this call, another could overtake it.
-        task.add_done_callback(lambda _: place.close())
+
+        def end_reading(_: object) -> None:
+            crossing.is_being_read = False
+            place.close()
+
+        # Only once the forwarded call has started, or another call or a cancellation could overtake it.
+        runner = Runner.current()
+        task.add_done_callback(lambda _: runner.loop.call_soon(runner.agenda.post, end_reading, None))
         return task
 
     def _decoding(self, crossing: Crossing, info: MethodInfo | None, *, with_arguments: bool) -> Decoding:
@@ -322,12 +330,12 @@ class Leash:
         self, crossing: Crossing, info: MethodInfo | None, ruled: bool, steps: Decoding, place: Place
     ) -> Content | None:
         await place.wait()
-        sender, size = crossing.params.sender, sum(map(len, crossing.params.segments))
-        decoded = await in_steps(steps, size, None if sender is None else sender.on_cpu)
+        decoded = await in_steps_for(crossing.params, steps, sum(map(len, crossing.params.segments)))
         decision = self._decide(crossing, info, ruled, *decoded)
         if not inspect.isawaitable(decision):
             return decision
         place.close()  # other calls do not wait for an approval
+        crossing.is_being_read = False
         return await decision
 
     def _decide(

@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING, Any, Final, Self
 from wetware.base import snippet_request
 from wetware.base.keyword_arguments import positive_count, to_seconds
 from wetware.base.renamed import renamed_keywords
+from wetware.base.steps import QUEUES
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import Client
 from wetware.errors import ClosedError, LocalError, WetwareError
@@ -38,10 +39,12 @@ from wetware.process.reasons import Exited, Killed, Limit
 from wetware.sandbox import background_work
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
+    encode_inputs,
     encode_request,
     exceeded_limit,
     new_token,
     result_fields,
+    served_account,
     with_length_prefix,
 )
 from wetware.sandbox.result import Result
@@ -57,6 +60,7 @@ from wetware.sandbox.run import (
     snippet_runner_for,
     with_default_limits,
 )
+from wetware.sandbox.running import wait_for_delivery
 from wetware.sandbox.session_streams import SessionStreams
 from wetware.sandbox.step_limits import (
     MIN_CPU_BETWEEN_STEPS,
@@ -114,9 +118,7 @@ def check_session_arguments(spec: Mapping[str, object], declared: type, function
     check_arguments(spec, declared, function)
 
 
-def _snippet_request(source: str, name: str, inputs: dict[str, object]) -> bytes:
-    if inputs:
-        return encode_request({"source": source, "name": name, **inputs})
+def _snippet_request(source: str, name: str) -> bytes:
     return with_length_prefix(snippet_request.encode_persistent_request(source, name))
 
 
@@ -269,12 +271,13 @@ class Interpreter:
         spawn = self._node.spawn_sandbox
         self._process = await spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
         self._streams = SessionStreams(self._process, self._token, self._output_limit, self._limits.files)
+        self._streams.account = served_account(self._node) or id(self._node)
         self._streams.exit.add_done_callback(self._stop_idle_watch)
         self._is_starting, self._cpu_used = True, None
         self._connection = self._startup = None
         try:
             # Send this now, so that the interpreter is ready when the first snippet arrives.
-            await self._streams.send(encode_request(first))
+            await self._streams.send(await encode_inputs(first, served_account(self._node)))
         except BaseException:
             await self.close()
             raise
@@ -422,11 +425,18 @@ class Interpreter:
             await self._check_alive()
             try:
                 self._count += 1
-                encoded = _snippet_request(source, f"<snippet {self._count}>", inputs)
+                name = f"<snippet {self._count}>"
+                if inputs:
+                    request = {"source": source, "name": name, **inputs}
+                    encoded = await encode_inputs(request, served_account(self._node))
+                else:
+                    encoded = _snippet_request(source, name)
                 with traced_snippet(self._node, self._calls) as traced:
                     result = await (self._run_first_snippet if self._is_starting else self._run)(
                         encoded, seconds, self._step_limits.cpu
                     )
+                    if QUEUES and result.ok and self._spec.get("capabilities"):
+                        await wait_for_delivery(self._process, min(seconds, DEFAULT_DEADLINE_SECONDS))
                     if traced is not None:
                         traced.ended(result.reason, ok=result.ok)
                 return result
@@ -488,7 +498,7 @@ class Interpreter:
 
     async def _run_own(self, source: str, seconds: float) -> tuple[Result, bool]:
         """Run a snippet of the host's. Also return whether it has reported on ended work."""
-        result = await self._run(_snippet_request(source, "<start>", {}), seconds, None)
+        result = await self._run(_snippet_request(source, "<start>"), seconds, None)
         result, ended = background_work.split_report(result)
         if ended:
             self._note_ended_work(background_work.notice_of(ended))

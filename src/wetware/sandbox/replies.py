@@ -16,9 +16,9 @@ import sys
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base import plain_data
-from wetware.base.plain_steps import decoding
+from wetware.base.plain_steps import decoding, encoding
 from wetware.base.snippet_request import MAX_VALUE_BYTES
-from wetware.base.steps import finish
+from wetware.base.steps import finish, in_steps
 from wetware.errors import LocalError
 from wetware.process.reasons import Limit
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, check_name, create_archive
@@ -31,11 +31,13 @@ if TYPE_CHECKING:
 
 __all__ = [
     "SNIPPET_RUNNER_PROGRAM",
+    "encode_inputs",
     "encode_request",
     "exceeded_limit",
     "extracting_reply",
     "new_token",
     "result_fields",
+    "served_account",
     "with_length_prefix",
 ]
 
@@ -58,6 +60,18 @@ def new_token() -> str:
 def encode_request(content: Mapping[str, object]) -> bytes:
     """Encode a request with a length prefix. Raises `LocalError` if it is not plain data."""
     return with_length_prefix(plain_data.encode_converted(content))
+
+
+def served_account(spawner: object) -> str | None:
+    """Return the account whose work a node runs through `spawner`; None for a program's own spawner."""
+    return getattr(spawner, "served_account", None)
+
+
+async def encode_inputs(content: Mapping[str, object], account: str | None) -> bytes:
+    """Like `encode_request`, but in steps for a `served_account`, whose plain data nothing else changes."""
+    if account is None:
+        return encode_request(content)
+    return with_length_prefix(await in_steps(encoding(content, large_numbers=False), 0, None, account))
 
 
 def with_length_prefix(encoded: bytes) -> bytes:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, Unpack
 from wetware.base import snippet_request
 from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.base.snippet_request import MAX_FILE_BYTES
-from wetware.base.steps import in_steps
+from wetware.base.steps import QUEUES, in_steps
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
@@ -26,15 +26,16 @@ from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
     SNIPPET_RUNNER_PROGRAM,
-    encode_request,
+    encode_inputs,
     exceeded_limit,
     extracting_reply,
     new_token,
     result_fields,
+    served_account,
     with_length_prefix,
 )
 from wetware.sandbox.result import Result
-from wetware.sandbox.running import ActiveRun
+from wetware.sandbox.running import ActiveRun, wait_for_delivery
 from wetware.sandbox.source_text import reject_file_name
 from wetware.sandbox.spawner import Spawner
 from wetware.sandbox.tracing import traced_run
@@ -166,10 +167,14 @@ async def _run(
     if on_start is not None:
         on_start(running)
     reason, info = await running.finish()
+    if QUEUES and options.get("capabilities") and isinstance(reason, Exited):
+        await wait_for_delivery(running.process, DEFAULT_DEADLINE_SECONDS)
     output, errors = running.output, running.errors
     reply: dict[str, Any] = {}
     if running.token:
-        extracted = await in_steps(extracting_reply(output, running.token), len(output))
+        extracted = await in_steps(
+            extracting_reply(output, running.token), len(output), None, served_account(node) or id(node)
+        )
         found = None if isinstance(extracted, int) else extracted
         if isinstance(reason, Exited):
             reason = exceeded_limit(found, output, running.token) or reason
@@ -237,7 +242,9 @@ async def _start_snippet(
     token = new_token()
     _add_compression(source, options)
     if any(map(options.get, _REQUEST_ARGUMENTS)):
-        content = encode_request({**initial_request(token, options), "source": source})
+        content = await encode_inputs(
+            {**initial_request(token, options), "source": source}, served_account(node)
+        )
     else:
         for name in ("values", "files"):
             options.pop(name, None)

@@ -18,7 +18,7 @@ import inspect
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from wetware.base.steps import UnfinishedError, briefly
+from wetware.base.steps import POLL_INTERVAL_SECONDS, Place, UnfinishedError, briefly
 from wetware.errors import BrokenError
 from wetware.host.process import Process
 from wetware.process.reasons import NodeLost
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["ActiveRun", "EndedRun", "OutputForwarder", "read_until_eof"]
+__all__ = ["ActiveRun", "EndedRun", "OutputForwarder", "read_until_eof", "wait_for_delivery"]
 
 READ_CHUNK_BYTES: Final = 1 << 18
 STOP_GRACE_SECONDS: Final = 2.0
@@ -53,6 +53,22 @@ class EndedRun:
     info: ProcessInfo
     output: bytes
     errors: bytes
+
+
+_DELIVERY_ROUNDS = 8
+"""A call queues once for each leash, and once for its function."""
+
+
+async def wait_for_delivery(process: object, seconds: float) -> None:
+    """Wait at most `seconds` until a finished snippet's large calls have reached their host functions."""
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            while getattr(process, "is_reading_calls", False):  # noqa: ASYNC110 - as the executor does
+                await asyncio.sleep(POLL_INTERVAL_SECONDS)
+            # A client's calls have no sender. Other runs can keep that queue filled forever, so join it.
+            for _ in range(0 if hasattr(process, "is_reading_calls") else _DELIVERY_ROUNDS):
+                with contextlib.closing(Place(None)) as place:
+                    await place.wait()
 
 
 class ActiveRun:

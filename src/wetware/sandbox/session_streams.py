@@ -49,6 +49,7 @@ class SessionStreams:
         self.exit.add_done_callback(self._wake)
         self.on_wait: Callable[[], None] | None = None
         self._process = process
+        self.account: object = None  # whose turns the decoding takes
         self._token = token
         self._sources = (process.stdout, self.output), (process.stderr, self.errors)
         self._is_local = isinstance(process, Process)
@@ -119,7 +120,7 @@ class SessionStreams:
             self._reply = found
 
     async def _decode(self, steps: Steps[dict[str, Any] | int]) -> None:
-        self._store_reply(await in_steps(steps, len(self.output)))
+        self._store_reply(await in_steps(steps, len(self.output), None, self.account))
         self._decoding = None
 
     async def decoded_reply(self) -> dict[str, Any] | None:

@@ -29,13 +29,14 @@ class DecodedArguments:
 
     Attributes:
         size: their memory in bytes.
-        waiting: the number of calls that have their `turn`, or wait for it.
+        waiting: the places of the calls that have their `turn`, or wait for it.
     """
 
     __slots__ = ("_queue", "_released", "size", "waiting")
 
     def __init__(self) -> None:
-        self.size = self.waiting = 0
+        self.size = 0
+        self.waiting: set[Place] = set()
         self._queue = asyncio.Lock()  # keeps the calls in order
         self._released = asyncio.Event()
 
@@ -43,17 +44,19 @@ class DecodedArguments:
     async def turn(self, max_size: int, place: Place) -> AsyncIterator[None]:
         """Wait for the sender's earlier calls, the object's, and until at most `max_size` bytes are held."""
         await place.wait()
-        self.waiting += 1
+        self.waiting.add(place)
         try:
-            if self.waiting > 1 or self.size > max_size:
+            if self.size > max_size:
                 place.close()  # the running calls may be waiting for the sender's next call to another object
             async with self._queue:
                 while self.size > max_size:
+                    for each in self.waiting:
+                        each.close()
                     self._released.clear()
                     await self._released.wait()
                 yield
         finally:
-            self.waiting -= 1
+            self.waiting.remove(place)
 
     @contextmanager
     def holding(self, size: int, sender: Sender | None) -> Iterator[None]:

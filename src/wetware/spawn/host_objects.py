@@ -16,7 +16,7 @@ Invariants:
    exceed `MAX_DECODED_BYTES`. Those arguments are charged to their senders (`decoded_arguments.py`).
 6. Large arguments are decoded and checked in steps, at their sender's cost. Meanwhile, later calls to the
    same object wait, and so do that sender's calls to other exported objects.
-7. So it is with a large result of plain data. It is copied first, because the host's code could change it.
+7. So it is with a large result. It is copied first, because the host's code could change it.
 """
 
 from __future__ import annotations
@@ -32,10 +32,11 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from wetware.base import plain_data
 from wetware.base.allowance import UsageLimiter
-from wetware.base.plain_steps import SMALL_BYTES, decoding, encoding_of_copy
+from wetware.base.plain_steps import SMALL_BYTES, decoding, encode_or_copy
 from wetware.base.renamed import renamed_keywords
-from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly, in_steps
+from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly
 from wetware.capnp.client import Client
+from wetware.capnp.rpc.large_calls import in_steps_for, postponing_cancellation
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
 from wetware.schema.host_object_capnp import HostObject_Server
@@ -65,7 +66,7 @@ MAX_CONCURRENT_CALLS: Final = 64
 MAX_ARGUMENT_BYTES: Final = 4 << 20
 """The maximum size in bytes of one call's arguments, encoded as plain data."""
 MAX_DECODED_BYTES: Final = 64 << 20
-_CONTAINER_TYPES: Final = frozenset({list, tuple, dict})
+_SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
 REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
 
 _T = TypeVar("_T")
@@ -203,7 +204,11 @@ class _ExportedObject(HostObject_Server):
         if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)):
             return _error_reply(ValueError(f"the arguments are larger than {limit} bytes"))
         sender: Sender | None = getattr(call, "sender", None)
-        await self._semaphore.acquire()  # before decoding, which can multiply the size of a call by 40
+        if QUEUES:  # the calls that hold the semaphore may only be waiting behind a large one
+            with postponing_cancellation(call):
+                await self._semaphore.acquire()
+        else:
+            await self._semaphore.acquire()  # before decoding, which can multiply the size of a call by 40
         try:
             try:
                 held, size = self._decoded, 0
@@ -212,12 +217,12 @@ class _ExportedObject(HostObject_Server):
                 )
                 if must_wait or len(arguments) > SMALL_BYTES:
                     steps = _reading(function, arguments)
-                    (args, kwargs), size = await self._read(steps, len(arguments), sender, must_wait)
+                    (args, kwargs), size = await self._read(steps, len(arguments), call, must_wait)
                 else:
                     args, kwargs = plain_data.decode(bytes(arguments))
                     if not are_exact_arguments(function, args, kwargs):
                         converting = converting_arguments(function, (args, kwargs))
-                        args, kwargs = await self._read(converting, len(arguments), sender, must_wait)
+                        args, kwargs = await self._read(converting, len(arguments), call, must_wait)
                 for allowance in self.allowances:
                     allowance.consume(method)
             except LimitError as error:
@@ -234,12 +239,14 @@ class _ExportedObject(HostObject_Server):
                         result = await result
                 else:
                     result = await result
-            if type(result) not in _CONTAINER_TYPES or (copied := encoding_of_copy(result)) is None:
+            if type(result) in _SCALAR_TYPES:
                 return {"result": plain_data.encode_converted(result)}
+            if isinstance(copied := encode_or_copy(result), bytes):
+                return {"result": copied}
             del args, kwargs, result  # only the copy is charged
             held = self._decoded = self._decoded or DecodedArguments()
             with closing(Place(sender)), held.holding(copied[1], sender):
-                return {"result": await in_steps(*copied, None if sender is None else sender.on_cpu)}
+                return {"result": await in_steps_for(call, *copied)}
         except REPORTED_ERRORS as error:
             return _error_reply(error)
         except Exception:  # noqa: BLE001 - the function may raise anything
@@ -250,7 +257,7 @@ class _ExportedObject(HostObject_Server):
         finally:
             self._semaphore.release()
 
-    async def _read(self, steps: Steps[_T], size: int, sender: Sender | None, must_wait: object) -> _T:
+    async def _read(self, steps: Steps[_T], size: int, call: object, must_wait: object) -> _T:
         """Read a call's arguments: at once if they are few and no call is ahead, otherwise in its turn."""
         if not must_wait:
             try:
@@ -258,9 +265,9 @@ class _ExportedObject(HostObject_Server):
             except UnfinishedError:
                 pass
         held = self._decoded = self._decoded or DecodedArguments()
-        with closing(Place(sender)) as place:
+        with closing(Place(getattr(call, "sender", None))) as place, postponing_cancellation(call):
             async with held.turn(MAX_DECODED_BYTES, place):
-                return await in_steps(steps, size, None if sender is None else sender.on_cpu)
+                return await in_steps_for(call, steps, size)
 
 
 def _reading(function: Callable[..., Any], arguments: bytes | memoryview) -> Steps[tuple[Arguments, int]]:

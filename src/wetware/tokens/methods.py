@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 from wetware.base import plain_data
 from wetware.base.plain_steps import decoding
-from wetware.base.steps import in_steps
+from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.errors import LocalError
 from wetware.schema.host_object_capnp import HostObject_Server
 from wetware.spawn.typed import converting_arguments
@@ -45,7 +45,7 @@ class MethodServer(HostObject_Server):
             if (function := self._methods().get(method)) is None:
                 raise NotPermittedError(f"this session has no method {method!r:.60}")
             try:
-                positional, named = await in_steps(_reading(function, arguments), len(arguments))
+                positional, named = await in_steps_for(context, _reading(function, arguments), len(arguments))
             except (TypeError, ValueError) as error:
                 raise LocalError(f"invalid arguments for {method}: {error}") from None
             return {"result": plain_data.encode(await function(*positional, **named), large_numbers=True)}

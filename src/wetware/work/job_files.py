@@ -29,9 +29,9 @@ def storable_job_files(files: Mapping[str, bytes], *, data_only: bool) -> object
     return [files] if data_only else files
 
 
-async def decode_job_files(content: bytes) -> dict[str, object]:
+async def decode_job_files(content: bytes, account: str) -> dict[str, object]:
     """Return the files in a blob, as `run` takes them. Raises `LocalError`."""
-    match await in_steps(decoding(content), len(content)):
+    match await in_steps(decoding(content), len(content), None, account):
         case dict(files):
             return files
         case [dict(files)]:

@@ -26,9 +26,10 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Unpack
 
-from wetware.base import plain_data
 from wetware.base.keyword_arguments import to_seconds
+from wetware.base.plain_steps import encoding
 from wetware.base.renamed import renamed_keywords
+from wetware.base.steps import Steps, in_steps
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
@@ -298,18 +299,18 @@ class Jobs(PausableQueue, JobOutputs):
                 "where each KEY is the key of a job that this call adds"
             )
         own = {key: validate_files(each) for key, each in (files or {}).items()}
-        records = {
-            key: Job(
-                item=item,
-                priority=priority,
-                due=due + position * _DUE_TIME_STEP_SECONDS,
-                group=groups.get(key, ""),
-            )
-            for position, (key, item) in enumerate(items.items())
-        }
-        contents = {key: job.content() for key, job in records.items()}
-        for key, content in contents.items():
-            check_size(f"the item of {key!r}", content, MAX_ITEM_BYTES)
+        records, contents = dict[str, Job](), dict[str, bytes]()
+
+        def encoding_jobs() -> Steps[None]:
+            for position, (key, item) in enumerate(items.items()):
+                at = due + position * _DUE_TIME_STEP_SECONDS
+                job = records[key] = Job(item=item, priority=priority, due=at, group=groups.get(key, ""))
+                is_nested = isinstance(item, list | tuple | dict)
+                contents[key] = (yield from encoding(job.to_plain())) if is_nested else job.content()
+                check_size(f"the item of {key!r}", contents[key], MAX_ITEM_BYTES)
+                yield 1
+
+        await in_steps(encoding_jobs(), len(items), None, getattr(self._access, "account", None))
         added, batch, size = 0, dict[str, bytes](), 0
         try:
             for key, content in contents.items():
@@ -343,7 +344,9 @@ class Jobs(PausableQueue, JobOutputs):
         """Add a job whose input or files are stored as blobs. Return 1 if the job is new."""
 
         async def stored(data: object) -> str:
-            content = plain_data.encode(data, large_numbers=True)
+            content = await in_steps(
+                encoding(data), MAX_ITEM_BYTES, None, getattr(self._access, "account", None)
+            )
             return str(await self._access.blobs(partial(Blobs.put, content=content, pin=False, name=key)))
 
         if large:

@@ -111,7 +111,10 @@ def pack(
 
 
 async def encode_result_blob(
-    value: Any, display: Sequence[Mapping[str, str | bytes]], files: Mapping[str, bytes] | None = None
+    value: Any,
+    display: Sequence[Mapping[str, str | bytes]],
+    files: Mapping[str, bytes] | None = None,
+    account: str | None = None,
 ) -> bytes:
     """Encode a result's value, images and files for storage in a blob.
 
@@ -120,7 +123,7 @@ async def encode_result_blob(
     if _clearly_fits_in_record(value, display, files):
         return b""
     parts = {"value": value, "display": display, **({"files": files} if files else {})}
-    content = await in_steps(encoding(parts), MAX_INLINE_BYTES)
+    content = await in_steps(encoding(parts), MAX_INLINE_BYTES, None, account)
     return content if len(content) > MAX_INLINE_BYTES else b""
 
 
@@ -132,7 +135,13 @@ class PackedResult(NamedTuple):
 
 
 async def pack_result(
-    result: Result, item: Any, *, begun: int, blobs: Callable[[], Blobs], name: str
+    result: Result,
+    item: Any,
+    *,
+    begun: int,
+    blobs: Callable[[], Blobs],
+    name: str,
+    account: str | None = None,
 ) -> PackedResult:
     """Encode a result, storing its large parts as a blob if needed.
 
@@ -144,10 +153,11 @@ async def pack_result(
         begun: the number of attempts.
         blobs: returns the account's blobs on this node.
         name: the name of the blob, if one is needed.
+        account: the account whose turns the encoding takes.
     """
     reason, large = result.reason, ""
     parts: dict[str, Any] = {"value": result.value, "display": result.display, "files": dict(result.files)}
-    if part := await encode_result_blob(**parts):
+    if part := await encode_result_blob(**parts, account=account):
         parts = {}
         try:
             large = str(await blobs().put(part, pin=False, name=name))

@@ -29,6 +29,7 @@ from copy import copy
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar, overload
 
 from wetware.base.native import mypyc_attr
+from wetware.base.steps import POLL_INTERVAL_SECONDS
 from wetware.base.stopwatch import Stopwatch
 from wetware.capnp.client import Client, hook_of
 
@@ -80,9 +81,10 @@ class Crossing:
         inward: True for a call to a wrapped object. False for a call from a wrapped object to a capability
             that was passed to that object.
         results: the results, once they have arrived.
+        is_being_read: set by a check while it reads the params in steps. A cancellation waits for that.
     """
 
-    __slots__ = ("content", "interface_id", "inward", "method_id", "results")
+    __slots__ = ("content", "interface_id", "inward", "is_being_read", "method_id", "results")
 
     def __init__(self, interface_id: int, method_id: int, content: Content, inward: bool) -> None:
         self.interface_id = interface_id
@@ -90,6 +92,7 @@ class Crossing:
         self.content = content
         self.inward = inward
         self.results: Content | None = None
+        self.is_being_read = False
 
     @property
     def params(self) -> MessageReader:
@@ -459,7 +462,7 @@ class _ForwardedAnswer(Answer):
         if self._crossing is not None:
             self._membrane.ended(self._crossing, error)
         if inner is not None:
-            inner.cancel()
+            inner.force_cancel()  # or a call that is still being read would run after the revocation
 
     def _create_pipelined_cap(self, path: Path) -> Cap:
         inner = self._forwarded_answer
@@ -538,6 +541,12 @@ class _PendingCheckAnswer(QueuedAnswer):
         self._membrane.under_way.discard(self)
         self.settle(None, error)
         self._check_task.cancel()
+
+    def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
+        if self._crossing.is_being_read:
+            self._check_task.get_loop().call_later(POLL_INTERVAL_SECONDS, self.cancel)
+            return None
+        return super()._try_cancel(after_delivery=after_delivery)
 
     def _abandon(self) -> Answer | None:
         if self._inner is None:

@@ -58,7 +58,7 @@ class MemoryLink(Link):
         if incoming:
             self.receive(bytes(incoming[0]) if len(incoming) == 1 else b"".join(incoming))
         elif self._other is None:
-            self.ended("the other end has closed the connection")
+            self.end_after_input("the other end has closed the connection")
 
     def close_gracefully(self) -> None:
         """Disconnect; the other end still reads what was sent."""
@@ -72,7 +72,7 @@ class MemoryLink(Link):
     def _on_peer_closed(self) -> None:
         if self._incoming:
             self._deliver_incoming()
-        self.ended("the other end has closed the connection")
+        self.end_after_input("the other end has closed the connection")
 
     def kill(self, why: str) -> None:
         """End the connection now."""

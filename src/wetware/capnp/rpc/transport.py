@@ -15,6 +15,7 @@ Invariants:
 5. A graceful close first sends the finished answers, and waits a bounded time for the peer to read them.
 6. Over TCP, while many answers are outstanding and arrive in tiny reads, the kernel briefly coalesces them.
    Any write turns that off, so that sequential calls are never delayed.
+7. The messages that were received before the end of the stream are still handled, for a bounded time.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base.native import mypyc_attr
-from wetware.base.steps import UnfinishedError, run_step
+from wetware.base.steps import POLL_INTERVAL_SECONDS, QUEUES, Place, UnfinishedError, briefly, in_turns
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.peer import Peer
 from wetware.capnp.rpc.exceptions import DisconnectedError
@@ -44,6 +45,9 @@ __all__ = ["Link", "Options", "StreamLink"]
 
 _MAX_QUEUED_BYTES: Final = 1 << 20
 """The size of queued incoming messages beyond which reading pauses."""
+
+_MAX_DRAIN_SECONDS: Final = 30.0
+"""The time for handling the last messages of a connection whose stream has ended."""
 
 _SOCKET_BUFFER_BYTES: Final = 1 << 20
 """The kernel's send buffer size for a Unix socket, in bytes."""
@@ -121,6 +125,7 @@ class Link:
         self._flush_scheduled = False
         self._handling = False
         self._work_scheduled = False
+        self._copy: tuple[asyncio.Task[None], Place] | None = None
 
     # --- for the transports
 
@@ -184,18 +189,50 @@ class Link:
         if not self.closed.done():
             self.closed.set_result(None)
 
+    @property
+    def has_unhandled_input(self) -> bool:
+        """Whether received messages are waiting for their turn, or are being read in steps."""
+        connection = self.peer.connection
+        if connection.error is not None:
+            return False
+        if self.peer.held and not self.blocked:
+            return True
+        return bool(QUEUES) and connection.answers.running > 0 and Place.is_taken(connection.answers.sender)
+
+    def end_after_input(self, why: str, deadline: float = 0.0) -> None:
+        """Like `ended`, once the received messages are handled, or at the loop's time `deadline`."""
+        loop = self.runner.loop
+        deadline = deadline or loop.time() + _MAX_DRAIN_SECONDS
+        if self.has_unhandled_input and loop.time() < deadline:
+            loop.call_later(POLL_INTERVAL_SECONDS, self.end_after_input, why, deadline)
+        else:
+            self.ended(why)
+
     def update_flow_control(self) -> None:
         """Pause or resume reading according to `should_read`."""
 
     # --- turns
 
     def _run_step(self, steps: Generator[int, None, None]) -> bool:
-        sender = self.peer.connection.answers.sender
+        if self._copy is not None:
+            return False
         try:
-            run_step(steps, None if sender is None else sender.on_cpu)
+            briefly(steps)
         except UnfinishedError:
+            sender = self.peer.connection.answers.sender
+            charge, account = (None, None) if sender is None else (sender.on_cpu, sender.account)
+            task = self.runner.loop.create_task(in_turns(steps, charge, account))
+            task.add_done_callback(self._on_copied)
+            self._copy = task, Place(sender)
             return False
         return True
+
+    def _on_copied(self, task: asyncio.Task[None]) -> None:
+        copy, self._copy = self._copy, None
+        if copy is not None:
+            copy[1].close()
+        if not task.cancelled():
+            self._process_queued_messages()
 
     def _wake(self) -> None:
         if not (self._flush_scheduled or self._handling):
@@ -226,7 +263,7 @@ class Link:
 
     def _process_queued_messages(self) -> None:
         self._work_scheduled = False
-        if self.blocked:
+        if self.blocked or self._copy is not None:
             self.update_flow_control()
             return
         self._handling = True
@@ -342,9 +379,8 @@ class StreamLink(Link):
 
     def eof_received(self) -> bool:
         """Handle the peer's half-close. The peer may still read pending output."""
-        while self.peer.copying is not None:  # TLS can report the end together with the last message
-            self.peer.process_queued(1)
-        self.ended(f"{self.peer_name} has closed the connection")
+        self.flush()
+        self.end_after_input(f"{self.peer_name} has closed the connection")
         return False
 
     def connection_lost(self, exc: Exception | None) -> None:
@@ -355,11 +391,8 @@ class StreamLink(Link):
             self._coalescing.cancel()
         self._transport = None
         why = "the connection was lost" if exc is None else f"the connection was lost: {exc}"
-        self.peer.end(why)
-        self.peer.encoder.take()
+        self.end_after_input(why)
         self.peer.encoder.probe = None
-        if not self.closed.done():
-            self.closed.set_result(None)
 
     def pause_writing(self) -> None:
         """Start applying backpressure: the transport's buffer is full."""

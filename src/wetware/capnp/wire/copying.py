@@ -236,10 +236,12 @@ def _copy_budget(source: MessageReader) -> int:
     return _EXTRA_COPY_WORDS + (sum(map(len, source.segments)) >> 1)
 
 
-def copying_untrusted(m: Arena, source: MessageReader, s: Segment, p: int) -> Steps[None]:
-    """Like `copy_untrusted`, in steps, to the root of `m`. The reader `source` is of no use afterwards."""
+def copying_untrusted(
+    m: Arena, t: bytearray, at: int, source: MessageReader, s: Segment, p: int, depth: int
+) -> Steps[None]:
+    """Like `copy_untrusted`, in steps. The reader `source` is of no use afterwards."""
     source.budget, source._seen = _copy_budget(source), COPYING
-    later = [_pointers(m.segment, m.base, s, p, 1, 8, 0, source.nesting)]
+    later = [_pointers(t, at, s, p, 1, 8, 0, depth)]
     while later:
         if (found := next(later[-1], None)) is None:
             later.pop()

@@ -63,13 +63,15 @@ class Sender:
         decoded_bytes: the memory of the decoded arguments of its suspended calls.
         on_growth: called with each increase of `decoded_bytes`.
         on_cpu: called with the nanoseconds of each step of work on its large messages.
+        account: the account whose turns those steps take (`base/steps.py`).
     """
 
-    __slots__ = ("decoded_bytes", "max_elements", "on_cpu", "on_growth")
+    __slots__ = ("account", "decoded_bytes", "max_elements", "on_cpu", "on_growth")
 
     def __init__(self, max_elements: int) -> None:
         self.max_elements = max_elements
         self.decoded_bytes = 0
+        self.account: str | None = None
         self.on_cpu: Callable[[int], None] | None = None
         self.on_growth: Callable[[int], None] | None = None
 

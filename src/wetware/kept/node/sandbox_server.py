@@ -192,7 +192,9 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                     return {"outcome": outcome}
                 async with box.turn():
                     try:
-                        decoded = await in_steps(decoding(variables or b"{}"), len(variables))
+                        decoded = await in_steps(
+                            decoding(variables or b"{}"), len(variables), None, self._access.account
+                        )
                         running = box.python.run(
                             code.decode(errors="surrogatepass"),
                             stdin=given,
@@ -207,7 +209,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                     result = await (box.python.streaming(running, relay.add) if output else running)
                     notice = await box.notice_after_snippet()
             await relay.finish()
-        fields = await _outcome_fields(result, notice)
+        fields = await _outcome_fields(result, notice, self._access.account)
         await self._sending(notice)
         return {"outcome": fields}
 
@@ -358,7 +360,7 @@ def _bounded(what: str, parts: Iterable[memoryview], allowed: int) -> list[bytes
     return copies
 
 
-async def _outcome_fields(result: Result, notice: str) -> wire.Outcome_Fields:
+async def _outcome_fields(result: Result, notice: str, account: str) -> wire.Outcome_Fields:
     shown = {"value": result.value, "repr": result.value_repr, "display": result.display}
     files: list[wire.File_Fields] = []
     left = _MAX_RESULT_FILE_BYTES
@@ -377,7 +379,7 @@ async def _outcome_fields(result: Result, notice: str) -> wire.Outcome_Fields:
         "stdout": result.stdout_bytes,
         "stderr": stderr,
         "reason": exit_reason_fields(result.reason),
-        "shown": await in_steps(encoding(shown), MAX_VALUE_BYTES),
+        "shown": await in_steps(encoding(shown), MAX_VALUE_BYTES, None, account),
         "files": files,
         "cpu": result.cpu,
         "memory": result.memory,

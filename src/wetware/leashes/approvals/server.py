@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
 from wetware.base.plain_steps import decoding
-from wetware.base.steps import in_steps
+from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.errors import LocalError
 from wetware.leashes.approvals.question import Question
 from wetware.schema.questions_capnp import Questions_Server
@@ -71,7 +71,7 @@ class QuestionsServer(Questions_Server):
     async def answer(self, *, id: str, content: Any, context: Any) -> Any:  # noqa: A002 - the schema's
         """Answer a request that is addressed to this account."""
         try:
-            answer = await in_steps(decoding(content), len(content))
+            answer = await in_steps_for(context, decoding(content), len(content))
         except ValueError as error:
             raise LocalError(f"the answer cannot be read: {error}") from None
         return {"known": await self._source.answer(id, answer)}

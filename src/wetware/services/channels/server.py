@@ -9,6 +9,7 @@ Invariants:
 3. A provisionally taken value is put back when its delivery is released, by the receiver or by the loss of
    its connection.
 4. Waiting values and calls count toward the quota of the account that created the channel.
+5. Large values are copied in steps. Meanwhile, their sender's later sends, selects and closes wait.
 
 Tested in `tests/services/test_channels.py`.
 """
@@ -21,8 +22,10 @@ import weakref
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, TypeVar, cast, overload
 
 from wetware.base.quota import AccountQuotas, Quota
+from wetware.base.steps import QUEUES
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import DisconnectedError, FailedError, UnimplementedError
+from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.capnp.rpc.vat import local
 from wetware.capnp.wire.copying import check_copied_pointers
 from wetware.errors import LimitError, LocalError
@@ -34,7 +37,10 @@ from wetware.schema.channel_capnp import (
     Receivable_Server,
     Receiving_NextResults,
     Receiving_Server,
+    Recver_RecvResults,
     Recver_Server,
+    Recver_TakeResults,
+    Selectable_SelectResults,
     Selectable_Server,
     SendCloser_Server,
     Sender_Server,
@@ -48,20 +54,29 @@ from wetware.services.channels.core.channel import (
     cancel_operation,
     start_operation,
 )
+from wetware.services.channels.large_values import (
+    SMALL_VALUE_BYTES,
+    copying_value,
+    in_order,
+    wait_for_earlier_calls,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from wetware.base.steps import Steps
     from wetware.capnp.client import Client
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.runtime import AnyPointerReader
     from wetware.capnp.wire.reader import StructReader
+    from wetware.capnp.wire.struct_builder import StructBuilder
     from wetware.schema.channel_capnp import Receiving_NextResults_Builder, Selectable_Case
     from wetware.services.channels.core.channel import Item, Outcome
 
 __all__ = ["CHANNELS_GRANT", "ChanHandle", "NodeChannels", "new_channel"]
 
 K = TypeVar("K")
+B = TypeVar("B", bound="StructBuilder")
 
 CHANNELS_GRANT: Final = "channels"
 """The name of the channel factory in sessions, and of its grant in policies."""
@@ -241,14 +256,16 @@ async def run_select(*cases: Case[Any], poll: bool = False) -> Outcome | None:
     return outcome
 
 
-def _copy_value(value: AnyPointerReader) -> tuple[Receiving_NextResults_Builder, int]:
-    """Copy a value out of the message in which it arrived. Return the copy and its size."""
-    made = Receiving_NextResults.new(value=value, open=True)
+def _make_send_case(
+    host: _SharedChannel, made: Receiving_NextResults_Builder
+) -> Case[Receiving_NextResults_Builder]:
     message = made._m  # noqa: SLF001 - the root of its message
-    return made, max(message.size(), MIN_VALUE_BYTES) + len(message.caps) * MIN_VALUE_BYTES
+    return Case(
+        host.channel, made, max(message.size(), MIN_VALUE_BYTES) + len(message.caps) * MIN_VALUE_BYTES
+    )
 
 
-def _message_bytes(struct: StructReader) -> int:
+def _message_bytes(struct: StructReader | AnyPointerReader) -> int:
     return sum(map(len, struct._m.segments))  # noqa: SLF001 - the message that contains it
 
 
@@ -259,8 +276,21 @@ def _checked_ids(numbers: Sequence[int]) -> Sequence[int]:
     return numbers
 
 
-def _make_send_case(host: _SharedChannel, value: AnyPointerReader) -> Case[Receiving_NextResults_Builder]:
-    return Case(host.channel, *_copy_value(value))
+def _storing(value: AnyPointerReader) -> Steps[Receiving_NextResults_Builder]:
+    """Copy a value out of the message in which it arrived."""
+    if _message_bytes(value) <= SMALL_VALUE_BYTES:
+        return Receiving_NextResults.new(value=value, open=True)
+    return (yield from copying_value(Receiving_NextResults.new(open=True), value))
+
+
+async def _with_value(results: B, item: Item[Receiving_NextResults_Builder], call: object) -> B:
+    """Copy a large value into `results`. If that is cancelled, put the value back."""
+    try:
+        value = item.value._m.reader().root(Receiving_NextResults).value  # noqa: SLF001 - of the wire layer
+        return await in_steps_for(call, copying_value(results, value), item.size)
+    except BaseException:
+        resolve_outcomes(item.channel.requeue(item))
+        raise
 
 
 class _Delivery(Delivery_Server):
@@ -361,6 +391,20 @@ class _SelectMixin:
             raise LocalError(f"select() needs 1 to {MAX_SELECT_CASES} cases, not {len(cases)}")
         for case in cases:  # first, because no quota counts the copied values during this wait
             await _wait_resolved(case.channel.send if case.channel.which == "send" else case.channel.receive)
+        wanted = await in_order(context, self._reading(cases), _message_bytes(cases[0]))
+        outcome = await run_select(*random.sample(wanted, len(wanted)), poll=poll)
+        if outcome is None:
+            return {"none": True}
+        index = next(index for index, case in enumerate(wanted) if case is outcome.case)
+        if (item := outcome.item) is None:
+            return {"index": index, "open": outcome.how == "sent"}
+        if item.size <= SMALL_VALUE_BYTES:
+            return {"index": index, "value": item.value.value, "open": True, "delivery": _Delivery(item)}
+        results = await _with_value(Selectable_SelectResults.new(index=index, open=True), item, context)
+        results.delivery = _Delivery(item)
+        return results
+
+    def _reading(self, cases: Sequence[Selectable_Case]) -> Steps[list[Case[Receiving_NextResults_Builder]]]:
         wanted: list[Case[Any]] = []
         # Cases can point to one shared value, which would be copied for each of them.
         left = _message_bytes(cases[0]) + len(cases) * MIN_VALUE_BYTES
@@ -377,27 +421,27 @@ class _SelectMixin:
                 raise LocalError(
                     f"a channel handle in this select is not allowed to {'send' if sends else 'receive'}"
                 )
-            wanted.append(_make_send_case(handle.host, case.value) if sends else Case(handle.host.channel))
-            if (copied := wanted[-1].value) is not None and (left := left - _message_bytes(copied)) < 0:
+            copied = (yield from _storing(case.value)) if sends else None
+            wanted.append(
+                Case(handle.host.channel) if copied is None else _make_send_case(handle.host, copied)
+            )
+            if copied is not None and (left := left - _message_bytes(copied)) < 0:
                 raise LocalError("the values of this select overlap in its message: give each case its own")
             if copied is not None:  # each value is a message of its own, and would get the whole limit
                 pointers += copied._m.copied_pointers  # noqa: SLF001 - of the wire layer
                 check_copied_pointers(case._m, pointers)  # noqa: SLF001 - as above
-        outcome = await run_select(*random.sample(wanted, len(wanted)), poll=poll)
-        if outcome is None:
-            return {"none": True}
-        index = next(index for index, case in enumerate(wanted) if case is outcome.case)
-        if outcome.item is None:
-            return {"index": index, "open": outcome.how == "sent"}
-        value = outcome.item.value.value
-        return {"index": index, "value": value, "open": True, "delivery": _Delivery(outcome.item)}
+        return wanted
 
 
 class _SendMixin(_SelectMixin):
     host: _SharedChannel
 
     async def send(self, *, value: AnyPointerReader, context: Any) -> Any:
-        await run_select(_make_send_case(self.host, value))
+        if (size := _message_bytes(value)) > SMALL_VALUE_BYTES or QUEUES:
+            made = await in_order(context, _storing(value), size)
+        else:
+            made = Receiving_NextResults.new(value=value, open=True)
+        await run_select(_make_send_case(self.host, made))
 
 
 class _ReceiveMixin(_SelectMixin):
@@ -407,11 +451,18 @@ class _ReceiveMixin(_SelectMixin):
         outcome = await run_select(Case(self.host.channel))
         if outcome.item is None:
             raise FailedError(CLOSED_MESSAGE)
-        resolve_outcomes(outcome.item.channel.confirm_receipt(outcome.item))
-        return {"value": outcome.item.value.value}
+        item, results = outcome.item, None
+        if item.size > SMALL_VALUE_BYTES:
+            results = await _with_value(Recver_RecvResults.new(), item, context)
+        resolve_outcomes(item.channel.confirm_receipt(item))
+        return {"value": item.value.value} if results is None else results
 
     async def take(self, *, context: Any) -> Any:
         item = (await run_select(Case(self.host.channel))).item
+        if item is not None and item.size > SMALL_VALUE_BYTES:
+            results = await _with_value(Recver_TakeResults.new(open=True), item, context)
+            results.delivery = _Delivery(item)
+            return results
         return {} if item is None else {"value": item.value.value, "open": True, "delivery": _Delivery(item)}
 
     async def receiving(self, *, context: Any) -> Any:
@@ -422,6 +473,7 @@ class _CloseMixin:
     host: _SharedChannel
 
     async def close(self, *, context: Any) -> Any:
+        await wait_for_earlier_calls(context)
         resolve_outcomes(self.host.channel.close())
 
 

@@ -83,9 +83,13 @@ class Record:
 
     def content(self) -> bytes:
         """Encode the record."""
+        return plain_data.encode(self.to_plain(), large_numbers=True)
+
+    def to_plain(self) -> dict[str, object]:
+        """Return the plain data that `content` encodes."""
         defaults = _field_defaults(type(self))  # type: ignore[arg-type]  # a class is hashable
         changed = {name: value for name in defaults if (value := getattr(self, name)) != defaults[name]}
-        return plain_data.encode({"form": RECORD_FORMAT, **changed}, large_numbers=True)
+        return {"form": RECORD_FORMAT, **changed}
 
     @classmethod
     def read(cls, content: bytes) -> Self:

@@ -47,6 +47,7 @@ class AccountSpawner(Spawner):
         store = store.for_account(account, None)
         self._session = session
         self._store = store
+        self.served_account = account
         self.find, self.snapshot_from_capture, self.keep = store.find, store.snapshot_from_capture, store.keep
 
     @property

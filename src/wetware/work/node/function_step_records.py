@@ -298,6 +298,7 @@ class StepRecords:
             begun=self._task.turn + 1,
             blobs=lambda: blobs_of(self._runner.session(place.account).session),
             name=place.key,
+            account=place.account,
         )
         expect = {str(place): self._version, **({f"{LEASE_HOLDER_PREFIX}{free}": 0} if free else {})}
         gone = [str(place), f"{place.queue}{CANCEL_PREFIX}{place.key}/{self._task.instance_id}"]

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from wetware.errors import LocalError
+from wetware.sandbox.replies import served_account
 from wetware.services.blobs.client import blobs_of
 from wetware.spawn.host_objects import exported
 from wetware.work.core.functions import FUNCTIONS_QUEUE
@@ -37,6 +38,7 @@ class _SessionAccess:
     def __init__(self, node: AccountSession) -> None:
         self._node = node
         self._work = node.work
+        self.account = served_account(node)
 
     async def call_with_record_store(self, question: Callable[[Store], Awaitable[T]], /) -> T:
         return await question(self._work)

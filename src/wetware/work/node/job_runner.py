@@ -317,7 +317,12 @@ class JobRunner(TaskRunner[Job]):
             await self._write_job_record(place, version, replace(task, holder=0, due=due), runs)
             return
         packed = await pack_result(
-            result, _job_input(task), begun=task.begun, blobs=lambda: blobs_of(node.session), name=place.key
+            result,
+            _job_input(task),
+            begun=task.begun,
+            blobs=lambda: blobs_of(node.session),
+            name=place.key,
+            account=place.account,
         )
         unwritten = len(self.running) + len(self.claiming) - len(self._writing_results)
         unwritten -= len(self.tasks_without_slot)
@@ -346,9 +351,11 @@ class JobRunner(TaskRunner[Job]):
             use = replace(use, source=self._last_program[2])
         if task.large:
             content = await read_single_file_blob(task.large, blobs_of(node.session))
-            item = await in_steps(decoding(content), len(content))
+            item = await in_steps(decoding(content), len(content), None, place.account)
         if task.files:
-            own = await decode_job_files(await read_single_file_blob(task.files, blobs_of(node.session)))
+            own = await decode_job_files(
+                await read_single_file_blob(task.files, blobs_of(node.session)), place.account
+            )
             # The queue's files come first, so that the file tree refuses a data file in their place.
             use = replace(use, spec={**use.spec, "files": {**(use.spec.get("files") or {}), **own}})
         return node, use, item

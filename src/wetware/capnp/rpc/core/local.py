@@ -95,10 +95,11 @@ class LocalCall(QueuedAnswer):
         params: the parameters; None once the handler has them, or the call has settled.
         origin: the answer table entry, if the call came over a connection and has not settled.
         sender: the `sender` of the parameters, once the handler has them.
+        postpones_cancel: if set, returns whether a cancellation must wait, and then repeats it later.
         stop: cancels the handler; set by the host while the handler is suspended.
     """
 
-    __slots__ = ("cap", "interface_id", "method_id", "origin", "params", "sender", "stop")
+    __slots__ = ("cap", "interface_id", "method_id", "origin", "params", "postpones_cancel", "sender", "stop")
 
     def __init__(
         self, agenda: CallbackQueue, cap: LocalCap, interface_id: int, method_id: int, params: Content
@@ -113,6 +114,7 @@ class LocalCall(QueuedAnswer):
         self.params: Content | None = params
         self.origin: TailCaller | None = None
         self.sender: Sender | None = None
+        self.postpones_cancel: Callable[[LocalCall], bool] | None = None
         self.stop: Callable[[], object] | None = None
 
     def pipe(self, path: Path) -> Cap:
@@ -143,6 +145,9 @@ class LocalCall(QueuedAnswer):
     def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
         if after_delivery and self.params is not None:
             self.cancel_requested = True  # the host cancels it after delivery
+            return None
+        postpones = self.postpones_cancel
+        if postpones is not None and postpones(self):
             return None
         return super()._try_cancel(after_delivery=False)
 

@@ -65,7 +65,9 @@ class RpcMessage(MessageReader):
         copy = MessageBuilder()
         source.caps = list(range(caps))  # indices, because a membrane may still replace the capabilities
         try:
-            yield from copying_untrusted(copy, source, source.segment, source.pointer)
+            yield from copying_untrusted(
+                copy, copy.segment, copy.base, source, source.segment, source.pointer, source.nesting
+            )
         except WetwareError as error:
             self._prepared = [error.with_traceback(None)]
         else:

@@ -75,6 +75,7 @@ class Peer:
     __slots__ = (
         "_decoder",
         "_framer",
+        "_framing_error",
         "_waiting",
         "agenda",
         "connection",
@@ -112,6 +113,7 @@ class Peer:
             RpcMessage,
         )
         self._waiting: deque[RpcMessage] = deque()
+        self._framing_error: DecodeError | MessageLimitError | None = None
         self.messages_in = 0
         self.held = 0
         self.turn_clock: Callable[[], float] | None = None
@@ -147,12 +149,11 @@ class Peer:
         if self.connection.error is not None:
             return False
         try:
-            messages = self._framer.feed(data)
+            messages = self._framer.feed(data) if self._framing_error is None else []
         except (DecodeError, MessageLimitError) as error:
-            self.process_queued(1 << 30)  # handle the complete messages that came before the error
-            self._abort_malformed(error)
-            self._drop_input()
-            return self.process_queued(limit)
+            self._framing_error = error.with_traceback(None)
+            self._framer.discard()
+            return self.process_queued(1 << 30)  # handle the complete messages that came before the error
         return self._handle_or_queue(messages, limit)
 
     def _abort_malformed(self, error: DecodeError | MessageLimitError) -> None:
@@ -168,6 +169,10 @@ class Peer:
         messages = [waiting.popleft() for _ in range(min(limit, len(waiting)))]
         self.held -= sum([_queued_size(message) for message in messages])
         self._handle(messages)
+        error = self._framing_error
+        if error is not None and not waiting:
+            self._abort_malformed(error)
+            self._handle([])  # runs the callbacks that the abort has queued
         return bool(waiting)
 
     def _handle(self, messages: list[RpcMessage]) -> None:
@@ -241,6 +246,8 @@ class Peer:
     def _drop_input(self) -> None:
         """Free the unhandled input of an ended connection, whose owner may keep this object for long."""
         self._waiting.clear()
+        if self.copying is not None:
+            self.copying.close()
         self.copying = None
         self.held = 0
         self._framer.discard()
