@@ -95,6 +95,7 @@ class RemoteSessions:
             request_snapshot.close()
             raise
         await request_snapshot
+        await self._call_without_timeout(state.info())  # it raises if the node has refused the snapshot
         return state
 
     async def snapshot_from_capture(self, capture: State, limits: Limits) -> RemoteSession:

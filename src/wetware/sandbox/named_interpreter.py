@@ -187,8 +187,6 @@ class NamedInterpreter(Interpreter):
             async with self._lock:
                 if not self._suspended:
                     try:
-                        if self._uses:  # a running command would prevent saving
-                            await asyncio.gather(*(each.kill() for each in self.commands.running))
                         if super().alive:
                             await self._save_under_name(force=True)
                     finally:
