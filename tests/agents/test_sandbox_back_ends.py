@@ -3,6 +3,7 @@
 The frameworks' own suites run in a child process. Collecting them here would slow down every test run.
 """
 
+import asyncio
 import os
 import re
 import subprocess
@@ -102,3 +103,24 @@ def test_inspect_task_uses_its_files_setup_and_tools(tmp_path, monkeypatch):
     )
     [log] = inspect_ai.eval(task, model=None, log_dir=str(tmp_path), display="none", ctl_server=False)
     assert [each.strip() for each in answers] == ["one twoowt eno", "owt eno"], log.error
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_deepagents_file_tool_reports_a_lost_session(is_async):
+    from wetware.agents.deepagents import WetwareSandbox
+
+    with WetwareSandbox() as backend:
+        for name, *arguments in (
+            ("write", "/f", "a"),
+            ("edit", "/f", "a", "b"),
+            ("read", "/f"),
+            ("ls", "/"),
+            ("grep", "b", "/f"),
+            ("glob", "f", "/tmp"),
+            ("delete", "/f"),
+        ):
+            backend.session._session.report_loss("it was idle")
+            result = getattr(backend, "a" * is_async + name)(*arguments)
+            result = asyncio.run(result) if is_async else result
+            assert result.error.endswith("it was idle. The operation itself succeeded.")
+        assert ["it was idle" in backend.execute("true").output for _ in "12"] == [True, False]

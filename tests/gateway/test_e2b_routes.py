@@ -226,3 +226,12 @@ async def test_lost_state_is_reported_once_by_files_and_by_commands(gateway):
         assert "data_loss" in await command("d")
         await lose_state()
         assert b"restarted" in base64.b64decode(re.search('"stderr": "(.*?)"', await command(""))[1])
+
+
+@pytest.mark.slow
+async def test_code_with_variables_reports_a_loss_once(gateway):
+    async with gateway.client() as http:
+        _, access = await create(http)
+        for source, count in ("import os; os._exit(1)", 1), ("pass", 0):
+            events = await execute(http, access, source, env_vars={"A": "a"})
+            assert str(events).count("was restarted") == count

@@ -279,3 +279,16 @@ async def test_official_conformance_tool_passes(gateway, tmp_path, monkeypatch):
     # One run of all scenarios is faster than a process for each. Its exit code counts the others too.
     output = await gateway.run_client("sh", "-c", '"$@" || true', "sh", *command, cwd=tmp_path)
     assert set(re.findall(r"(\S+): [1-9]\d* passed, 0 failed", output)) >= set(SCENARIOS), output
+
+
+@needs_shell
+@pytest.mark.slow
+async def test_loss_is_reported_after_a_command_that_failed(gateway):
+    async with connected(gateway) as client:
+        await run(client, "x = 1", session="default")
+        gateway.node.find(gateway.node.ps()[-1].pid).kill()
+        await until(lambda: not gateway.node.features.kept.keeper().awake)
+        assert (await client.call_tool("run_shell", {"command": "true", "cwd": "/absent"})).is_error
+        for is_told in True, False:
+            answer = await client.call_tool("run_shell", {"command": "echo ran"})
+            assert (answer.structured_content["stdout"], "restarted" in str(answer)) == ("ran\n", is_told)

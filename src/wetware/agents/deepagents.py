@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import errno
 import uuid
-from typing import TYPE_CHECKING, Final, Self, Unpack
+from contextvars import ContextVar
+from functools import wraps
+from typing import TYPE_CHECKING, Final, ParamSpec, Self, TypeVar, Unpack
 
 from wetware.agents.async_session import DEFAULT_IDLE_SECONDS
 from wetware.agents.frameworks import requires_extra
@@ -22,6 +24,18 @@ with requires_extra("deepagents"):
     from deepagents.backends.sandbox import BaseSandbox
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
+
+    from deepagents.backends.protocol import (
+        DeleteResult,
+        EditResult,
+        GlobResult,
+        GrepResult,
+        LsResult,
+        ReadResult,
+        WriteResult,
+    )
+
     from wetware.agents.options import SessionSpec
     from wetware.sandbox.result import Result
 
@@ -36,6 +50,45 @@ _ERRORS: Final[dict[int | None, str]] = {
 _TIMED_OUT: Final = 124
 _KILLED: Final = 137
 _CANNOT_START: Final = 126
+
+_P = ParamSpec("_P")
+_R = TypeVar(
+    "_R", bound="DeleteResult | EditResult | GlobResult | GrepResult | LsResult | ReadResult | WriteResult"
+)
+_NOTICES: Final = ContextVar[list[str]]("notices")
+"""Set during a file tool, which parses the output of its commands, and would drop a notice in it."""
+
+
+def _reporting(tool: Callable[_P, _R]) -> Callable[_P, _R]:
+    @wraps(tool)
+    def call(*args: _P.args, **named: _P.kwargs) -> _R:
+        previous = _NOTICES.set([])
+        try:
+            return _with_notices(tool(*args, **named))
+        finally:
+            _NOTICES.reset(previous)
+
+    return call
+
+
+def _reporting_async(
+    tool: Callable[_P, Coroutine[object, object, _R]],
+) -> Callable[_P, Coroutine[object, object, _R]]:
+    @wraps(tool)
+    async def call(*args: _P.args, **named: _P.kwargs) -> _R:
+        previous = _NOTICES.set([])
+        try:
+            return _with_notices(await tool(*args, **named))
+        finally:
+            _NOTICES.reset(previous)
+
+    return call
+
+
+def _with_notices(result: _R) -> _R:
+    if notices := _NOTICES.get():  # an error is the only text of a result that the model sees
+        result.error = " ".join([*notices, result.error or "The operation itself succeeded."])
+    return result
 
 
 class WetwareSandbox(BaseSandbox):
@@ -55,6 +108,15 @@ class WetwareSandbox(BaseSandbox):
         self._max_seconds = Limits.of(spec.get("step_limits")).deadline
         self._id = keep or f"wetware-{uuid.uuid4().hex}"
         self.session = Session(idle=idle, keep=keep, **spec)
+        self._earlier_notice = ""
+
+    ls, als = _reporting(BaseSandbox.ls), _reporting_async(BaseSandbox.als)
+    read, aread = _reporting(BaseSandbox.read), _reporting_async(BaseSandbox.aread)
+    write, awrite = _reporting(BaseSandbox.write), _reporting_async(BaseSandbox.awrite)
+    edit, aedit = _reporting(BaseSandbox.edit), _reporting_async(BaseSandbox.aedit)
+    grep, agrep = _reporting(BaseSandbox.grep), _reporting_async(BaseSandbox.agrep)
+    glob, aglob = _reporting(BaseSandbox.glob), _reporting_async(BaseSandbox.aglob)
+    delete = _reporting(BaseSandbox.delete)  # `adelete` calls it
 
     @property
     def id(self) -> str:
@@ -62,7 +124,7 @@ class WetwareSandbox(BaseSandbox):
 
     def execute(self, command: str, *, timeout: int | None = None) -> ExecuteResponse:
         try:
-            return _response(
+            return self._respond(
                 self.session.run_command(command, timeout=self._seconds(timeout), merge_stderr=True)
             )
         except OSError as error:
@@ -70,13 +132,24 @@ class WetwareSandbox(BaseSandbox):
 
     async def aexecute(self, command: str, *, timeout: int | None = None) -> ExecuteResponse:  # noqa: ASYNC109 - overrides
         try:
-            return _response(
+            return self._respond(
                 await self.session.run_command_async(
                     command, timeout=self._seconds(timeout), merge_stderr=True
                 )
             )
         except OSError as error:
             return ExecuteResponse(str(error), _CANNOT_START)
+
+    def _respond(self, result: Result) -> ExecuteResponse:
+        notice = result.stderr  # the command's own is merged into its output
+        if (notices := _NOTICES.get(None)) is None:
+            earlier, self._earlier_notice = self._earlier_notice, ""
+            return _response(result, result.stdout + earlier + notice)
+        if notice:
+            notices.append(notice.strip())
+            # The framework also uses file tools for itself, and hides their errors from the model.
+            self._earlier_notice = f"An earlier file operation was told: {notice}"
+        return _response(result, result.stdout)
 
     def _seconds(self, timeout: int | None) -> float | None:
         """The model chooses the timeout, so it must not extend the operator's deadline."""
@@ -120,8 +193,7 @@ def _absolute(path: str) -> str:
     return path
 
 
-def _response(result: Result) -> ExecuteResponse:
-    output = result.stdout + result.stderr  # the latter holds only the session's own notices
+def _response(result: Result, output: str) -> ExecuteResponse:
     if result.exit_code is not None:
         return ExecuteResponse(output, result.exit_code)
     limit = result.reason.which if isinstance(result.reason, Limit) else ""

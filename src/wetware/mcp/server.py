@@ -85,7 +85,8 @@ class _Sessions:
         keep = name if self._keep else None
         session = AsyncSession(self._node, idle=IDLE_TIMEOUT_SECONDS, keep=keep, **self._spec)
         self._open[name] = await session.__aenter__()
-        session.report_loss(self._close_reasons.pop(name, ""))
+        if why := self._close_reasons.pop(name, ""):  # empty text would erase a loss that its start has found
+            session.report_loss(why)
 
     async def _make_room(self) -> None:
         while len(self._open) >= MAX_SESSIONS:
