@@ -89,3 +89,6 @@ class MemberServer(Member_Server):
         if self._store.sessions is not None:
             await self._store.sessions.forget(BlobCid(bytes(cid)), owner)
         await self._store.blobs.forget(BlobCid(bytes(cid)), owner)
+
+    async def withdraw(self, *, cid: memoryview, owner: str, context: object) -> None:
+        await self._store.blobs.withdraw(BlobCid(bytes(cid)), owner)

@@ -101,6 +101,7 @@ class ReferencedBlobs:
         self._needed: list[BlobCid] = []  # the named blobs that this node must hold
         self._committed: set[tuple[BlobCid, Hold]] = set()  # seen named, with no write under way since
         self._offered: set[BlobCid] | None = set()  # for new values, until the first scan
+        self._had_replica = False
         self._scanned_state: object = None
         self._quiet_until = 0.0
         self._failed: set[BlobCid] = set()
@@ -175,6 +176,7 @@ class ReferencedBlobs:
             if voters:
                 count, wanted = len(holders.intersection(voters)), len(voters)
             if count <= wanted // 2:
+                await self.on_all_nodes(lambda member: member.withdraw(cid=cid.binary, owner=hold.owner))
                 if limited and refusals:
                     raise refusals[0]
                 raise BrokenError(
@@ -260,7 +262,8 @@ class ReferencedBlobs:
     # --- while a value names a blob
     def start_replicating(self, neighbours: StoreNeighbours) -> None:
         """Start replicating the blobs that values in the key-value store refer to."""
-        self._neighbours = neighbours
+        self._neighbours, replica = neighbours, self._store.replica_state
+        self._had_replica = replica is not None and bool(replica.member) and not replica.empty
         self._following = asyncio.create_task(
             self._replicate_periodically(), name="blobs that the store names"
         )
@@ -318,13 +321,7 @@ class ReferencedBlobs:
         if state != self._scanned_state or now >= self._quiet_until:
             self._quiet_until = now + MAX_QUIET_SECONDS
             held = await asyncio.to_thread(_blobs_held_by_store_values, store)
-            sessions = () if self._offered is None else await asyncio.to_thread(store.saved_session_digests)
-            if (offered := self._offered) is not None:
-                # The others are from before this node's start, and may have been replaced while it was down.
-                self._committed |= {
-                    each for each in held if each[0].hex in sessions and each[0] not in offered
-                }
-                self._offered = None
+            await self._adopt_earlier_saves(store, held)
             missing = self._compare(held, me, voters, now)
             self._scanned_state = state
         sample = random.sample(self._needed, min(len(self._needed), MAX_CHECKS_PER_SCAN))
@@ -333,6 +330,16 @@ class ReferencedBlobs:
             self._caught_up_replica = copies[me]
         await self._release_unreferenced(store, now)
         await self._references.delete_outdated_records()
+
+    async def _adopt_earlier_saves(self, store: BlobStore, held: set[tuple[BlobCid, Hold]]) -> None:
+        """Count the saves from before this node's start as written, so that replaced ones go soon."""
+        # An empty store may be a mistake, such as a wrong etcd namespace, which takes time to notice.
+        if (offered := self._offered) is not None and (self._had_replica or self._references.by_blob()):
+            sessions = await asyncio.to_thread(store.saved_session_digests)
+            self._committed |= {
+                (cid, hold) for cid, hold in held if cid.hex in sessions and cid not in offered
+            }
+        self._offered = None
 
     def _compare(
         self, held: set[tuple[BlobCid, Hold]], me: str, voters: Sequence[str | None], now: float

@@ -14,6 +14,9 @@ interface Backups {
 
   restore @1 (revision :UInt64) -> (restore :Restore);
   # Start restoring into an empty store. Writes after the restore get versions above `revision`.
+
+  retain @2 () -> (retention :Capability);
+  # Keep the blobs that this node has now, until the result is released or their space is needed.
 }
 
 interface Snapshot {

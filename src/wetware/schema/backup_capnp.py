@@ -53,6 +53,19 @@ class Backups_RestoreResults_Pipeline(_rt.Pipeline):
     restore: _rt.Pipelined[Restore] = _rt.pipelined(0)
 class Backups_RestoreResults_Promise(Backups_RestoreResults_Pipeline, _rt.PendingCall[Backups_RestoreResults]): __slots__ = ()
 
+class Backups_RetainResults(_rt.StructReader, size=(0, 1), id=0xf2d09cfd6dccb8da):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Backups_RetainResults_Builder"
+    retention: _rt.Capability = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Backups_RetainResults_Fields]) -> Backups_RetainResults_Builder:
+        return _rt.new_message(Backups_RetainResults_Builder, fields)
+class Backups_RetainResults_Builder(Backups_RetainResults, _rt.StructBuilder): __slots__ = ()
+class Backups_RetainResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    retention: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(0)
+class Backups_RetainResults_Promise(Backups_RetainResults_Pipeline, _rt.PendingCall[Backups_RetainResults]): __slots__ = ()
+
 class Backups(_rt.Client, id=0xea71ffce8a791088):
     """Gives access to the data of all accounts, so it is for operators only."""
     __slots__ = ()
@@ -60,6 +73,8 @@ class Backups(_rt.Client, id=0xea71ffce8a791088):
     SnapshotResults: _rt.TypeAlias = "Backups_SnapshotResults"
     RestoreParams: _rt.TypeAlias = "Backups_RestoreParams"
     RestoreResults: _rt.TypeAlias = "Backups_RestoreResults"
+    RetainParams: _rt.TypeAlias = "_rt.Empty"
+    RetainResults: _rt.TypeAlias = "Backups_RetainResults"
     Server: _rt.TypeAlias = "Backups_Server"
     @_rt.method(0)
     def snapshot(self) -> Backups_SnapshotResults_Promise:
@@ -68,6 +83,10 @@ class Backups(_rt.Client, id=0xea71ffce8a791088):
     @_rt.method(1)
     def restore(self, **params: _rt.Unpack[Backups_RestoreParams_Fields]) -> Backups_RestoreResults_Promise:
         """Start restoring into an empty store. Writes after the restore get versions above `revision`."""
+        ...
+    @_rt.method(2)
+    def retain(self) -> Backups_RetainResults_Promise:
+        """Keep the blobs that this node has now, until the result is released or their space is needed."""
         ...
 class Backups_Server(_rt.Server, client=Backups):
     __slots__ = ()
@@ -79,6 +98,10 @@ class Backups_Server(_rt.Server, client=Backups):
     async def restore(
         self, *, revision: int, context: _rt.CallContext,
     ) -> _rt.Returns[Backups_RestoreResults, Backups_RestoreResults_Fields]: ...
+    @_rt.abstractmethod
+    async def retain(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Backups_RetainResults, Backups_RetainResults_Fields]: ...
 
 class Snapshot_ReadResults(_rt.StructReader, size=(0, 1), id=0xa98db650796d593f):
     __slots__ = ()
@@ -252,6 +275,9 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Backups_RestoreResults_Fields = _rt.TypedDict("Backups_RestoreResults_Fields", {
         "restore": "Restore | Restore_Server | None",
+    }, total=False)
+    Backups_RetainResults_Fields = _rt.TypedDict("Backups_RetainResults_Fields", {
+        "retention": "_rt.AnyClient | _rt.AnyServer | None",
     }, total=False)
     Snapshot_ReadResults_Fields = _rt.TypedDict("Snapshot_ReadResults_Fields", {
         "chunk": "_rt.Bytes",

@@ -139,6 +139,9 @@ interface Member {
 
   remove @11 (member :UInt64) -> ();
   # Ask this node's replica to remove a member from its Raft group.
+
+  withdraw @12 (cid :Data, owner :Text) -> ();
+  # The value for which `keep` stored a saved session will not be written.
 }
 
 struct Replica {

@@ -582,6 +582,16 @@ class Member_RemoveParams(_rt.StructReader, size=(1, 0), id=0xd410bf02ff50d9b5):
         return _rt.new_message(Member_RemoveParams_Builder, fields)
 class Member_RemoveParams_Builder(Member_RemoveParams, _rt.StructBuilder): __slots__ = ()
 
+class Member_WithdrawParams(_rt.StructReader, size=(0, 2), id=0x9e0ebd14eae0313a):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Member_WithdrawParams_Builder"
+    cid: _rt.Data = _rt.at(0)
+    owner: _rt.Text = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Member_WithdrawParams_Fields]) -> Member_WithdrawParams_Builder:
+        return _rt.new_message(Member_WithdrawParams_Builder, fields)
+class Member_WithdrawParams_Builder(Member_WithdrawParams, _rt.StructBuilder): __slots__ = ()
+
 class Member(_rt.Client, id=0x897d988b975c0865):
     """The interface through which the nodes of a cluster replicate the key-value store."""
     __slots__ = ()
@@ -609,6 +619,8 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     ReportResults: _rt.TypeAlias = "Member_ReportResults"
     RemoveParams: _rt.TypeAlias = "Member_RemoveParams"
     RemoveResults: _rt.TypeAlias = "_rt.Empty"
+    WithdrawParams: _rt.TypeAlias = "Member_WithdrawParams"
+    WithdrawResults: _rt.TypeAlias = "_rt.Empty"
     Server: _rt.TypeAlias = "Member_Server"
     @_rt.method(0)
     def copy(self) -> Member_CopyResults_Promise:
@@ -673,6 +685,10 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     def remove(self, **params: _rt.Unpack[Member_RemoveParams_Fields]) -> _rt.Empty_Promise:
         """Ask this node's replica to remove a member from its Raft group."""
         ...
+    @_rt.method(12)
+    def withdraw(self, **params: _rt.Unpack[Member_WithdrawParams_Fields]) -> _rt.Empty_Promise:
+        """The value for which `keep` stored a saved session will not be written."""
+        ...
 class Member_Server(_rt.Server, client=Member):
     __slots__ = ()
     @_rt.abstractmethod
@@ -723,6 +739,10 @@ class Member_Server(_rt.Server, client=Member):
     @_rt.abstractmethod
     async def remove(
         self, *, member: int, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def withdraw(
+        self, *, cid: memoryview, owner: str, context: _rt.CallContext,
     ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
 
 class Replica(_rt.StructReader, size=(6, 4), id=0xccf93b1e42959ea8):
@@ -849,6 +869,9 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "revision": "int", "keys": "int", "bytes": "int", "problems": "_rt.Iterable[str]",
     }, total=False)
     Member_RemoveParams_Fields = _rt.TypedDict("Member_RemoveParams_Fields", {"member": "int"}, total=False)
+    Member_WithdrawParams_Fields = _rt.TypedDict("Member_WithdrawParams_Fields", {
+        "cid": "_rt.Bytes | None", "owner": "str | None",
+    }, total=False)
     Replica_Fields = _rt.TypedDict("Replica_Fields", {
         "peer": "str", "name": "str", "member": "int", "role": "str", "reachable": "bool", "lag": "int",
         "revision": "int", "keys": "int", "bytes": "int", "problems": "_rt.Iterable[str]",

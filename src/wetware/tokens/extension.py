@@ -50,13 +50,23 @@ class TokensExtension(Extension):
 
     @contextlib.asynccontextmanager
     async def joined(self) -> AsyncIterator[None]:
-        self._is_member = True
+        self._is_member, backups = True, self._kv.store.backups
+        backups.before_backup["templates"] = lambda: self.service().reference_directories()
+        backups.after_restore["tokens"] = self._name_restored_tokens
         try:
             yield
         finally:
+            del backups.before_backup["templates"]
             service, self._service, self._is_member = self._service, None, False
             if service is not None:
                 await service.close()
+
+    async def _name_restored_tokens(self) -> list[str]:
+        return [
+            f"the token {each.name!r} of {each.account} is valid: if it was revoked after the backup, run "
+            f"`ww token revoke {each.id}`"
+            for each in await self.service().registry.tokens()
+        ]
 
     def service(self) -> TokenService:
         """Return the node's token sessions. They are loaded at their first use."""

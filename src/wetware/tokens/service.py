@@ -24,8 +24,10 @@ from wetware.accounts.work_session import WorkSession
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.kv.internal_records import InternalRecords
 from wetware.tokens.agent_methods import AgentMethods
 from wetware.tokens.credentials import Credential, TokenRecord
+from wetware.tokens.directories import PRIVATE_PREFIX, reference_directories
 from wetware.tokens.methods import MethodServer
 from wetware.tokens.registry import Registry
 from wetware.tokens.session import TokenSession, wait_until_revoked
@@ -38,6 +40,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import Policy
     from wetware.kv.cluster_store import ClusterStore
     from wetware.schema.gateway_capnp import Gateway_OpenResults_Fields
+    from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.services.blobs.server import NodeBlobs
     from wetware.tokens.methods import Methods
     from wetware.work.node.names import Accounts
@@ -88,6 +91,19 @@ class TokenService:
         self._reports: dict[str, tuple[float, Mapping[str, object]]] = {}
         self._watching: asyncio.Task[None] | None = None
         self._is_closed = False
+        self._store = store
+        self._upgrading = asyncio.create_task(self._upgrade_templates())
+
+    async def _upgrade_templates(self) -> None:
+        """Replicate the directories of the templates that an earlier version has stored."""
+        if self._store.exists:  # a read would create it
+            with contextlib.suppress(WetwareError):  # the next backup or change of a template repeats it
+                await self.reference_directories()
+
+    async def reference_directories(self) -> list[BlobCid]:
+        """See `directories.reference_directories`."""
+        records = InternalRecords(self._store.service)
+        return await reference_directories(records, self._blobs, self.registry.templates)
 
     async def open(self, gateway: PeerId | None, text: str) -> Gateway_OpenResults_Fields:
         """Return the session of a credential, or no fields if it is invalid."""
@@ -168,18 +184,21 @@ class TokenService:
         self._end(lambda use: account in (use.account, use.gateway), reason)
 
     async def purge(self, account: PeerId) -> None:
-        """Revoke all tokens of an account."""
+        """Revoke all tokens of an account, and drop the references of templates to its blobs."""
         for record in await self.registry.tokens():
             if record.account == str(account):
                 await self._revoke(record.id)
+        records = InternalRecords(self._store.service)
+        async for item in records.items(f"{PRIVATE_PREFIX}{account}/"):
+            await records.delete(item.key)
 
     async def close(self) -> None:
         """End all sessions."""
         self._is_closed = True
         self._end(lambda _: True, "the node is stopping: retry later")
-        if self._watching is not None:
-            self._watching.cancel()
-            await asyncio.wait([self._watching])
+        for task in filter(None, (self._watching, self._upgrading)):
+            task.cancel()
+            await asyncio.wait([task])
 
     def report(self, url: str, counts: Mapping[str, int]) -> None:
         """Remember that a gateway is alive."""
@@ -196,7 +215,7 @@ class TokenService:
             "revoke": self._revoke,
             "set_template": self._set_template,
             "templates": self._templates,
-            "remove_template": self.registry.remove_template,
+            "remove_template": self._remove_template,
             "gateways": self._gateways,
         }
 
@@ -226,6 +245,12 @@ class TokenService:
 
     async def _set_template(self, name: str, table: dict[str, object]) -> None:
         await self.registry.set_template(name, table)
+        await self.reference_directories()
+
+    async def _remove_template(self, name: str) -> bool:
+        existed = await self.registry.remove_template(name)
+        await self.reference_directories()
+        return existed
 
     async def _templates(self) -> object:
         return await self.registry.templates()

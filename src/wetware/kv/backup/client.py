@@ -3,7 +3,7 @@
 Invariants:
 
 1. The backup file appears complete or not at all, and only its owner can read it.
-2. A running cluster may delete a blob between the snapshot and its download. The backup then takes a newer
+2. An older node, or one that needs the space, may delete a blob of a snapshot. The backup then takes a newer
    snapshot, and keeps the blobs that it already has.
 3. A restore verifies the whole file before it changes anything.
 

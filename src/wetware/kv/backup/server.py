@@ -7,6 +7,7 @@ Invariants:
 2. A restore preserves every key's version, and never replaces a store that has data.
 3. A restore commits only after the blobs that the items name are replicated.
 4. A node without a replica of the embedded store forwards the calls to one that has one.
+5. All nodes retain their blobs while a snapshot exists. A damaged copy is repaired before it is served.
 
 Tests: `tests/kv/test_backup.py`.
 """
@@ -20,7 +21,8 @@ import logging
 import weakref
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.capnp.client import hook_of
+from wetware.capnp.client import hook_of, release
+from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.backup.chunks import decode_chunk, encode_chunks
 from wetware.kv.backup.targets import EmbeddedRestore
@@ -33,18 +35,31 @@ from wetware.kv.etcd import EtcdEngine
 from wetware.kv.etcd.restore import EtcdRestore
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.schema.backup_capnp import Backups, Backups_Server, Restore_Server, Snapshot_Server
+from wetware.schema.blobs_capnp import BlobSource_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.services.blobs.fetch import fetch_manifest
+from wetware.services.blobs.repair import RemoteCopies, repair
 from wetware.services.blobs.source_server import SourceServer
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 
+    from wetware.capnp.client import Client
     from wetware.kv.backup.targets import RestoreTarget
     from wetware.kv.cluster_store import ClusterStore
     from wetware.kv.core.transaction import Item
-    from wetware.schema.blobs_capnp import BlobSource
+    from wetware.schema.backup_capnp import Backups_RetainResults_Fields
+    from wetware.schema.blobs_capnp import (
+        BlobSource,
+        BlobSource_HeldResults_Fields,
+        BlobSource_ManifestResults_Fields,
+        BlobSource_PiecesResults_Fields,
+    )
+    from wetware.schema.store_capnp import Member
     from wetware.services.blobs.core.access import Hold
+    from wetware.services.blobs.core.manifest import Manifest
     from wetware.services.blobs.server import NodeBlobs
+    from wetware.services.blobs.store import BlobStore
 
 __all__ = ["BackupServer"]
 
@@ -62,15 +77,17 @@ class BackupServer(Backups_Server):
     """Serves one node's RPC interface for backing up and restoring the key-value store.
 
     Attributes:
+        before_backup: hooks of other features. Each returns the blobs that it needs but could not reference.
         after_restore: hooks of other features, run once a restore is committed. Each returns warnings.
     """
 
-    __slots__ = ("_blobs", "_store", "_transfers", "after_restore")
+    __slots__ = ("_blobs", "_store", "_transfers", "after_restore", "before_backup")
 
     def __init__(self, store: ClusterStore, blobs: NodeBlobs[Any]) -> None:
         self._store = store
         self._blobs = blobs
         self._transfers: weakref.WeakSet[_Transfer] = weakref.WeakSet()
+        self.before_backup: dict[str, Callable[[], Awaitable[list[BlobCid]]]] = {}
         self.after_restore: dict[str, Callable[[], Awaitable[list[str]]]] = {}
 
     def _check_capacity(self) -> None:
@@ -86,20 +103,40 @@ class BackupServer(Backups_Server):
         return Backups(hook_of((await member.backups()).backups))
 
     async def snapshot(self, *, context: Any) -> Any:
-        await self._store.get(())  # a barrier: the local replica has every acknowledged write after it
-        engine = await self._store.engine()
-        if isinstance(engine, EmbeddedEngine):
-            keyspace = engine.keyspace
-            revision, keys, pages = keyspace.revision, len(keyspace), _pages(keyspace.frozen_items())
-        elif isinstance(engine, EtcdEngine):
-            revision, keys, pages = await engine.snapshot()
-        else:
+        if not isinstance(await self._store.engine(), EmbeddedEngine | EtcdEngine):
             taken = await (await self._remote_backups()).snapshot()
             return {"snapshot": taken.snapshot, "revision": taken.revision, "keys": taken.keys}
-        self._check_capacity()
-        snapshot = _SnapshotServer(pages, self._blobs)
+        missing = {cid for hook in list(self.before_backup.values()) for cid in await hook()}
+        with contextlib.ExitStack() as retained:
+            await self._retain_everywhere(retained)
+            revision, keys, pages = await self._freeze()
+            await self._retain_everywhere(retained)  # again, for the blobs that have arrived meanwhile
+            self._check_capacity()
+            snapshot = _SnapshotServer(pages, self._blobs, missing, retained.pop_all())
         self._transfers.add(snapshot.transfer)
         return {"snapshot": snapshot, "revision": revision, "keys": keys}
+
+    async def _freeze(self) -> tuple[int, int, AsyncIterator[Sequence[Item]]]:
+        await self._store.get(())  # a barrier: the local replica has every acknowledged write after it
+        engine = await self._store.engine()
+        if isinstance(engine, EtcdEngine):
+            return await engine.snapshot()
+        if not isinstance(engine, EmbeddedEngine):
+            raise RemoteError("this node no longer has a replica of the store: run the backup again")
+        return engine.keyspace.revision, len(engine.keyspace), _pages(engine.keyspace.frozen_items())
+
+    async def _retain_everywhere(self, retained: contextlib.ExitStack) -> None:
+        async def retain(backups: Client | Server) -> None:
+            retained.callback(release, (await Backups(hook_of(backups)).retain()).retention)
+
+        async def request(member: Member) -> None:
+            await retain((await member.backups()).backups)
+
+        await asyncio.gather(retain(self), self._store.blobs.on_all_nodes(request))
+
+    async def retain(self, *, context: object) -> Backups_RetainResults_Fields:
+        store = (await self._blobs.ensure_open()).store
+        return {"retention": await asyncio.to_thread(_Retention, store, asyncio.get_running_loop())}
 
     async def restore(self, *, revision: int, context: Any) -> Any:
         if revision > MAX_REVISION:
@@ -120,6 +157,44 @@ class BackupServer(Backups_Server):
             restore.released()
             raise
         return {"restore": restore}
+
+
+class _Retention(Server):
+    """Retains a node's blobs until it is released, or dropped without having been sent."""
+
+    def __init__(self, store: BlobStore, loop: asyncio.AbstractEventLoop) -> None:
+        names = store.retain()
+
+        def remove_blobs() -> None:
+            with contextlib.suppress(OSError):  # they are evicted later
+                store.end_retention(names)
+
+        def end() -> None:
+            with contextlib.suppress(RuntimeError):  # the node has stopped
+                loop.run_in_executor(None, remove_blobs)
+
+        self._end = weakref.finalize(self, end)
+
+    def released(self) -> None:
+        self._end()
+
+
+class _RemoteSource(BlobSource_Server):
+    """Serves one blob from those other nodes that have it intact."""
+
+    def __init__(self, manifest: Manifest, copies: RemoteCopies) -> None:
+        self._manifest, self._copies = manifest, copies
+
+    async def manifest(self, *, cid: memoryview, context: object) -> BlobSource_ManifestResults_Fields:
+        return {"manifest": await asyncio.to_thread(self._manifest.encode)}
+
+    async def held(self, *, cid: memoryview, context: object) -> BlobSource_HeldResults_Fields:
+        return {"all": True}
+
+    async def pieces(
+        self, *, cid: memoryview, first: int, count: int, context: object
+    ) -> BlobSource_PiecesResults_Fields:
+        return {"content": await self._copies.read(first, count)}
 
 
 async def _pages(items: Iterator[Item]) -> AsyncIterator[Sequence[Item]]:
@@ -151,9 +226,17 @@ class _Transfer:
 
 
 class _SnapshotServer(Snapshot_Server):
-    __slots__ = ("_blobs", "_chunks", "_cids", "_pages", "transfer")
+    __slots__ = ("_blobs", "_chunks", "_cids", "_intact", "_missing", "_pages", "_retained", "transfer")
 
-    def __init__(self, pages: AsyncIterator[Sequence[Item]], blobs: NodeBlobs[Any]) -> None:
+    def __init__(
+        self,
+        pages: AsyncIterator[Sequence[Item]],
+        blobs: NodeBlobs[Any],
+        missing: set[BlobCid],
+        retained: contextlib.ExitStack,
+    ) -> None:
+        self._missing, self._retained = missing, retained
+        self._intact: set[str] = set()
         self.transfer = _Transfer()
         self._pages = pages
         self._blobs = blobs
@@ -163,13 +246,14 @@ class _SnapshotServer(Snapshot_Server):
     def released(self) -> None:
         """Stop counting this transfer toward the limit on concurrent transfers."""
         self.transfer.active = False
+        self._retained.close()
 
     async def read(self, *, context: Any) -> Any:
         async with self.transfer.lock:
             while (chunk := next(self._chunks, None)) is None:
                 page = await anext(self._pages, None)
                 if page is None:
-                    self._cids = [cid.binary for cid in self.transfer.named_blobs()]
+                    self._cids = [cid.binary for cid in self.transfer.named_blobs().keys() | self._missing]
                     return {}
                 items = [item for item in page if not item.lease]
                 self.transfer.track_blobs(items)
@@ -183,15 +267,18 @@ class _SnapshotServer(Snapshot_Server):
 
     async def source(self, *, cid: Any, context: Any) -> Any:
         fetcher, blob = await self._blobs.ensure_open(), BlobCid(bytes(cid))
-        if await asyncio.to_thread(fetcher.store.manifest, blob) is not None:
+        if blob in self._missing:
+            raise RemoteError("a template grants it, but it could not be replicated")
+        if (manifest := await asyncio.to_thread(fetcher.store.manifest, blob)) is not None:
+            await repair(fetcher, blob, self._intact)
+            self._intact.update(manifest.contents())
             return {"source": SourceServer(self._blobs)}
         if (peers := fetcher.peers) is not None:
             for peer in list(peers.peer_ids()):
                 with contextlib.suppress(WetwareError, TimeoutError):
                     async with asyncio.timeout(PEER_TIMEOUT_SECONDS):
-                        source = await peers.blobs(peer)
-                        if (await source.held(cid=blob.binary)).all:
-                            return {"source": source}
+                        manifest = await fetch_manifest(await peers.blobs(peer), blob)
+                        return {"source": _RemoteSource(manifest, RemoteCopies(fetcher, blob, manifest))}
         return {}
 
 
