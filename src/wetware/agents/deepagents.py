@@ -10,7 +10,7 @@ import errno
 import uuid
 from contextvars import ContextVar
 from functools import wraps
-from typing import TYPE_CHECKING, Final, ParamSpec, Self, TypeVar, Unpack
+from typing import TYPE_CHECKING, Final, ParamSpec, Protocol, Self, TypeVar, Unpack
 
 from wetware.agents.async_session import DEFAULT_IDLE_SECONDS
 from wetware.agents.frameworks import requires_extra
@@ -25,16 +25,6 @@ with requires_extra("deepagents"):
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
-
-    from deepagents.backends.protocol import (
-        DeleteResult,
-        EditResult,
-        GlobResult,
-        GrepResult,
-        LsResult,
-        ReadResult,
-        WriteResult,
-    )
 
     from wetware.agents.options import SessionSpec
     from wetware.sandbox.result import Result
@@ -51,10 +41,13 @@ _TIMED_OUT: Final = 124
 _KILLED: Final = 137
 _CANNOT_START: Final = 126
 
+
+class _FileResult(Protocol):
+    error: str | None
+
+
 _P = ParamSpec("_P")
-_R = TypeVar(
-    "_R", bound="DeleteResult | EditResult | GlobResult | GrepResult | LsResult | ReadResult | WriteResult"
-)
+_R = TypeVar("_R", bound=_FileResult)
 _NOTICES: Final = ContextVar[list[str]]("notices")
 """Set during a file tool, which parses the output of its commands, and would drop a notice in it."""
 
@@ -109,14 +102,6 @@ class WetwareSandbox(BaseSandbox):
         self._id = keep or f"wetware-{uuid.uuid4().hex}"
         self.session = Session(idle=idle, keep=keep, **spec)
         self._earlier_notice = ""
-
-    ls, als = _reporting(BaseSandbox.ls), _reporting_async(BaseSandbox.als)
-    read, aread = _reporting(BaseSandbox.read), _reporting_async(BaseSandbox.aread)
-    write, awrite = _reporting(BaseSandbox.write), _reporting_async(BaseSandbox.awrite)
-    edit, aedit = _reporting(BaseSandbox.edit), _reporting_async(BaseSandbox.aedit)
-    grep, agrep = _reporting(BaseSandbox.grep), _reporting_async(BaseSandbox.agrep)
-    glob, aglob = _reporting(BaseSandbox.glob), _reporting_async(BaseSandbox.aglob)
-    delete = _reporting(BaseSandbox.delete)  # `adelete` calls it
 
     @property
     def id(self) -> str:
@@ -185,6 +170,11 @@ class WetwareSandbox(BaseSandbox):
 
     def __exit__(self, *_error: object) -> None:
         self.close()
+
+
+for _name in "ls", "read", "write", "edit", "grep", "glob", "delete":
+    setattr(WetwareSandbox, _name, _reporting(getattr(BaseSandbox, _name)))
+    setattr(WetwareSandbox, f"a{_name}", _reporting_async(getattr(BaseSandbox, f"a{_name}")))
 
 
 def _absolute(path: str) -> str:
