@@ -40,7 +40,7 @@ MethodKey: TypeAlias = tuple[int, int]
 EFFECTS: Final = {
     "accounts:Accounts": "whoami list purge secretsNeeding monitor workRefusal",
     "accounts:Monitor": "overview list work clock killSandbox",
-    "backup:Backups": "snapshot restore",
+    "backup:Backups": "snapshot restore retain",
     "backup:Restore": "write addBlob commit",
     "backup:Snapshot": "read blobs source",
     "blobs:Blobs,BlobSource": (
@@ -112,7 +112,7 @@ EFFECTS: Final = {
     "serve:Addresses": "reserve",
     "serve:Site": "url ready drain connect",
     "store:Lease": "end",
-    "store:Member": "copy store raft join alive named keep forget backups compare report remove",
+    "store:Member": "copy store raft join alive named keep forget backups compare report remove withdraw",
     "store:Store": "get list=watch>get commit lease recover status removeMember narrow*",
     "tcp:Connection,ByteSource": "pull write end",
     "tcp:Dialer": "connect narrowed*",
