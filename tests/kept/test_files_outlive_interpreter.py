@@ -1,6 +1,5 @@
 """If a session's interpreter ends, the next one gets its files."""
 
-
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster

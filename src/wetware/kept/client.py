@@ -178,12 +178,12 @@ class KeptSandbox:
         """Make its timeout end this long from now, or never."""
         await self._call(self._client.set_timeout(timeout=wire_timeout(seconds)))
 
-    async def pause(self) -> bool:
+    async def pause(self, *, force: bool = False) -> bool:
         """Save it, end its process, and stop its timeout until its next use. Return False if it was paused.
 
-        Raises `SandboxBusyError` if it runs code, a command or a thread.
+        Raises `SandboxBusyError` if it runs code, a command or a thread. `force` ends them instead.
         """
-        return (await self._call(self._client.pause())).changed
+        return (await self._call(self._client.pause(force=force))).changed
 
     async def resume(self, timeout: float | str | None = None) -> SandboxInfo:
         """End a pause, as any use does, and set a new timeout if one is given."""
@@ -192,18 +192,18 @@ class KeptSandbox:
         await self._call(self._client.resume())
         return await self.info()
 
-    async def save(self) -> None:
-        """Save it now, so that its state survives the loss of its node. Raises the errors of `pause`."""
-        await self._call(self._client.save())
+    async def save(self, *, force: bool = False) -> None:
+        """Save it now, so that its state survives the loss of its node. For `force`, see `pause`."""
+        await self._call(self._client.save(force=force))
 
     async def kill(self) -> None:
         """End it, and delete its saved state."""
         await self._call(self._client.kill())
 
-    async def fork(self, *, key: str = "") -> SandboxInfo:
-        """Create an independent copy, with new random seeds. For `key`, see `KeptSandboxes.create`."""
+    async def fork(self, *, key: str = "", force: bool = False) -> SandboxInfo:
+        """Create an independent copy, with new random seeds. See `KeptSandboxes.create` and `pause`."""
         check_key("key", key)
-        return SandboxInfo.decode((await self._call(self._client.fork(key=key))).info)
+        return SandboxInfo.decode((await self._call(self._client.fork(key=key, force=force))).info)
 
     async def run(
         self,

@@ -210,7 +210,7 @@ async def _set_timeout(request: Request, sandbox_id: str) -> Response:
 @router.post("/sandboxes/{sandbox_id}/pause")
 async def _pause(request: Request, sandbox_id: str) -> Response:
     await _options(request, _FIELDS)
-    if not await _sandbox(request, sandbox_id).pause():
+    if not await _sandbox(request, sandbox_id).pause(force=True):
         raise HttpError(409, "the sandbox is already paused")
     return Response(status_code=204)
 

@@ -5,6 +5,7 @@ Invariants:
 1. Requests begin under `lock`, and a save holds it, so nothing changes between the last save and the end.
 2. The claim is checked after each request, so a node that has lost its lease gives no answer.
 3. A sandbox that cannot be saved stays awake, and is tried again at growing intervals.
+4. Its files are saved on time, whatever runs. A due save of its variables takes the next snippet's turn.
 """
 
 from __future__ import annotations
@@ -12,13 +13,16 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import math
 import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import BrokenError, LimitError, WetwareError
+from wetware.base.uninterrupted import uninterrupted
+from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
 from wetware.kept.node.ledger import FencedError
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
+from wetware.sandbox.background_work import notice_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Coroutine
@@ -30,14 +34,20 @@ if TYPE_CHECKING:
 
 __all__ = ["AwakeSandbox"]
 
-CHECKPOINT_SECONDS: Final = 60.0
-"""How long changes stay unsaved in a sandbox that is used too often to sleep."""
+CHECKPOINT_SECONDS: Final = 45.0
+"""How long changes stay unsaved in a sandbox that does not sleep. The rest of a minute is for saving."""
+PUBLISH_SECONDS: Final = 5.0
+"""How long changes stay unsaved before the record says so, which costs a write."""
 BUSY_WAIT_SECONDS: Final = 2.0
 """How long a requested save waits for the requests in progress."""
-MAX_RETRY_SECONDS: Final = 60.0
 MAX_WAITING_SNIPPETS: Final = 32
+_MAX_ERROR_LENGTH: Final = 300
 
 _log = logging.getLogger("wetware.kept")
+
+
+def _unix_time(monotonic: float | None) -> float:
+    return 0.0 if monotonic is None else max(time.time() - time.monotonic() + monotonic, 0.0)
 
 
 class AwakeSandbox:
@@ -54,6 +64,7 @@ class AwakeSandbox:
         uses: The number of requests and commands in progress.
         last_used: When the last of them ended, by the monotonic clock.
         has_notice: Whether its record may have a loss that is not yet reported.
+        save_error: Why its saves fail; usually empty.
     """
 
     def __init__(
@@ -75,7 +86,9 @@ class AwakeSandbox:
         self._retry_seconds = self._retry_at = 0.0
         self._unused, self._turn = asyncio.Event(), asyncio.Lock()
         self._unused.set()
-        self._stopping = ""
+        self._stopping = self._unsaved = self.save_error = ""
+        self._files_due = self._publish_at = math.inf
+        self._has_captured = self._has_warned = False
         self._interruption: asyncio.Timeout | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._set_timer()
@@ -86,7 +99,10 @@ class AwakeSandbox:
         """Keep it awake until `end_use`. The caller holds `lock`, or has another use in progress."""
         self.uses += 1
         self._unused.clear()
-        self._changed_at = self._changed_at or time.monotonic()
+        if self._changed_at is None:
+            self._changed_at = now = time.monotonic()
+            self._files_due, self._publish_at = now + CHECKPOINT_SECONDS, now + PUBLISH_SECONDS
+            self._set_timer()
 
     def end_use(self) -> None:
         """See `begin_use`."""
@@ -108,6 +124,8 @@ class AwakeSandbox:
         self._snippets += 1
         try:
             async with self._turn:
+                if not self._stopping and self._is_due(self._variables_due()):
+                    await uninterrupted(self._save_if_due(has_turn=True))
                 if self.has_ended or self._stopping or not self.python.alive:
                     await self._ledger.get(self.claim.address)
                     raise BrokenError("the sandbox was restarted before this snippet ran: send it again")
@@ -141,6 +159,20 @@ class AwakeSandbox:
             async with self.lock:
                 await self._release(lambda each: each.after_loss(why))
             return record.after_loss(why).notice
+        return await self._notice_with_warnings(record)
+
+    async def _notice_with_warnings(self, record: Record) -> str:
+        """Add what is not a loss to the notice. It was kept apart, so that files and commands do not fail."""
+        warning = self.python.ended_work or record.ended_work
+        if self.save_error and not self._has_warned:
+            warning += f" The sandbox cannot be saved, so a crash would lose its changes: {self.save_error}"
+        if warning := warning.strip():
+            with contextlib.suppress(WetwareError):  # the snippet has run, and the next one tries again
+                former = await self._ledger.update_claimed(
+                    self.claim, lambda each: replace(each, ended_work="").with_notice(warning)
+                )
+                self.python.ended_work, self._has_warned = "", bool(self.save_error)
+                record = former.record.with_notice(warning)
         return record.notice
 
     async def report_loss(self, known: str = "") -> None:
@@ -164,76 +196,189 @@ class AwakeSandbox:
                 f"{SandboxBusyError.PREFIX}{what} is still running; wait for it, or stop it"
             ) from None
 
-    async def save(self, *, sleep: bool = False, pause: bool = False) -> None:
-        """Save it. With `sleep`, also end its process and its claim; with `pause`, also stop its timeout."""
+    async def save(self, *, sleep: bool = False, pause: bool = False, force: str = "") -> None:
+        """Save it. With `sleep`, also end its process and its claim; with `pause`, also stop its timeout.
+
+        With `force`, which gives the reason, running work is ended first. If its variables still cannot be
+        captured, its files are saved, and its process ends.
+        """
+        if not force:
+            await self._wait_until_unused()
+            await self._save_all(sleep=sleep, pause=pause)
+            return
+        self._stopping = force
+        try:
+            await self._end_requests()
+            await self._save_all(sleep=sleep, pause=pause)
+        except WetwareError as error:
+            if self.has_ended or self._has_captured:  # a failure of the store must not cost the variables
+                raise
+            problem = "its code could not be interrupted" if not self.python.alive else str(error)
+            await self._end_with_files(f"{force}, and {problem}", pause=pause)
+        finally:
+            self._stopping = ""
+
+    async def _end_requests(self) -> None:
+        if self._interruption is not None and not self._interruption.expired():
+            self._interruption.reschedule(0)
+        for command in list(self.commands.values()):
+            self.python.ended_work = notice_of("all subprocesses")
+            with contextlib.suppress(WetwareError):  # it may just have ended
+                await command.kill()
+        with contextlib.suppress(SandboxBusyError):  # a request may wait for its client, or for `lock`
+            await self._wait_until_unused()
+
+    async def _save_all(self, *, sleep: bool = False, pause: bool = False) -> None:
+        # A request that is in progress can make changes after the snapshot.
+        changed_at = time.monotonic() if self.uses and not sleep else None
 
         def change(record: Record) -> Record:
-            record = replace(record, running=not sleep, snippets=self.python.snippets)
+            record = replace(
+                record,
+                running=not sleep,
+                snippets=self.python.snippets,
+                unsaved_since=_unix_time(changed_at),
+                ended_work=self.python.ended_work or record.ended_work,
+            )
             return record.as_paused() if pause else record
 
-        try:
-            if self._changed_at is not None:
-                await self._wait_until_unused()
-                async with self._ledger.save_slots(self.claim.address.account):
-                    await self._ledger.save(self.claim, await self.snapshot(), change, release=sleep)
-            else:
-                await self._ledger.update_claimed(self.claim, change, release=sleep)
-        except (FencedError, NoSandboxError):
-            await self.end()
-            raise
-        self._changed_at, self._retry_seconds, self._retry_at = None, 0.0, 0.0
+        async with self._saving():
+            self._has_captured = False
+            force = bool(self._stopping)
+            snapshot = None if self._changed_at is None else await self.python.snapshot(force=force)
+            self._has_captured = True
+            await self._store(snapshot, lambda each: replace(change(each), save_error=""), release=sleep)
+        self._changed_at, self._retry_seconds, self._retry_at, self.save_error = changed_at, 0.0, 0.0, ""
+        self._files_due, self._publish_at = (changed_at or math.inf) + CHECKPOINT_SECONDS, math.inf
+        self._has_warned = False
         if sleep:
             await self.end()
 
-    async def force_sleep(self, why: str, *, pause: bool = False) -> str:
-        """Interrupt its code, kill its commands, and end its process. Return why the save failed, or ""."""
-        self._stopping = why
-        if self._interruption is not None and not self._interruption.expired():
-            self._interruption.reschedule(0)
-        try:
-            for command in list(self.commands.values()):
-                with contextlib.suppress(WetwareError):  # it may just have ended
-                    await command.kill()
-            await self.save(sleep=True, pause=pause)
-        except WetwareError as error:
-            lost = f"{why}, and the save failed ({error})"
-            await self._release(lambda each: (each.as_paused() if pause else each).after_loss(lost))
-            return "" if self._changed_at is None or isinstance(error, NoSandboxError) else str(error)
-        return ""
+    async def _save_files(self) -> None:
+        """Save its files with the variables of the last save, whatever its code is doing."""
+        begun = time.monotonic()
+        async with self._saving():
+            if (snapshot := await self.python.snapshot_files()) is not None:
+                await self._store(snapshot, lambda each: each)
+        self._files_due = begun + CHECKPOINT_SECONDS
 
-    def _next_save(self) -> float:
-        due = self.last_used + self.python.sleeps_after
-        if self._changed_at is not None:
+    async def _end_with_files(self, why: str, *, pause: bool = False) -> None:
+        """Save its files, and end it with a notice. If that fails, raise, and leave it awake."""
+        await self._save_files()
+        self._unsaved = f"only its files were saved: {why}"
+        await self._release(lambda each: (each.as_paused() if pause else each).after_loss(why))
+
+    async def _store(
+        self, snapshot: SavedSession | None, change: Callable[[Record], Record], *, release: bool = False
+    ) -> None:
+        if snapshot is None:
+            await self._ledger.update_claimed(self.claim, change, release=release)
+        else:
+            await self._ledger.save(self.claim, snapshot, change, release=release)
+            self.python.mark_saved(snapshot)
+
+    @contextlib.asynccontextmanager
+    async def _saving(self) -> AsyncIterator[None]:
+        """Wait for the account's turn to save, and make a failure known."""
+        try:
+            async with self._ledger.save_slots(self.claim.address.account):
+                yield
+        except (FencedError, NoSandboxError):
+            await self.end()
+            raise
+        except WetwareError as error:
+            if not isinstance(error, SandboxBusyError | ClosedError):
+                if not self.save_error:
+                    _log.warning(
+                        "cannot save sandbox %s of %s: %r", *reversed(self.claim.address), str(error)
+                    )
+                self._set_save_error(str(error)[:_MAX_ERROR_LENGTH])
+            raise
+
+    def _set_save_error(self, text: str) -> None:
+        if text != self.save_error:
+            self.save_error, self._publish_at = text, 0.0
+            self._has_warned &= bool(text)
+            self._set_timer()
+
+    async def force_sleep(self, why: str) -> str:
+        """End its process in any case, and return what could not be saved."""
+        try:
+            await self.save(sleep=True, force=why)
+        except NoSandboxError:
+            pass
+        except WetwareError as error:
+            await self._give_up(f"{why}, and the save failed ({error})")
+        return self._unsaved
+
+    async def _give_up(self, why: str) -> None:
+        self._unsaved = "" if self._changed_at is None else why
+        if not self.has_ended:
+            try:
+                await self._end_with_files(why)  # they may fit where its memory did not
+            except WetwareError:
+                await self._release(lambda each: each.after_loss(why))
+
+    # --- saving on time
+    def _variables_due(self) -> float:
+        """Return when it should next be saved whole, once no snippet runs."""
+        due = math.inf if self.uses else self.last_used + self.python.sleeps_after
+        if self._changed_at is not None and not self.commands:
             due = min(due, self._changed_at + CHECKPOINT_SECONDS)
         return max(due, self._retry_at)
 
     def _set_timer(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        if not self.has_ended:
+        due = min(self._files_due, self._publish_at, math.inf if self._snippets else self._variables_due())
+        if not self.has_ended and due < math.inf:
             self._timer = asyncio.get_running_loop().call_later(
-                self._next_save() - time.monotonic(), lambda: self.background(self._save_if_due())
+                due - time.monotonic(), lambda: self.background(self._save_if_due())
             )
 
-    async def _save_if_due(self) -> None:
+    async def _save_if_due(self, *, has_turn: bool = False) -> None:
         async with self.lock:
-            if self.has_ended or self.uses:  # the end of the use sets the timer again
-                return
-            try:
-                if (now := time.monotonic()) >= self._next_save():
-                    is_idle = now >= self.last_used + self.python.sleeps_after
-                    if (sleep := is_idle and not self.python.has_connections) or self._changed_at is not None:
-                        await self.save(sleep=sleep)
-                    if is_idle:  # look at its connections again later
-                        self._retry_at = now + min(max(self.python.sleeps_after, 1.0), CHECKPOINT_SECONDS)
-            except WetwareError as error:
-                if not self._retry_seconds and not isinstance(error, NoSandboxError):
-                    _log.warning(
-                        "cannot save sandbox %s of %s: %r", *reversed(self.claim.address), str(error)
-                    )
-                self._retry_seconds = min(2 * self._retry_seconds or 1.0, MAX_RETRY_SECONDS)
-                self._retry_at = time.monotonic() + self._retry_seconds
+            has_failed = False
+            if self._is_due(self._variables_due()) and (has_turn or not self._snippets):
+                try:
+                    await self._save_or_sleep()
+                except WetwareError as error:
+                    has_failed = not isinstance(error, SandboxBusyError)
+                    self._retry_at, self._files_due = self._next_attempt(), 0.0
+            if self._is_due(self._files_due):
+                try:
+                    await self._save_files()
+                except WetwareError:
+                    self._files_due = self._retry_at = self._retry_at if has_failed else self._next_attempt()
+                else:
+                    if not has_failed:
+                        self._set_save_error("")
+            if self._is_due(self._publish_at):
+                await self._publish()
             self._set_timer()
+
+    def _is_due(self, when: float) -> bool:
+        return not self.has_ended and time.monotonic() >= when
+
+    def _next_attempt(self) -> float:
+        self._retry_seconds = min(2 * self._retry_seconds or 1.0, CHECKPOINT_SECONDS)
+        return time.monotonic() + self._retry_seconds
+
+    async def _save_or_sleep(self) -> None:
+        is_idle = not self.uses and self._is_due(self.last_used + self.python.sleeps_after)
+        if (sleep := is_idle and not self.python.has_connections) or self._changed_at is not None:
+            await self._save_all(sleep=sleep)
+        if is_idle:  # look at its connections again later
+            self._retry_at = time.monotonic() + min(max(self.python.sleeps_after, 1.0), CHECKPOINT_SECONDS)
+
+    async def _publish(self) -> None:
+        """Show clients and operators what is unsaved, and why."""
+        since, error = _unix_time(self._changed_at), self.save_error
+        try:
+            await self._store(None, lambda each: replace(each, unsaved_since=since, save_error=error))
+            self._publish_at = math.inf
+        except WetwareError:
+            self._publish_at = time.monotonic() + PUBLISH_SECONDS
 
     # --- ending
     async def report_exit(self) -> None:

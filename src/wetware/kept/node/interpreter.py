@@ -77,8 +77,10 @@ class KeptInterpreter(Interpreter):
     Attributes:
         sleeps_after: The seconds without a request after which it should be saved and ended.
         thawed: Set unless its process is frozen.
+        ended_work: Says which threads and subprocesses a save has ended, until a client is told.
     """
 
+    ended_work = ""
     _keeps_files = True
     _current_files: LocalFiles | None
 
@@ -148,13 +150,16 @@ class KeptInterpreter(Interpreter):
         """Call a function once the process has ended."""
         self._streams.exit.add_done_callback(lambda _: callback())
 
-    async def snapshot(self) -> SavedSession:
+    def _note_ended_work(self, notice: str) -> None:
+        self.ended_work = notice
+
+    async def snapshot(self, *, force: bool = False) -> SavedSession:
         """Capture its state. Raises `SandboxBusyError` if it has threads or subprocesses."""
         if not self._ready.is_set():  # a new fork may not have its isolated process yet
             await self._wait_until_ready()
         try:
             with saving():
-                return await self._capture_state()
+                return await self._capture_state(force=force)
         except LocalError as error:
             if error.error_code != SandboxBusyError.error_code:
                 raise

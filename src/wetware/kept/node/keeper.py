@@ -304,7 +304,7 @@ class Keeper:
         async with self.lock_of(address):
             entry = await self.ledger.find_or_clear(address)
             if entry is not None and entry.record.paused and (box := self.awake.get(address)) is not None:
-                await box.force_sleep("it was paused", pause=True)
+                await box.save(sleep=True, pause=True, force="it was paused")
             elif entry is None or not entry.record.expires:
                 self.index.remind(address, None)
             elif entry.seconds_left:
@@ -313,7 +313,7 @@ class Keeper:
                 record = entry.record.without_holder()
                 await self.ledger.write(entry, record.with_timeout(record.timeout))
             elif (box := self.awake.get(address)) is not None:
-                await box.force_sleep("its timeout ended", pause=True)
+                await box.save(sleep=True, pause=True, force="its timeout ended")
             elif entry.holder in ("", self.ledger.me) and not entry.record.name:
                 await self.ledger.write(entry, entry.record.as_paused(), release=True)
 

@@ -143,6 +143,7 @@ class Record(SandboxOptions):
     notice: str = ""
     unsaved_since: float = 0.0
     save_error: str = ""
+    ended_work: str = ""
     claim: str = ""
     expires_at_uptime: float = 0.0
     later_fields: Mapping[str, object] = field(default_factory=dict)
@@ -165,7 +166,9 @@ class Record(SandboxOptions):
         if not (
             all(0 <= each <= _MAX_UNIX_TIME for each in times)
             and all(isinstance(each, int) for each in (self.paused, self.running, self.memory, self.snippets))
-            and all(isinstance(each, str) for each in (self.name, self.notice, self.save_error))
+            and all(
+                isinstance(each, str) for each in (self.name, self.notice, self.save_error, self.ended_work)
+            )
         ):
             raise LocalError("a field has an invalid value")
 
@@ -236,6 +239,7 @@ class Entry(NamedTuple):
         record = self.record if self.holder else self.record.without_holder()
         shared = {name: value for name, value in vars(record).items() if name in SandboxInfo.__annotations__}
         left = self.seconds_left if math.isfinite(self.seconds_left) else None
+        shared["notice"] = f"{record.notice} {record.ended_work}".strip()
         return SandboxInfo(id=self.address.id, awake=bool(self.holder), seconds_left=left, **shared)
 
 

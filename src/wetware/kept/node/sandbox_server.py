@@ -111,10 +111,10 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         while True:
             async with keeper.locate(self._address, wake=False) as found:
                 if isinstance(found, AwakeSandbox):
-                    await uninterrupted(found.save(sleep=True, pause=True))
+                    await uninterrupted(found.save(sleep=True, pause=True, force="it was paused" if force else ""))
                     return {"changed": True}
                 if not isinstance(found, Entry):
-                    return {"changed": (await found.pause()).changed}
+                    return {"changed": (await found.pause(force=force)).changed}
                 if found.record.paused or await keeper.ledger.write(
                     found, found.record.as_paused(), release=True
                 ):
@@ -127,9 +127,12 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         ):
             if isinstance(found, AwakeSandbox):
                 await found.report_loss()  # or the caller would believe that its earlier changes are safe
-                await uninterrupted(found.save())
+                await uninterrupted(found.save(force="it was saved" if force else ""))
+                if found.has_ended:  # only its files were saved
+                    entry = await self._access.keeper().ledger.get(self._address)
+                    raise StateLostError.of(entry.record.notice)
             elif not isinstance(found, Entry):
-                await found.save()
+                await found.save(force=force)
             elif (record := found.record.without_holder()).notice:
                 await self._access.keeper().ledger.write(found, record, release=True)
                 raise StateLostError.of(record.notice)
@@ -144,13 +147,17 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         # The lock is held to the end, so that a sandbox has only one snapshot in memory at a time.
         async with keeper.locate(self._address, wake=False) as found:
             start: Start | None
-            if isinstance(found, AwakeSandbox):
+            if isinstance(found, AwakeSandbox) and force:
+                await uninterrupted(found.save(force="it was forked"))
+                entry = await keeper.ledger.get(self._address)
+                start, record = entry.cid or None, entry.record
+            elif isinstance(found, AwakeSandbox):
                 start = await uninterrupted(found.snapshot())
                 record = replace(await found.check(), snippets=found.python.snippets)
             elif isinstance(found, Entry):
                 start, record = found.cid or None, found.record.without_holder()
             else:
-                return {"info": (await found.fork(key=key)).info}
+                return {"info": (await found.fork(key=key, force=force)).info}
             record = replace(record, created=time.time(), running=False, paused=False)
             return {"info": (await keeper.create(address, record, start)).info().encode()}
 
