@@ -1,11 +1,15 @@
 """If a session's interpreter ends, the next one gets its files."""
 
+import asyncio
+
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from kept_cluster import kept_cluster
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 
 import wetware
 from wetware.agents.async_session import AsyncSession
+from wetware.errors import LimitError
+from wetware.sandbox.snapshots.session_store import SessionStore
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 ISOLATIONS = pytest.mark.parametrize("isolation", ["shared", "process"])
@@ -60,3 +64,41 @@ async def test_named_session_gets_current_files_and_last_variables(node, isolati
         await python.run("log.write(b'2'); same.write('s'); nameless.seek(0)")
         result = await python.run(f"{LIST}, x, nameless.read()")
         assert list(result.value) == [{"first": "1", "log": "12", "s": "s", "e": "new"}, 1, b"n"]
+
+
+async def refuse_to_store(*_arguments, **_options):
+    raise LimitError("the store is full", limit="blobs")
+
+
+async def test_agent_keeps_files_that_cannot_be_stored(node, monkeypatch):
+    async with AsyncSession(node, keep="s") as session:
+        await session.define({"double": lambda n: 2 * n})
+        with monkeypatch.context() as patch:
+            patch.setattr(SessionStore, "_store_and_pin_blob", refuse_to_store)
+            assert "with its files" in (await session.run(f"open('a', 'w').write('1'); {EXIT}")).notice
+        assert "with its files" in (await session.run(f"open('b', 'w').write(double('2')); {EXIT}")).notice
+        step = await session.run(LIST)
+        assert (step.result.value, step.notice) == ({"a": "1", "b": "22"}, "")
+
+
+@ISOLATIONS
+async def test_kept_sandbox_keeps_its_files_through_a_kill_and_a_full_store(tmp_path, monkeypatch, isolation):
+    async with kept_cluster(tmp_path) as cluster:
+        cluster.templates[""] = {"isolation": isolation}
+        box = await new_sandbox(await sandboxes_of(cluster), "x = 1")
+        await box.save()
+        (awake,) = cluster.kept[0].keeper().awake.values()
+        assert await awake.python.snapshot_files() is None
+        running = asyncio.create_task(box.run("x = 2; open('a', 'w').close(); sum(range(10**12))"))
+        while await awake.python.snapshot_files() is None:  # noqa: ASYNC110 - there is no event for it
+            await asyncio.sleep(0.01)
+        awake.python.process().kill()
+        await running
+        assert "with its files, and the variables" in box.notice
+        await box.files.write("b", "2")
+        with monkeypatch.context() as patch:
+            patch.setattr(SessionStore, "_store_and_pin_blob", refuse_to_store)
+            await box.run(EXIT)
+            assert "with its files" in box.notice
+        await box.run(EXIT)
+        assert list((await box.run(f"{LIST}, x")).value) == [{"a": "", "b": "2"}, 1]

@@ -6,11 +6,11 @@ Invariants:
 2. An interpreter that has ended is replaced for the next step, with the same tools, setup and files.
 3. Each loss of the session's state is reported in exactly one step.
 """
+# ruff: noqa: SLF001 - passing files between interpreters is not part of their public interface
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 import math
 from contextvars import copy_context
@@ -249,13 +249,19 @@ class AsyncSession:
     async def _retire(self, python: Interpreter) -> None:
         """Close an interpreter that has ended, and hold its files for the next one."""
         self._python, self._has_files = None, False
-        await python.close()
-        if self._is_kept:
-            self._has_files = python._has_saved_files  # noqa: SLF001 - not for users
-            return
-        with contextlib.suppress(WetwareError):  # the notice then says that they are lost
-            self._hold_files(await python._last_files())  # noqa: SLF001 - as above
-            self._has_files = self._files is not None
+        try:
+            try:
+                if await python._restart_if_unsaved() and not self._closed:
+                    await self._set_up_again(python)
+                    self._python, self._has_files = python, True
+                    return
+            finally:
+                if self._python is None or self._closed:
+                    await python.close()
+            self._hold_files(await python._last_files())
+            self._has_files = python._has_saved_files or self._files is not None
+        except WetwareError as error:  # the notice says so too
+            _log.warning("a session has lost its latest files: %s", error)
 
     def _hold_files(self, files: SavedSession | None) -> None:
         def expire() -> None:
@@ -280,8 +286,10 @@ class AsyncSession:
         if self._python is not None:
             self._loss = self.unreported_loss
             await self._retire(self._python)
+        if self._python is not None:
+            return self._python
         python = self._create_interpreter()
-        python._continue_with(self._files)  # noqa: SLF001 - not for users
+        python._continue_with(self._files)
         self._python = await python.__aenter__()
         self._hold_files(None)
         if python.notice.startswith(ENDED_NOTICE):
@@ -290,10 +298,13 @@ class AsyncSession:
         elif python.notice:
             self._has_files = False
             self._loss = self._loss or "its node or its previous client was lost"
+        await self._set_up_again(python)
+        return python
+
+    async def _set_up_again(self, python: Interpreter) -> None:
         self._setup_failure = ""
         for source, values in self._setup.items():
             await self._run_setup(python, source, values)
-        return python
 
     async def _run_setup(self, python: Interpreter, source: str, values: Mapping[str, object] | None) -> None:
         # A step's deadline may be too short for the start of the interpreter.

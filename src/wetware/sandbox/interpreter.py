@@ -491,6 +491,10 @@ class Interpreter:
         """Before the start, make the files outlive the process, and take over another's `_last_files`."""
         self._keeps_files, self._start = True, files
 
+    async def _restart_if_unsaved(self) -> bool:
+        """Restart an ended named session whose files cannot be stored. Return whether it runs again."""
+        return False
+
     async def _last_files(self) -> SavedSession | None:
         """Hand over the files of the ended process, with its last saved variables; None if none were kept."""
         files, self._current_files = self._current_files, None

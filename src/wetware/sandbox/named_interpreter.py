@@ -58,6 +58,7 @@ class NamedInterpreter(Interpreter):
     """
 
     _keeps_files = True
+    _unsaved: SavedSession | None = None  # the files of an ended process, until they are stored
 
     def __init__(
         self,
@@ -104,7 +105,9 @@ class NamedInterpreter(Interpreter):
     async def _start_process(self) -> None:
         try:
             cid = await self._take_name()
-            self._start = start = None if cid is None else await self._node.sessions.find(cid)
+            self._start = start = self._unsaved or (
+                None if cid is None else await self._node.sessions.find(cid)
+            )
             omitted = NEW_SESSION_ARGUMENTS if start is not None and start.has_memory else ()
             if start is not None and start.files_are_newer and not self.notice:
                 self.notice = f"{ENDED_NOTICE}, so it was restarted {kept_state(variables=start.has_memory)}."
@@ -158,7 +161,7 @@ class NamedInterpreter(Interpreter):
         sessions = self._node.sessions
         taken = await sessions.snapshot_from_capture(await self._capture_process(force=force), self._limits)
         await self._store_under_name(taken)
-        self._current_files = self._resumed = None  # its process is ended next
+        self._current_files = self._resumed = self._unsaved = None  # its process is ended next
 
     def _on_exit(self, _exit: object) -> None:
         async def save() -> None:
@@ -175,11 +178,24 @@ class NamedInterpreter(Interpreter):
         """Save the files of a process that has ended unsaved. The caller must hold the lock."""
         if self._current_files is not None:
             try:
-                taken = await self._current_files.snapshot()
+                self._unsaved, self._current_files = await self._current_files.snapshot(), None
             except (BrokenError, ClosedError):  # its node is lost, as the name's next interpreter is told
                 return
-            await self._store_under_name(taken)
-            self._current_files, self._has_saved_files = None, True
+        if self._unsaved is not None:
+            await self._store_under_name(self._unsaved)
+            self._unsaved, self._has_saved_files = None, True
+
+    async def _restart_if_unsaved(self) -> bool:
+        async with self._lock:
+            try:
+                await self._save_files()
+            except WetwareError:
+                if self._unsaved is not None:  # closing would lose them, while code can make them fit
+                    await super().close()
+                    self._ready.clear()
+                    self._kill_reason = None
+                    await self._start_process()
+            return self.alive
 
     async def close(self) -> None:
         """Save the session, and end its process."""
@@ -193,7 +209,7 @@ class NamedInterpreter(Interpreter):
                         await super().close()
                         await self._save_files()
         finally:
-            self._current_files = None
+            self._current_files = self._unsaved = None
             await self._release_name()
 
 

@@ -23,9 +23,10 @@ from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
 from wetware.kept.node.ledger import FencedError
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
 from wetware.sandbox.background_work import notice_of
+from wetware.sandbox.named_interpreter import kept_state
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Coroutine
+    from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 
     from wetware.kept.node.commands import SharedCommand
     from wetware.kept.node.interpreter import KeptInterpreter
@@ -58,6 +59,7 @@ class AwakeSandbox:
         lock: The node's lock for this sandbox.
         background: Starts a task.
         on_end: Called once it no longer takes requests.
+        restart: Replaces it with a new process that starts from a snapshot, given why.
 
     Attributes:
         commands: Its running commands, by pid.
@@ -75,9 +77,10 @@ class AwakeSandbox:
         lock: asyncio.Lock,
         background: Callable[[Coroutine[object, None, None]], object],
         on_end: Callable[[], object],
+        restart: Callable[[SavedSession, str], Awaitable[None]],
     ) -> None:
         self.claim, self.python, self.lock, self.background = claim, python, lock, background
-        self._ledger, self._on_end = ledger, on_end
+        self._ledger, self._on_end, self._restart = ledger, on_end, restart
         self.commands: dict[int, SharedCommand] = {}
         self.uses = self._snippets = 0
         self.has_ended = self.has_notice = False
@@ -92,7 +95,7 @@ class AwakeSandbox:
         self._interruption: asyncio.Timeout | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._set_timer()
-        python.on_exit(lambda: self.has_ended or background(self.report_exit()))
+        python.on_exit(lambda: self.has_ended or background(self._on_exit()))
 
     # --- requests
     def begin_use(self) -> None:
@@ -155,10 +158,11 @@ class AwakeSandbox:
         """Check the claim, and return any loss that is not yet reported. The caller has the turn."""
         record = await self.check()
         if not self.python.alive:
-            why = f"it {self.python.ended}"
             async with self.lock:
-                await self._release(lambda each: each.after_loss(why))
-            return record.after_loss(why).notice
+                await self._pass_on_files()
+            if (notice := (await self._ledger.get(self.claim.address)).record.notice) != record.notice:
+                return notice
+            return record.after_loss(f"it {self.python.ended}").notice  # the store has refused it
         return await self._notice_with_warnings(record)
 
     async def _notice_with_warnings(self, record: Record) -> str:
@@ -266,7 +270,8 @@ class AwakeSandbox:
         """Save its files, and end it with a notice. If that fails, raise, and leave it awake."""
         await self._save_files()
         self._unsaved = f"only its files were saved: {why}"
-        await self._release(lambda each: (each.as_paused() if pause else each).after_loss(why))
+        state = kept_state(variables=self.python.has_saved_variables)
+        await self._release(lambda each: (each.as_paused() if pause else each).after_loss(why, state))
 
     async def _store(
         self, snapshot: SavedSession | None, change: Callable[[Record], Record], *, release: bool = False
@@ -384,8 +389,21 @@ class AwakeSandbox:
     async def report_exit(self) -> None:
         """Give up the claim of a process that has ended, unless its last snippet does so."""
         async with self._turn, self.lock:
-            if not self.has_ended:
-                await self._release(lambda record: record.after_loss(f"it {self.python.ended}"))
+            await self._pass_on_files()
+
+    async def _on_exit(self) -> None:
+        with contextlib.suppress(WetwareError):  # it keeps its files, and the next request tries again
+            await self.report_exit()
+
+    async def _pass_on_files(self) -> None:
+        """Give the files of a process that has ended to the next one. Raises `WetwareError`."""
+        why = f"it {self.python.ended}"
+        if not self.has_ended:
+            with contextlib.suppress(WetwareError):
+                await self._end_with_files(why)
+        # Only a running sandbox could remove the files that do not fit into the store.
+        if not self.has_ended and (snapshot := await self.python.snapshot_files()) is not None:
+            await uninterrupted(self._restart(snapshot, why))
 
     async def _release(self, change: Callable[[Record], Record]) -> None:
         try:

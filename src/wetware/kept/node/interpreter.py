@@ -67,9 +67,6 @@ class _Spawner(AccountSpawner):
         self.process = process
         return handle if self._leashed else process
 
-    async def keep_files(self, _handle: object, start: SavedSession | None, limits: Limits) -> LocalFiles:
-        return await self._store.keep_files(self.process, start, limits)
-
 
 class KeptInterpreter(Interpreter):
     """The process of a kept sandbox.
@@ -77,10 +74,12 @@ class KeptInterpreter(Interpreter):
     Attributes:
         sleeps_after: The seconds without a request after which it should be saved and ended.
         thawed: Set unless its process is frozen.
+        has_unsaved_start: Whether the files with which it started have yet to be saved.
         ended_work: Says which threads and subprocesses a save has ended, until a client is told.
     """
 
     ended_work = ""
+    has_unsaved_start = False
     _keeps_files = True
     _current_files: LocalFiles | None
 
@@ -171,13 +170,13 @@ class KeptInterpreter(Interpreter):
         This does not wait for its code, and works after its process has ended, until `stop`.
         """
         if (files := self._current_files) is None:
-            return None
+            return self._resumed if self.has_unsaved_start else None
         snapshot = await files.snapshot()
-        return None if files.is_saved(snapshot) else snapshot
+        return None if files.is_saved(snapshot) and not self.has_unsaved_start else snapshot
 
     def mark_saved(self, snapshot: SavedSession) -> None:
         """Record that one of its snapshots is now its last save."""
-        self._start = snapshot
+        self._start, self.has_unsaved_start = snapshot, False
         if self._current_files is not None:
             self._current_files.saved = cast("LoadedSession", snapshot)
 

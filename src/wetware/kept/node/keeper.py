@@ -26,6 +26,7 @@ from wetware.kept.node.index import RETRY_SECONDS, SandboxIndex
 from wetware.kept.node.joint_stop import SHUTDOWN_SECONDS
 from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record, saving
 from wetware.kept.records import NoSandboxError
+from wetware.sandbox.named_interpreter import kept_state
 from wetware.services.blobs.store import NoBlobError
 
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.kept.node.interpreter import KeptInterpreter, Launcher
     from wetware.kept.node.ledger import Ledger
-    from wetware.sandbox.snapshots.saved import Start
+    from wetware.sandbox.snapshots.saved import SavedSession, Start
     from wetware.schema.kept_capnp import KeptSandbox
     from wetware.work.node.node_lease import NodeLease
 
@@ -155,6 +156,7 @@ class Keeper:
         try:
             if start is not None:  # a blob of its own, with its own random seeds
                 snapshot = await python.snapshot()
+                python.mark_saved(snapshot)
                 with saving():
                     cid = str(await self.ledger.sessions.store_provisionally(snapshot, address.account))
             record = replace(record, memory=python.memory_limit, saved=time.time() if cid else 0.0)
@@ -229,11 +231,29 @@ class Keeper:
             async with box.lock:
                 return "" if box.has_ended else await box.force_sleep("its node was stopped")
 
+        async def restart(unsaved: SavedSession, why: str) -> None:
+            state = kept_state(variables=unsaved.has_memory)
+            new = await self._launch(address.account, await box.check(), unsaved, renewed=False)
+            try:
+                current = await self.ledger.update_claimed(
+                    claim, lambda each: replace(each.after_loss(why, state), running=True)
+                )
+            except BaseException:
+                await new.stop()
+                raise
+            await box.end()
+            successor = self._register(current, new)
+            successor.has_notice = new.has_unsaved_start = True
+            successor.begin_use()  # it has changes to save
+            successor.end_use()
+
         guard = self.guard(claim, python.process, on_lost, on_stop)
         python.thawed = guard.thawed
         if not (is_certain and self.lease.is_confirmed):
             guard.freeze()
-        box = AwakeSandbox(self.ledger, claim, python, self.lock_of(address), self._background, on_end)
+        box = AwakeSandbox(
+            self.ledger, claim, python, self.lock_of(address), self._background, on_end, restart
+        )
         self.awake[address], box.has_notice = box, bool(entry.record.notice)
         return box
 

@@ -187,10 +187,13 @@ class Record(SandboxOptions):
         is_paused = self.paused or (self.on_timeout == "pause" and 0 < self.expires <= time.time())
         return replace(self, paused=False).with_timeout(self.timeout) if is_paused else self
 
-    def after_loss(self, why: str) -> Self:
-        """Return the record of a sandbox whose process has ended without a save."""
+    def after_loss(self, why: str, state: str = "") -> Self:
+        """Return the record of a sandbox whose process has ended. `state` says what is left of it."""
         when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(self.saved))
-        state = f"from its last saved state, of {when}" if self.saved else "without its variables and files"
+        if not state:
+            state = (
+                f"from its last saved state, of {when}" if self.saved else "without its variables and files"
+            )
         return replace(self, running=False).with_notice(f"The sandbox was restarted {state}: {why[:300]}.")
 
     def with_notice(self, sentence: str) -> Self:

@@ -111,7 +111,9 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         while True:
             async with keeper.locate(self._address, wake=False) as found:
                 if isinstance(found, AwakeSandbox):
-                    await uninterrupted(found.save(sleep=True, pause=True, force="it was paused" if force else ""))
+                    await uninterrupted(
+                        found.save(sleep=True, pause=True, force="it was paused" if force else "")
+                    )
                     return {"changed": True}
                 if not isinstance(found, Entry):
                     return {"changed": (await found.pause(force=force)).changed}
@@ -221,6 +223,11 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         return {"outcome": fields}
 
     # --- files and commands
+    async def keep_files(
+        self, *, start: object, limits: object, context: object
+    ) -> sandbox_capnp.Sandbox_KeepFilesResults_Fields:
+        raise LocalError("the files of a kept sandbox are already kept: use `save` or `fork`")
+
     async def file(
         self,
         *,

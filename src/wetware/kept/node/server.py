@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING
 
-from wetware.errors import LocalError
 from wetware.schema import kept_capnp as wire
 
 if TYPE_CHECKING:
@@ -52,11 +51,7 @@ class SandboxesServer(wire.Sandboxes_Server):
     ) -> wire.Sandboxes_OpenResults_Fields:
         from wetware.kept.node.sandbox_server import KeptSandboxServer
 
-        class Server(KeptSandboxServer):
-            async def keep_files(self, **_arguments: object) -> NoReturn:
-                raise LocalError("the files of a kept sandbox are already kept: use `save` or `fork`")
-
-        sandbox = Server(self._access, id, confirms=confirms, known=known)
+        sandbox = KeptSandboxServer(self._access, id, confirms=confirms, known=known)
         await sandbox.mark_reported(reported)
         return {"sandbox": sandbox}
 

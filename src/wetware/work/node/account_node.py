@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from wetware.process.handle import ProcessHandle
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
-    from wetware.sandbox.snapshots.saved import SavedSession
+    from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.sandbox.spawner import Runnable, StartSpec
     from wetware.wasm.limits import Limits
@@ -72,6 +72,10 @@ class AccountSpawner(Spawner):
     ) -> object:
         """See `Sessions`."""
         return await self._store.capture_when_idle(self.process, request, output)
+
+    async def keep_files(self, _handle: object, start: SavedSession | None, limits: Limits) -> CurrentFiles:
+        """See `Sessions`."""
+        return await self._store.keep_files(self.process, start, limits)
 
     async def spawn(self, program: Runnable, **spec: Unpack[StartSpec]) -> ProcessHandle:
         """Start a process, like `RemoteNode.spawn`."""
