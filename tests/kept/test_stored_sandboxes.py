@@ -129,7 +129,8 @@ async def test_sandbox_that_cannot_be_saved_keeps_its_state(tmp_path, monkeypatc
         usage.size = 2 << 30
         with pytest.raises(LimitError, match="of blobs"):  # but no growth without end, in small steps
             await box.pause()
-        assert ((await box.run("x")).value, box.notice, len(await boxes.list())) == (3, "", 1)
+        assert ((await box.run("x")).value, len(await boxes.list())) == (3, 1)
+        assert box.notice.startswith("The sandbox cannot be saved")
 
 
 @pytest.mark.slow
