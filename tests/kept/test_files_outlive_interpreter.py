@@ -5,6 +5,7 @@ import asyncio
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
+from tenant_cluster import TENANT
 
 import wetware
 from wetware.agents.async_session import AsyncSession
@@ -102,3 +103,12 @@ async def test_kept_sandbox_keeps_its_files_through_a_kill_and_a_full_store(tmp_
             assert "with its files" in box.notice
         await box.run(EXIT)
         assert list((await box.run(f"{LIST}, x")).value) == [{"a": "", "b": "2"}, 1]
+
+
+async def test_agent_behind_a_leash_keeps_its_files(tmp_path):
+    async with (
+        kept_cluster(tmp_path, ada=f"{TENANT}\nleash = {{ exec = {{ max_calls = 10000 }} }}") as cluster,
+        AsyncSession((await cluster.login("ada", 0)).node) as session,
+    ):
+        await session.run(f"open('a', 'w').write('1'); {EXIT}")
+        assert (await session.run(LIST)).result.value == {"a": "1"}

@@ -119,7 +119,8 @@ class AsyncSession:
         self._closed = False
         self._files: SavedSession | None = None  # those of an ended interpreter, until the next has started
         self._files_timer: asyncio.TimerHandle | None = None
-        self._idle, self._has_files = idle, False  # whether they have survived the latest loss
+        self._idle = idle
+        self._has_files = self._has_variables = False  # whether they have survived the latest loss
 
     async def __aenter__(self) -> Self:
         try:
@@ -243,12 +244,12 @@ class AsyncSession:
     @property
     def _state(self) -> str:
         if self._has_files:
-            return kept_state(variables=self._is_kept)
+            return kept_state(variables=self._has_variables)
         return "from its last saved state" if self._is_kept else "without its variables, imports and files"
 
     async def _retire(self, python: Interpreter) -> None:
         """Close an interpreter that has ended, and hold its files for the next one."""
-        self._python, self._has_files = None, False
+        self._python, self._has_files, self._has_variables = None, False, not python._is_new
         try:
             try:
                 if await python._restart_if_unsaved() and not self._closed:
@@ -294,6 +295,7 @@ class AsyncSession:
         self._hold_files(None)
         if python.notice.startswith(ENDED_NOTICE):
             if not self._has_files:  # otherwise this session has seen it end
+                self._has_variables = not python._is_new
                 self._has_files, self._loss = True, self._loss or "its previous interpreter has ended"
         elif python.notice:
             self._has_files = False

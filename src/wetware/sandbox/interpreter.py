@@ -468,9 +468,12 @@ class Interpreter:
                 report + self._argv_source + self._start_up_source, seconds
             )
             self._is_old_guest = bool(report) and not has_reported
-        if self._keeps_files or self._resumed is not None:
+        if (start := self._resumed) is not None or self._keeps_files:
             self._keeping = self._keeping or asyncio.create_task(self._keep_files())
             await asyncio.shield(self._keeping)
+            if start is not None and (self._is_new or start.files_are_newer) and self.alive:
+                # Wait for the files here, or restoring them could make each short step time out again.
+                await self._run_own("__import__('os').stat('/'); None", DEFAULT_DEADLINE_SECONDS)
         self._ready.set()
         return self._startup
 
