@@ -7,7 +7,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import expire_leases, kept_cluster, new_sandbox, sandboxes_of, until
 
-from wetware.errors import BrokenError
+from wetware.errors import BrokenError, ClosedError
 from wetware.kv.internal_records import InternalRecords
 from wetware.sandbox import interpreter
 from wetware.work.node import node_lease
@@ -65,3 +65,46 @@ async def test_frozen_sandbox_ends_if_another_node_has_acted_on_it(tmp_path, act
         await until(lambda: not cluster.nodes[0].ps())
         if action != "kill":
             assert (await old.run("x")).value == {"use": "new", "pause": "unsaved"}[action]
+
+
+@ISOLATIONS
+async def test_named_session_survives_a_cut_and_the_stop_of_its_node(tmp_path, isolation):
+    async with kept_cluster(tmp_path, 2) as cluster:
+        first, second = [(await cluster.login("ada", number)).node for number in range(2)]
+        async with first.interpreter(keep="s", isolation=isolation) as python:
+            assert (await python.run(CHILD)).ok
+            async with cut_off(cluster):
+                pass
+            assert (await python.run("x += 1; open('f', 'w').write('new')")).ok
+            await cluster.kept[0].finish_work(0)
+            assert cluster.kept[0].unsaved_at_stop == []
+            await until(lambda: not python.alive)
+        async with second.interpreter(keep="s", isolation=isolation) as python:
+            assert (await python.run("[x, open('f').read()]")).value == [2, "new"]
+
+
+async def test_stop_saves_the_files_of_a_named_session_that_does_not_react(tmp_path, monkeypatch):
+    monkeypatch.setattr("wetware.kept.node.last_snapshot._CAPTURE_SECONDS", 0.1)
+    async with kept_cluster(tmp_path, 2) as cluster:
+        first, second = [(await cluster.login("ada", number)).node for number in range(2)]
+        async with first.interpreter(keep="s") as python:
+            await python.files.write("f", "new")
+            await python._process.pause(force=True)
+            await cluster.kept[0].finish_work(0)
+            assert "only its files" in cluster.kept[0].unsaved_at_stop[0]
+            await until(lambda: not python.alive)
+        async with second.interpreter(keep="s") as python:
+            assert (await python.files.read("f"), bool(python.notice)) == (b"new", True)
+
+
+async def test_named_session_gives_no_answer_after_its_name_was_taken(tmp_path):
+    async with kept_cluster(tmp_path, 2) as cluster:
+        first, second = [(await cluster.login("ada", number)).node for number in range(2)]
+        old = await first.interpreter(keep="s").__aenter__()
+        await old.run("x = 'old'")
+        async with cut_off(cluster), second.interpreter(keep="s") as new:
+            await new.run("x = 'new'")
+        with contextlib.suppress(ClosedError):
+            assert not (await old.run("x")).ok
+        with pytest.raises(BrokenError, match="lease"):
+            await old.close()

@@ -87,6 +87,7 @@ async def test_node_that_has_lost_its_lease_gives_no_answer(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("_unaware_holder")
 async def test_named_session_moves_between_nodes_and_has_one_user(tmp_path):
     async with kept_cluster(tmp_path, 2) as cluster:
         first, second = [(await cluster.login("ada", number)).node for number in range(2)]

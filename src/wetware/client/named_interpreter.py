@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import logging
 from typing import TYPE_CHECKING, cast
 
 from wetware.capnp.client import release
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import WetwareError
 from wetware.kept.client import wire_timeout
 from wetware.kept.records import check_key
+from wetware.process.reasons import Exited, Limit
+from wetware.sandbox.interpreter import Interpreter
 from wetware.sandbox.named_interpreter import NamedInterpreter
 
 if TYPE_CHECKING:
     from wetware.client.remote import RemoteNode
-    from wetware.client.remote_sessions import RemoteSession
+    from wetware.client.remote_sessions import RemoteFiles, RemoteSession
+    from wetware.process.reasons import ExitReason
+    from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.saved import SavedSession, Start
     from wetware.schema.kept_capnp import HeldSession
 
@@ -39,6 +45,52 @@ class RemoteNamedInterpreter(NamedInterpreter):
             if self.notice:
                 _log.warning("session %r: %s", self._name, self.notice)
         return self._cid or None
+
+    async def _confirm(self) -> None:
+        """Show the node the current process, and wait while that is frozen. Raises if the name was lost."""
+        files, has_warned = cast("RemoteFiles | None", self._current_files), False
+        with contextlib.suppress(UnimplementedError):  # an older node
+            while self._held is not None:
+                confirming = self._held.confirm(
+                    process=self._process.capability,
+                    files=None if files is None else files.state,
+                    timeout=self._timeout,
+                )
+                if not (await self._node.await_slow_request(confirming)).frozen:
+                    return
+                if not has_warned:
+                    _log.warning("session %r is frozen until its node reaches the store again", self._name)
+                has_warned = True
+
+    async def _start_process(self) -> None:
+        await super()._start_process()
+        try:
+            await self._confirm()
+        except BaseException:
+            await Interpreter.close(self)
+            await self._release_name()
+            raise
+
+    async def _keep_files(self) -> None:
+        await super()._keep_files()
+        if self.ended is None:
+            await self._confirm()
+
+    async def _run(self, message: bytes, seconds: float, max_cpu: float | None) -> Result:
+        result = await super()._run(message, seconds, max_cpu)
+        if self.ended is None or isinstance(result.reason, Exited):
+            await self._confirm()  # or two interpreters could answer for one name
+        return result
+
+    async def _interrupt(self, why: ExitReason) -> dict[str, object] | None:
+        if isinstance(why, Limit):  # a frozen process cannot react, and would be killed for that
+            try:
+                with contextlib.suppress(WetwareError):
+                    await self._confirm()
+            except asyncio.CancelledError:
+                await self._kill(why)
+                raise
+        return await super()._interrupt(why)
 
     async def _store_under_name(self, taken: SavedSession) -> None:
         assert self._held is not None, "its process was started with the name"

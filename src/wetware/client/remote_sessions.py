@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import CurrentFiles, Start
     from wetware.schema.core_capnp import State
 
-__all__ = ["RemoteSession", "RemoteSessions"]
+__all__ = ["RemoteFiles", "RemoteSession", "RemoteSessions"]
 
 
 class RemoteSession(SavedSession):
@@ -45,12 +45,14 @@ class RemoteSession(SavedSession):
         self.state = state
 
 
-class _RemoteFiles:
+class RemoteFiles:
+    """The `CurrentFiles` of a remote process. `state` is available once that has ended."""
+
     def __init__(self, sessions: RemoteSessions, state: State, limits: Limits) -> None:
-        self._sessions, self._state, self._limits = sessions, state, limits
+        self._sessions, self.state, self._limits = sessions, state, limits
 
     async def snapshot(self) -> SavedSession:
-        return await self._sessions.snapshot_from_capture(self._state, self._limits)
+        return await self._sessions.snapshot_from_capture(self.state, self._limits)
 
 
 class RemoteSessions:
@@ -111,7 +113,7 @@ class RemoteSessions:
             start=None if start is None else cast("RemoteSession", start).state,
             limits=encode_limits({"output": limits.output}),
         )
-        return _RemoteFiles(self, (await self._call_without_timeout(keeping)).state, limits)
+        return RemoteFiles(self, (await self._call_without_timeout(keeping)).state, limits)
 
     async def keep(
         self, saved: SavedSession, _name: str = "", *, copies: int = 1, expires: float = 0.0

@@ -51,6 +51,11 @@ class ProcessFacade(Process_Server):
         if self._executor_facade.client_session is not None:
             self._executor_facade.client_session.release_process(self.process)
 
+    def is_of(self, account: str) -> bool:
+        """Return whether this is an account's capability for a process of its own."""
+        owner = self._executor_facade.owner
+        return not self._foreign and owner is not None and str(owner.name) == account
+
     @property
     def caller(self) -> Entry | None:
         """The local process that holds this capability, or None if a client or remote process holds it."""

@@ -74,7 +74,7 @@ EFFECTS: Final = {
     "gateway:Gateway": "open report",
     "host_object:HostObject": "call",
     "http:Requester": "request get>request post>request narrowed*",
-    "kept:HeldSession": "save end",
+    "kept:HeldSession": "save end confirm",
     "kept:KeptSandbox sandbox:Sandbox": (
         "keepFiles>file "
         "file start>file run>file,start info setTimeout>kill pause resume save kill fork commands attach"

@@ -60,6 +60,10 @@ interface HeldSession {
   # Replace the saved state. Fails if the lease has ended.
 
   end @1 () -> ();
+
+  confirm @2 (process :Process.Process, files :Core.State, timeout :Float64) -> (frozen :Bool);
+  # Fails if the name was taken or deleted. While the node cannot tell, it freezes `process`, and this call waits a
+  # few seconds. A node that stops saves `process`, or else `files` (from `Sandbox.keepFiles`; may be null).
 }
 
 struct File {

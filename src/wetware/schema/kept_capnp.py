@@ -427,6 +427,27 @@ class HeldSession_SaveResults(_rt.StructReader, size=(0, 1), id=0xde3149f66fda01
 class HeldSession_SaveResults_Builder(HeldSession_SaveResults, _rt.StructBuilder): __slots__ = ()
 class HeldSession_SaveResults_Promise(_rt.PendingCall[HeldSession_SaveResults]): __slots__ = ()
 
+class HeldSession_ConfirmParams(_rt.StructReader, size=(1, 2), id=0xf120b93685e43fd2):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "HeldSession_ConfirmParams_Builder"
+    process: _rt.Interface[process_capnp.Process, process_capnp.Process_Server] = _rt.at(0)
+    files: _rt.Interface[core_capnp.State, core_capnp.State_Server] = _rt.at(1)
+    timeout: _rt.Float64 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[HeldSession_ConfirmParams_Fields]) -> HeldSession_ConfirmParams_Builder:
+        return _rt.new_message(HeldSession_ConfirmParams_Builder, fields)
+class HeldSession_ConfirmParams_Builder(HeldSession_ConfirmParams, _rt.StructBuilder): __slots__ = ()
+
+class HeldSession_ConfirmResults(_rt.StructReader, size=(1, 0), id=0xb0fce307ae2141cf):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "HeldSession_ConfirmResults_Builder"
+    frozen: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[HeldSession_ConfirmResults_Fields]) -> HeldSession_ConfirmResults_Builder:
+        return _rt.new_message(HeldSession_ConfirmResults_Builder, fields)
+class HeldSession_ConfirmResults_Builder(HeldSession_ConfirmResults, _rt.StructBuilder): __slots__ = ()
+class HeldSession_ConfirmResults_Promise(_rt.PendingCall[HeldSession_ConfirmResults]): __slots__ = ()
+
 class HeldSession(_rt.Client, id=0xdbe1a27afe3bb4ab):
     """Releasing this capability ends the lease."""
     __slots__ = ()
@@ -434,6 +455,8 @@ class HeldSession(_rt.Client, id=0xdbe1a27afe3bb4ab):
     SaveResults: _rt.TypeAlias = "HeldSession_SaveResults"
     EndParams: _rt.TypeAlias = "_rt.Empty"
     EndResults: _rt.TypeAlias = "_rt.Empty"
+    ConfirmParams: _rt.TypeAlias = "HeldSession_ConfirmParams"
+    ConfirmResults: _rt.TypeAlias = "HeldSession_ConfirmResults"
     Server: _rt.TypeAlias = "HeldSession_Server"
     @_rt.method(0)
     def save(self, **params: _rt.Unpack[HeldSession_SaveParams_Fields]) -> HeldSession_SaveResults_Promise:
@@ -441,6 +464,12 @@ class HeldSession(_rt.Client, id=0xdbe1a27afe3bb4ab):
         ...
     @_rt.method(1)
     def end(self) -> _rt.Empty_Promise: ...
+    @_rt.method(2)
+    def confirm(self, **params: _rt.Unpack[HeldSession_ConfirmParams_Fields]) -> HeldSession_ConfirmResults_Promise:
+        """Fails if the name was taken or deleted. While the node cannot tell, it freezes `process`, and this call waits a
+        few seconds. A node that stops saves `process`, or else `files` (from `Sandbox.keepFiles`; may be null).
+        """
+        ...
 class HeldSession_Server(_rt.Server, client=HeldSession):
     __slots__ = ()
     @_rt.abstractmethod
@@ -449,6 +478,11 @@ class HeldSession_Server(_rt.Server, client=HeldSession):
     ) -> _rt.Returns[HeldSession_SaveResults, HeldSession_SaveResults_Fields]: ...
     @_rt.abstractmethod
     async def end(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def confirm(
+        self, *, process: process_capnp.Process, files: core_capnp.State, timeout: float,
+        context: _rt.CallContext,
+    ) -> _rt.Returns[HeldSession_ConfirmResults, HeldSession_ConfirmResults_Fields]: ...
 
 class File(_rt.StructReader, size=(0, 2), id=0x8a6549e581bed3e1):
     __slots__ = ()
@@ -563,6 +597,13 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     HeldSession_SaveResults_Fields = _rt.TypedDict("HeldSession_SaveResults_Fields", {
         "cid": "str",
+    }, total=False)
+    HeldSession_ConfirmParams_Fields = _rt.TypedDict("HeldSession_ConfirmParams_Fields", {
+        "process": "process_capnp.Process | process_capnp.Process_Server | None",
+        "files": "core_capnp.State | core_capnp.State_Server | None", "timeout": "float",
+    }, total=False)
+    HeldSession_ConfirmResults_Fields = _rt.TypedDict("HeldSession_ConfirmResults_Fields", {
+        "frozen": "bool",
     }, total=False)
     File_Fields = _rt.TypedDict("File_Fields", {"name": "_rt.Bytes", "content": "_rt.Bytes"}, total=False)
     Outcome_Fields = _rt.TypedDict("Outcome_Fields", {

@@ -6,23 +6,32 @@ import asyncio
 import contextlib
 import time
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.client import release
 from wetware.capnp.rpc.vat import local
-from wetware.errors import LocalError, RemoteError
+from wetware.errors import LocalError, RemoteError, WetwareError
+from wetware.host.process_capability import ProcessFacade
 from wetware.kept.node.access import NAMED_MARK
-from wetware.kept.node.ledger import Address, Claim, Entry, Record
-from wetware.kept.records import new_id, timeout_from_wire
+from wetware.kept.node.last_snapshot import last_snapshot
+from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record
+from wetware.kept.records import NoSandboxError, new_id, timeout_from_wire
 from wetware.kv.client import HeldLease
 from wetware.schema import kept_capnp as wire
 from wetware.work.node.node_lease import LEASE_SECONDS
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.host.process import Process
     from wetware.kept.node.access import Access
+    from wetware.sandbox.snapshots.saved import SavedSession
+    from wetware.schema import process_capnp
     from wetware.schema.core_capnp import State
 
 __all__ = ["hold_session"]
+
+_THAW_WAIT_SECONDS: Final = 5.0
 
 
 async def hold_session(access: Access, name: str) -> wire.Sandboxes_HoldResults_Fields:
@@ -38,8 +47,8 @@ async def hold_session(access: Access, name: str) -> wire.Sandboxes_HoldResults_
     found = await keeper.ledger.find_or_clear(address) or Entry(
         address, Record(name=name, created=time.time())
     )
-    granted = await access.get_leases().capability.lease(seconds=LEASE_SECONDS)
-    lease, entry = HeldLease(granted.lease, granted.number), None
+    await keeper.lease.take()  # both leases end in the same outage, and only the node's is monitored
+    lease, entry = await _lease_of(access), None
     try:
         if not found.holder:
             async with contextlib.nullcontext() if found.version else keeper.room_for(address, found.record):
@@ -52,34 +61,120 @@ async def hold_session(access: Access, name: str) -> wire.Sandboxes_HoldResults_
             f"the session {name!r} is in use by another interpreter: close that one, or, if its node was "
             "lost, try again in a few seconds"
         )
-    session = _HeldSession(access, Claim(address, entry.token), lease)
+    session = _HeldSession(access, entry, lease)
     return {"session": session, "cid": entry.cid, "notice": entry.record.notice}
 
 
+async def _lease_of(access: Access) -> HeldLease:
+    """Return a lease that counts for the account, and ends with its access."""
+    assert access.get_leases is not None, "`hold_session` has checked it"
+    if access.state.revoked:
+        raise FencedError(access.state.revoked)
+    granted = await access.get_leases().capability.lease(seconds=LEASE_SECONDS)
+    return HeldLease(granted.lease, granted.number)
+
+
+def _snapshot_of(state: State) -> Callable[[], Awaitable[SavedSession]]:
+    wait: Callable[[], Awaitable[SavedSession]] | None = getattr(local(state), "wait_for_snapshot", None)
+    if wait is None:
+        raise LocalError("cannot keep the session: its `State` must come from this node, without a leash")
+    return wait
+
+
 class _HeldSession(wire.HeldSession_Server):
-    def __init__(self, access: Access, claim: Claim, lease: HeldLease) -> None:
-        self._access, self._claim, self._lease = access, claim, lease
-        self._saving = asyncio.Lock()
+    def __init__(self, access: Access, entry: Entry, lease: HeldLease) -> None:
+        self._access, self._keeper, self._lease = access, access.keeper(), lease
+        self._claim = Claim(entry.address, entry.token, self._renew_lease)
+        self._saving, self._last_cid = asyncio.Lock(), ""
+        self._process: Process | None = None
+        self._files: Callable[[], Awaitable[SavedSession]] | None = None
+        self._timeout = entry.record.timeout
+        self._is_confirmed = self._is_stopping = False
+        self._guard = self._keeper.guard(self._claim, lambda: self._process, self._on_lost, self._on_stop)
 
     def released(self) -> None:
-        release(self._lease.capability)
+        if not self._is_stopping:  # the last save needs the lease, which ends with the node
+            self._keeper.unguard(self._guard)
+            self._process = self._files = None
+            release(self._lease.capability)
+
+    async def _renew_lease(self) -> HeldLease:
+        former, self._lease = self._lease, await _lease_of(self._access)
+        release(former.capability)
+        return self._lease
+
+    async def _on_lost(self) -> None:
+        if self._process is not None:
+            self._process.kill()
+        self._keeper.unguard(self._guard)
+
+    async def confirm(
+        self, *, process: process_capnp.Process, files: State, timeout: float, context: object
+    ) -> wire.HeldSession_ConfirmResults_Fields:
+        keeper, guard = self._access.keeper(), self._guard
+        # A stop would copy another account's memory into this session.
+        if not isinstance(found := local(process), ProcessFacade) or not found.is_of(self._access.account):
+            raise LocalError("cannot keep the session: use a process of this account on this node")
+        self._process, self._files = found.process, _snapshot_of(files) if files else None
+        self._timeout, self._is_confirmed = timeout_from_wire(timeout), True
+        if not (keeper.lease.is_confirmed and guard.thawed.is_set()):
+            guard.freeze()
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(guard.thawed.wait(), _THAW_WAIT_SECONDS)
+        if self._claim.new_lease is None:  # it is no longer guarded, and the store has the reason
+            found.process.kill()
+            await self._access.keeper().ledger.check(self._claim)
+        return {"frozen": not guard.thawed.is_set()}
 
     async def save(
         self, *, state: State, timeout: float, context: object
     ) -> wire.HeldSession_SaveResults_Fields:
-        ledger, seconds = self._access.keeper().ledger, timeout_from_wire(timeout)
-        if (wait_for_snapshot := getattr(local(state), "wait_for_snapshot", None)) is None:
-            raise LocalError("cannot keep the session: its `State` must come from this node, without a leash")
+        seconds, wait_for_snapshot = timeout_from_wire(timeout), _snapshot_of(state)
         async with self._saving:
+            if self._last_cid:  # the stopping node has saved the process, and ended it
+                return {"cid": self._last_cid}
+            ledger = self._access.keeper().ledger
             snapshot = await wait_for_snapshot()
-            return {"cid": await ledger.save(self._claim, snapshot, lambda each: each.with_timeout(seconds))}
+            cid = await ledger.save(self._claim, snapshot, lambda each: each.with_timeout(seconds))
+            self._process = self._files = None  # a client saves a process only to end it
+            return {"cid": cid}
 
     async def end(self, *, context: object) -> None:
-        ledger = self._access.keeper().ledger
+        self._access.keeper()
         async with self._saving:
-            if (entry := await ledger.check(self._claim)).cid:
-                await ledger.update_claimed(
-                    self._claim, lambda record: replace(record, running=False, notice=""), release=True
-                )
-            else:
-                await ledger.delete(entry)
+            await self._release()
+
+    async def _release(self) -> None:
+        ledger = self._keeper.ledger
+        if (entry := await ledger.check(self._claim)).cid:
+            await ledger.update_claimed(
+                self._claim, lambda record: replace(record, running=False, notice=""), release=True
+            )
+        else:
+            await ledger.delete(entry)
+        self._keeper.unguard(self._guard)
+
+    async def _on_stop(self) -> str:
+        self._is_stopping = True
+        if not self._is_confirmed:
+            return "its client is too old to let the node save it, or was still starting it"
+        async with self._saving:
+            try:
+                return await self._save_for_stop()
+            except WetwareError as error:
+                return "" if self._files is None or isinstance(error, NoSandboxError) else str(error)
+
+    async def _save_for_stop(self) -> str:
+        ledger, process, files = self._keeper.ledger, self._process, self._files
+        # Until its files are kept, a process has run no code, and may still lack the saved files.
+        if process is None or files is None:
+            await self._release()
+            return ""
+        was_live = process.entry.live
+        snapshot = await last_snapshot(process, ledger.sessions)
+
+        def change(record: Record) -> Record:
+            return replace(record.with_timeout(self._timeout), running=False, notice="")
+
+        self._last_cid = await ledger.save(self._claim, snapshot or await files(), change, release=True)
+        return "its code did not stop, so only its files were saved" if was_live and snapshot is None else ""

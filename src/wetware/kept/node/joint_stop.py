@@ -6,8 +6,8 @@ import asyncio
 import contextlib
 from typing import TYPE_CHECKING, Final
 
+from wetware.capnp.runtime import Server
 from wetware.errors import WetwareError
-from wetware.schema.peering_capnp import Peering_Server
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -25,7 +25,7 @@ _RESPONSE_SECONDS: Final = 10.0
 _POLL_SECONDS: Final = 0.1
 
 
-class SavingServer(Peering_Server):
+class SavingServer(Server):
     """Serves `Peering.saving`."""
 
     def __init__(self, is_saving: Callable[[], bool], has_sandboxes: Callable[[], bool]) -> None:

@@ -7,7 +7,7 @@ Invariants:
 3. `on_doubt` is called before that period ends. `cut_off` is for actions that cannot be undone, so a node
    that was itself frozen first gets the chance to read the record again.
 
-Tests: `tests/work/test_services_simulation.py`.
+Tests: `tests/work/test_node_lease.py`.
 """
 
 from __future__ import annotations
