@@ -221,9 +221,9 @@ async def test_lost_state_is_reported_once_by_files_and_by_commands(gateway):
             return (await http.post("/process.Process/Start", content=body, headers=headers)).text
 
         await lose_state()
-        assert [(await http.get("/files?path=d/a", headers=access)).status_code for _ in "12"] == [410, 404]
+        assert [(await http.get("/files?path=d/a", headers=access)).status_code for _ in "12"] == [410, 200]
         await lose_state()
-        assert "data_loss" in await command("d")
+        assert "data_loss" in await command("missing")
         await lose_state()
         assert b"restarted" in base64.b64decode(re.search('"stderr": "(.*?)"', await command(""))[1])
 
@@ -235,3 +235,17 @@ async def test_code_with_variables_reports_a_loss_once(gateway):
         for source, count in ("import os; os._exit(1)", 1), ("pass", 0):
             events = await execute(http, access, source, env_vars={"A": "a"})
             assert str(events).count("was restarted") == count
+
+
+@pytest.mark.slow
+async def test_command_reports_once_what_a_pause_has_ended(gateway):
+    async with gateway.client() as http:
+        sandbox, access = await create(http)
+        await execute(http, access, "from threading import *; Thread(target=Event().wait).start()")
+        body = frame({"process": {"cmd": "python", "args": ["-c", "pass"]}})
+        headers = {**access, "content-type": "application/connect+json"}
+        for count in 1, 0:
+            assert (await http.post(f"/sandboxes/{sandbox}/pause")).status_code == 204
+            text = (await http.post("/process.Process/Start", content=body, headers=headers)).text
+            stderr = b"".join(map(base64.b64decode, re.findall('"stderr": "(.*?)"', text)))
+            assert stderr.count(b"ended the thread") == count

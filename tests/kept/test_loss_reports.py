@@ -25,6 +25,13 @@ def test_notices_add_up_and_fit_into_an_error():
     assert record.notice.encode().startswith(b"First. Second. ??")
 
 
+def test_confirming_a_report_keeps_what_was_added_since():
+    record = Record(created=0.0).with_notice("Lost. Why.").with_warning("Ended.").with_warning("Ended.")
+    assert record.report == "Lost. Why. Ended."
+    rest = record.with_notice("Lost. Again.").with_warning("Full.").without_report(record.report)
+    assert (rest.notice, rest.warning) == ("Lost. Again.", "Full.")
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [0, 1], ids=["holder", "forwarded"])
 async def test_notice_stays_until_a_client_has_it(tmp_path, number):

@@ -54,6 +54,8 @@ async def test_restore_has_the_directory_of_an_older_template_and_says_what_went
             await restore_backup(backups(new), backup, warn=warnings.append)
         assert f"ww token revoke {token[0]}" in "".join(warnings)
         box = (await sandboxes_of(new))[box.id]
+        await box.save()
+        await box.files.write("/f", b"no request fails")
         assert (await box.run("[x, open('/d/f').read()]")).value == [42, "data"]
         assert "from a backup" in box.notice
         assert (await new.blob_store()).access_rights(cid).private == (grant == TENANT)

@@ -9,7 +9,8 @@ from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
 from wetware.admin.fleet import Fleet
 from wetware.admin.health import ClusterHealth
 from wetware.cli.cluster.checks import CLUSTER_CHECKS
-from wetware.errors import BrokenError, LimitError
+from wetware.errors import BrokenError, LimitError, WetwareError
+from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import SandboxBusyError, StateLostError
 
 pytestmark = pytest.mark.slow
@@ -104,9 +105,54 @@ async def test_files_of_a_busy_sandbox_survive_a_crash(sandbox, monkeypatch, bus
             await asyncio.sleep(0.05)
         await awake.end()
         await asyncio.gather(running, return_exceptions=True)
-        with contextlib.suppress(StateLostError):
+        with pytest.raises(StateLostError, match="variables are older"):
             await box.files.read("/f")
         assert (await box.run(READ)).value == ["newer", 1]
+
+
+@pytest.mark.parametrize("end", ["pause", "crash"])
+async def test_files_that_change_between_requests_are_saved(sandbox, monkeypatch, end):
+    async with sandbox() as (box, _, keeper):
+        monkeypatch.setattr("wetware.kept.node.awake.CHECKPOINT_SECONDS", 0.2 if end == "crash" else 900)
+        await box.save()
+        (awake,) = keeper.awake.values()
+        await awake.python.files.write("/f", b"new")  # without a request, as a task of its code does
+        if end == "pause":
+            await box.pause()
+        else:
+            async with asyncio.timeout(20):
+                while await awake.python.snapshot_files():  # noqa: ASYNC110 - there is no event for it
+                    await asyncio.sleep(0.05)
+            await awake.end()
+        assert (await box.run(READ)).value == ["new", 1]
+
+
+async def test_write_that_a_forced_pause_overtakes_is_not_confirmed(sandbox, monkeypatch):
+    monkeypatch.setattr("wetware.kept.node.awake.BUSY_WAIT_SECONDS", 0)
+    async with sandbox() as (box, _, keeper):
+        (awake,), captured, save = keeper.awake.values(), asyncio.Event(), keeper.ledger.save
+
+        async def save_slowly(*arguments, **options):
+            captured.set()
+            await asyncio.wait([writing], timeout=0.5)
+            return await save(*arguments, **options)
+
+        monkeypatch.setattr(awake, "report_loss", lambda _: captured.wait())
+        monkeypatch.setattr(keeper.ledger, "save", save_slowly)
+        writing = asyncio.create_task(box.files.write("/f", b"new"))
+        await until(lambda: awake.uses)
+        await box.pause(force=True)
+        with pytest.raises(WetwareError):
+            await writing
+
+
+async def test_unconfirmed_warning_fails_no_request(sandbox):
+    async with sandbox(WRITE + THREAD.format(False)) as (box, *_):
+        await box.save(force=True)
+        await RelayedSandbox(box).run("pass")
+        await box.pause()
+        assert await box.files.read("/f") == b"new"
+        assert ((await box.run("x")).value, box.notice) == (1, "Saving the session ended the thread one.")
 
 
 async def test_due_save_goes_ahead_of_waiting_snippets(sandbox, monkeypatch):

@@ -91,6 +91,8 @@ async def _start(sandbox: KeptSandbox, given: _Start, stream: Stream, seconds: f
     try:
         if not given.stdin:
             await command.close_stdin()
+        with contextlib.suppress(WetwareError):  # the next command tries again
+            relayed.notice = (await sandbox.info()).notice or relayed.notice  # this includes warnings
         await _follow(command, stream, seconds, relayed)
     except BaseException:
         is_late = seconds and now() - began >= seconds - min(seconds / 2, _MAX_CLIENT_LEAD_SECONDS)

@@ -90,8 +90,8 @@ class AwakeSandbox:
         self._unused, self._turn = asyncio.Event(), asyncio.Lock()
         self._unused.set()
         self._stopping = self._unsaved = self.save_error = ""
-        self._files_due = self._publish_at = math.inf
-        self._has_captured = self._has_warned = False
+        self._files_due, self._publish_at = self.last_used + CHECKPOINT_SECONDS, math.inf
+        self._has_captured = self._has_warned = self._overtakes_requests = False
         self._interruption: asyncio.Timeout | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._set_timer()
@@ -102,9 +102,13 @@ class AwakeSandbox:
         """Keep it awake until `end_use`. The caller holds `lock`, or has another use in progress."""
         self.uses += 1
         self._unused.clear()
+        self._note_change()
+
+    def _note_change(self) -> None:
         if self._changed_at is None:
             self._changed_at = now = time.monotonic()
-            self._files_due, self._publish_at = now + CHECKPOINT_SECONDS, now + PUBLISH_SECONDS
+            self._files_due = min(self._files_due, now + CHECKPOINT_SECONDS)
+            self._publish_at = now + PUBLISH_SECONDS
             self._set_timer()
 
     def end_use(self) -> None:
@@ -148,6 +152,9 @@ class AwakeSandbox:
 
     async def check(self) -> Record:
         """Return its record. If the claim has ended, end the process, and raise like `Ledger.check`."""
+        if self._overtakes_requests:  # a change that the last save lacks must not be confirmed
+            async with self.lock:
+                pass
         try:
             return (await self._ledger.check(self.claim)).record
         except (FencedError, NoSandboxError):
@@ -159,29 +166,32 @@ class AwakeSandbox:
         record = await self.check()
         if not self.python.alive:
             async with self.lock:
-                await self._pass_on_files()
+                await uninterrupted(self._pass_on_files())
             if (notice := (await self._ledger.get(self.claim.address)).record.notice) != record.notice:
                 return notice
             return record.after_loss(f"it {self.python.ended}").notice  # the store has refused it
-        return await self._notice_with_warnings(record)
+        return (await self.record_warnings() or record).report
 
-    async def _notice_with_warnings(self, record: Record) -> str:
-        """Add what is not a loss to the notice. It was kept apart, so that files and commands do not fail."""
-        warning = self.python.ended_work or record.ended_work
+    async def record_warnings(self) -> Record | None:
+        """Add ended work and a failure of saves to the record. Return that, if there was any to add."""
+        ended, failure = self.python.notice, ""
         if self.save_error and not self._has_warned:
-            warning += f" The sandbox cannot be saved, so a crash would lose its changes: {self.save_error}"
-        if warning := warning.strip():
-            with contextlib.suppress(WetwareError):  # the snippet has run, and the next one tries again
-                former = await self._ledger.update_claimed(
-                    self.claim, lambda each: replace(each, ended_work="").with_notice(warning)
-                )
-                self.python.ended_work, self._has_warned = "", bool(self.save_error)
-                record = former.record.with_notice(warning)
-        return record.notice
+            failure = f"The sandbox cannot be saved, so a crash would lose its changes: {self.save_error}"
+
+        def change(record: Record) -> Record:
+            return record.with_warning(ended).with_warning(failure)
+
+        if ended or failure:
+            with contextlib.suppress(WetwareError):  # the request has run, and the next one tries again
+                former = await self._ledger.update_claimed(self.claim, change)
+                self.python.notice = self.python.notice.removeprefix(ended).lstrip()
+                self._has_warned |= bool(failure)
+                return change(former.record)
+        return None
 
     async def report_loss(self, known: str = "") -> None:
         """Raise `StateLostError` for a loss that is not yet reported, unless its notice is `known`."""
-        if self.has_notice and (notice := (await self.check()).notice) not in ("", known):
+        if self.has_notice and not known.startswith(notice := (await self.check()).notice):
             raise StateLostError.of(notice)
 
     # --- saving; the callers of these methods hold `lock`
@@ -213,6 +223,7 @@ class AwakeSandbox:
         self._stopping = force
         try:
             await self._end_requests()
+            self._overtakes_requests = True
             await self._save_all(sleep=sleep, pause=pause)
         except WetwareError as error:
             if self.has_ended or self._has_captured:  # a failure of the store must not cost the variables
@@ -220,21 +231,22 @@ class AwakeSandbox:
             problem = "its code could not be interrupted" if not self.python.alive else str(error)
             await self._end_with_files(f"{force}, and {problem}", pause=pause)
         finally:
-            self._stopping = ""
+            self._stopping, self._overtakes_requests = "", False
 
     async def _end_requests(self) -> None:
         if self._interruption is not None and not self._interruption.expired():
             self._interruption.reschedule(0)
         for command in list(self.commands.values()):
-            self.python.ended_work = notice_of("all subprocesses")
+            self.python.notice = notice_of("all subprocesses")
             with contextlib.suppress(WetwareError):  # it may just have ended
                 await command.kill()
         with contextlib.suppress(SandboxBusyError):  # a request may wait for its client, or for `lock`
             await self._wait_until_unused()
 
     async def _save_all(self, *, sleep: bool = False, pause: bool = False) -> None:
+        begun = time.monotonic()
         # A request that is in progress can make changes after the snapshot.
-        changed_at = time.monotonic() if self.uses and not sleep else None
+        changed_at = begun if self.uses and not sleep else None
 
         def change(record: Record) -> Record:
             record = replace(
@@ -242,19 +254,21 @@ class AwakeSandbox:
                 running=not sleep,
                 snippets=self.python.snippets,
                 unsaved_since=_unix_time(changed_at),
-                ended_work=self.python.ended_work or record.ended_work,
-            )
+                save_error="",
+            ).with_warning(self.python.notice)
             return record.as_paused() if pause else record
 
         async with self._saving():
             self._has_captured = False
+            if self._changed_at is None and await self.python.snapshot_files() is not None:
+                self._note_change()  # tasks and threads also write between requests
             force = bool(self._stopping)
             snapshot = None if self._changed_at is None else await self.python.snapshot(force=force)
             self._has_captured = True
-            await self._store(snapshot, lambda each: replace(change(each), save_error=""), release=sleep)
+            await self._store(snapshot, change, release=sleep)
         self._changed_at, self._retry_seconds, self._retry_at, self.save_error = changed_at, 0.0, 0.0, ""
-        self._files_due, self._publish_at = (changed_at or math.inf) + CHECKPOINT_SECONDS, math.inf
-        self._has_warned = False
+        self._files_due, self._publish_at = begun + CHECKPOINT_SECONDS, math.inf
+        self._has_warned, self.python.notice = False, ""
         if sleep:
             await self.end()
 
@@ -263,7 +277,8 @@ class AwakeSandbox:
         begun = time.monotonic()
         async with self._saving():
             if (snapshot := await self.python.snapshot_files()) is not None:
-                await self._store(snapshot, lambda each: each)
+                self._note_change()
+                await self._store(snapshot, lambda each: replace(each, files_saved=each.saved))
         self._files_due = begun + CHECKPOINT_SECONDS
 
     async def _end_with_files(self, why: str, *, pause: bool = False) -> None:
@@ -389,7 +404,7 @@ class AwakeSandbox:
     async def report_exit(self) -> None:
         """Give up the claim of a process that has ended, unless its last snippet does so."""
         async with self._turn, self.lock:
-            await self._pass_on_files()
+            await uninterrupted(self._pass_on_files())
 
     async def _on_exit(self) -> None:
         with contextlib.suppress(WetwareError):  # it keeps its files, and the next request tries again
@@ -403,7 +418,7 @@ class AwakeSandbox:
                 await self._end_with_files(why)
         # Only a running sandbox could remove the files that do not fit into the store.
         if not self.has_ended and (snapshot := await self.python.snapshot_files()) is not None:
-            await uninterrupted(self._restart(snapshot, why))
+            await self._restart(snapshot, why)
 
     async def _release(self, change: Callable[[Record], Record]) -> None:
         try:

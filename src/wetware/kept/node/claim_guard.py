@@ -82,6 +82,7 @@ class ClaimGuard:
                     await self._lease.take()
                     entry = await self._ledger.check(self.claim)
                 except (FencedError, NoSandboxError):
+                    self.close()  # `on_lost` may wait for a save, which would wait for the frozen process
                     await self._on_lost()
                     return
                 if self._lease.is_confirmed and not self._must_check:

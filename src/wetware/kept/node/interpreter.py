@@ -75,10 +75,8 @@ class KeptInterpreter(Interpreter):
         sleeps_after: The seconds without a request after which it should be saved and ended.
         thawed: Set unless its process is frozen.
         has_unsaved_start: Whether the files with which it started have yet to be saved.
-        ended_work: Says which threads and subprocesses a save has ended, until a client is told.
     """
 
-    ended_work = ""
     has_unsaved_start = False
     _keeps_files = True
     _current_files: LocalFiles | None
@@ -148,9 +146,6 @@ class KeptInterpreter(Interpreter):
     def on_exit(self, callback: Callable[[], object]) -> None:
         """Call a function once the process has ended."""
         self._streams.exit.add_done_callback(lambda _: callback())
-
-    def _note_ended_work(self, notice: str) -> None:
-        self.ended_work = notice
 
     async def snapshot(self, *, force: bool = False) -> SavedSession:
         """Capture its state. Raises `SandboxBusyError` if it has threads or subprocesses."""

@@ -23,6 +23,7 @@ import contextlib
 import json
 import logging
 import math
+import re
 import time
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final, NamedTuple, Self
@@ -65,6 +66,7 @@ _HOLDER_PREFIX: Final = "kept/holder/"
 KEY_PREFIXES: Final = (RECORD_PREFIX, _HOLDER_PREFIX, STATE_PREFIX)
 MAX_NOTICE_LENGTH: Final = 900
 """An error must carry a notice whole, or its client could not confirm it."""
+_SENTENCE_GAP: Final = re.compile(r"(?<=\.) ")
 _RETRY_SECONDS: Final = 1.0
 _PAGE_ITEMS: Final = 100
 _CONCURRENT_UPDATES: Final = 32
@@ -87,6 +89,12 @@ def saving() -> Iterator[None]:
         if not isinstance(cause := error.__cause__ if isinstance(error, LocalError) else error, OSError):
             raise
         raise BrokenError(f"cannot save the sandbox: {cause.strerror}; check the node's disk") from error
+
+
+def _appended(earlier: str, sentence: str) -> str:
+    """Add a sentence, parts of which a guest can choose. The earlier ones are cut to make room."""
+    new = sentence[: 2 * MAX_NOTICE_LENGTH // 3].encode(errors="replace").decode().replace("\0", "?")
+    return f"{earlier[: MAX_NOTICE_LENGTH - len(new) - 2]} {new.removesuffix('.')}.".lstrip()
 
 
 class Address(NamedTuple):
@@ -130,7 +138,11 @@ class Claim:
 
 @dataclass(frozen=True, kw_only=True)
 class Record(SandboxOptions):
-    """The stored description of a sandbox. See `SandboxInfo`; `snippets` counts those that were saved."""
+    """The stored description of a sandbox. See `SandboxInfo`; `snippets` counts those that were saved.
+
+    Files and commands fail for an unreported `notice`, but not for a `warning`.
+    `files_saved` equals `saved` if the last save renewed only the files.
+    """
 
     created: float
     name: str = ""
@@ -143,7 +155,8 @@ class Record(SandboxOptions):
     notice: str = ""
     unsaved_since: float = 0.0
     save_error: str = ""
-    ended_work: str = ""
+    warning: str = ""
+    files_saved: float = 0.0
     claim: str = ""
     expires_at_uptime: float = 0.0
     later_fields: Mapping[str, object] = field(default_factory=dict)
@@ -166,9 +179,7 @@ class Record(SandboxOptions):
         if not (
             all(0 <= each <= _MAX_UNIX_TIME for each in times)
             and all(isinstance(each, int) for each in (self.paused, self.running, self.memory, self.snippets))
-            and all(
-                isinstance(each, str) for each in (self.name, self.notice, self.save_error, self.ended_work)
-            )
+            and all(isinstance(each, str) for each in (self.name, self.notice, self.save_error, self.warning))
         ):
             raise LocalError("a field has an invalid value")
 
@@ -190,18 +201,32 @@ class Record(SandboxOptions):
     def after_loss(self, why: str, state: str = "") -> Self:
         """Return the record of a sandbox whose process has ended. `state` says what is left of it."""
         when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(self.saved))
-        if not state:
-            state = (
-                f"from its last saved state, of {when}" if self.saved else "without its variables and files"
-            )
+        if not self.saved:
+            state = state or "without its variables and files"
+        older = " (its variables are older, or missing)" if self.files_saved == self.saved else ""
+        state = state or f"from its last saved state, of {when}{older}"
         return replace(self, running=False).with_notice(f"The sandbox was restarted {state}: {why[:300]}.")
 
     def with_notice(self, sentence: str) -> Self:
-        """Return the record with a further report for its client. Earlier ones are cut to make room."""
-        # A guest can choose parts of the sentence.
-        new = sentence[: 2 * MAX_NOTICE_LENGTH // 3].encode(errors="replace").decode().replace("\0", "?")
-        earlier = self.notice[: MAX_NOTICE_LENGTH - len(new) - 2]
-        return replace(self, notice=f"{earlier} {new.removesuffix('.')}.".lstrip())
+        """Return the record with the report of a further loss."""
+        return replace(self, notice=_appended(self.notice, sentence))
+
+    def with_warning(self, sentence: str) -> Self:
+        """Return the record with a further warning, unless that is empty or still unreported."""
+        return self if sentence in self.warning else replace(self, warning=_appended(self.warning, sentence))
+
+    @property
+    def report(self) -> str:
+        """Everything that its client has yet to be told."""
+        return f"{self.notice} {self.warning}".strip()
+
+    def without_report(self, report: str) -> Self:
+        """Return the record without the sentences of an earlier `report`, but with those added since."""
+        notice, warning = _SENTENCE_GAP.split(self.notice), _SENTENCE_GAP.split(self.warning)
+        for sentence in _SENTENCE_GAP.split(report[: 2 * MAX_NOTICE_LENGTH + 1]):
+            with contextlib.suppress(ValueError):
+                (notice if sentence in notice else warning).remove(sentence)
+        return replace(self, notice=" ".join(notice), warning=" ".join(warning))
 
     def without_holder(self) -> Self:
         """Return the record as it is once the sandbox has no holder."""
@@ -242,7 +267,7 @@ class Entry(NamedTuple):
         record = self.record if self.holder else self.record.without_holder()
         shared = {name: value for name, value in vars(record).items() if name in SandboxInfo.__annotations__}
         left = self.seconds_left if math.isfinite(self.seconds_left) else None
-        shared["notice"] = f"{record.notice} {record.ended_work}".strip()
+        shared["notice"] = record.report
         return SandboxInfo(id=self.address.id, awake=bool(self.holder), seconds_left=left, **shared)
 
 
@@ -442,10 +467,14 @@ class Ledger:
         keys = [item.key async for item in self.store.items(RECORD_PREFIX)]
         remaining = iter(keys)
 
+        def change(record: Record) -> Record:
+            # Nothing may be lost, so no request must fail. A named session's notice never has that effect.
+            return record.with_notice(notice) if record.name else record.with_warning(notice)
+
         async def add_notices() -> None:
             for key in remaining:  # the tasks share this iterator
                 with contextlib.suppress(LocalError):  # it has expired, or is damaged
-                    await self.update(Address(*key.split("/")[-2:]), lambda each: each.with_notice(notice))
+                    await self.update(Address(*key.split("/")[-2:]), change)
 
         await asyncio.gather(*(add_notices() for _ in range(_CONCURRENT_UPDATES)))
         return (

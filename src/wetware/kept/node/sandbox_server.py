@@ -58,9 +58,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
     async def mark_reported(self, notice: str) -> None:
         """Remove a notice from the record, but not the reports that were added after it."""
         if notice:
-            await self._access.keeper().ledger.update(
-                self._address, lambda each: replace(each, notice=each.notice.removeprefix(notice).lstrip())
-            )
+            await self._access.keeper().ledger.update(self._address, lambda each: each.without_report(notice))
 
     async def _sending(self, notice: str) -> None:
         if not self._confirms:  # an older client, which would get the notice for ever
@@ -285,6 +283,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                 command = SharedCommand(box, reply.command, info, use.pop_all())
             self._access.state.commands.add(command)
             command.add_reader(attachment := Attachment(command, self._access.keeper))
+            await box.record_warnings()
             return {"command": attachment, "pid": reply.pid}
 
         async with self._use() as found:
