@@ -329,10 +329,10 @@ class AwakeSandbox:
             pass
         except WetwareError as error:
             await self._give_up(f"{why}, and the save failed ({error})")
-        return self._unsaved
+        return "" if self._changed_at is None else self._unsaved
 
     async def _give_up(self, why: str) -> None:
-        self._unsaved = "" if self._changed_at is None else why
+        self._unsaved = why
         if not self.has_ended:
             try:
                 await self._end_with_files(why)  # they may fit where its memory did not
