@@ -8,8 +8,8 @@ from wetware.kept.node.ledger import KEY_PREFIXES, RECORD_PREFIX, Address, Entry
 from wetware.work.monitor.reports import PAGE_SIZE
 
 if TYPE_CHECKING:
-    from wetware.kv.client import Store
     from wetware.kv.core.transaction import Item
+    from wetware.kv.internal_records import InternalRecords
     from wetware.work.monitor.reports import Query
 
 __all__ = ["sandbox_page", "sandboxes_after"]
@@ -28,7 +28,7 @@ def _matches(item: Item, search: str) -> bool:
     return any(search in each for each in (record.name, record.template, *record.metadata.values()))
 
 
-async def _rows(store: Store, records: list[tuple[str, bytes]]) -> list[dict[str, object]]:
+async def _rows(store: InternalRecords, records: list[tuple[str, bytes]]) -> list[dict[str, object]]:
     entries = [Entry.decode(_address_of(key), value) for key, value in records]
     held = {item.key: item.value for item in await store.get_all([each.address.holder for each in entries])}
     rows: list[dict[str, object]] = []
@@ -40,7 +40,7 @@ async def _rows(store: Store, records: list[tuple[str, bytes]]) -> list[dict[str
     return rows
 
 
-async def sandbox_page(store: Store, query: Query) -> dict[str, object]:
+async def sandbox_page(store: InternalRecords, query: Query) -> dict[str, object]:
     """Return a page, awake sandboxes first. `name` is an id; `search` matches ids, names and metadata."""
     scope = f"{query.account}/" if query.account else ""
     _, holder_prefix, _ = KEY_PREFIXES
@@ -57,7 +57,7 @@ async def sandbox_page(store: Store, query: Query) -> dict[str, object]:
     return {"rows": await _rows(store, found[query.offset :][:PAGE_SIZE]), "total": len(found)}
 
 
-async def sandboxes_after(store: Store, query: Query) -> dict[str, object]:
+async def sandboxes_after(store: InternalRecords, query: Query) -> dict[str, object]:
     """Return the rows that follow `name`, which is ACCOUNT/ID. Unlike offsets, this never skips a row."""
     prefix = RECORD_PREFIX + (f"{query.account}/" if query.account else "")
     after = max(prefix, RECORD_PREFIX + query.name)

@@ -87,8 +87,9 @@ class NodeLease:
     def release(self, lease: HeldLease | None) -> None:
         """End a lease, unless it was already replaced."""
         if lease is not None and lease is self.held:
-            for each in filter(None, (self._monitoring, self._doubt)):
-                each.cancel()
+            for each in self._monitoring, self._doubt:
+                if each is not None:
+                    each.cancel()
             self.held = self._doubt = None
             self.on_doubt()
             release(lease.capability)
