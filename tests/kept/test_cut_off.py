@@ -108,3 +108,28 @@ async def test_named_session_gives_no_answer_after_its_name_was_taken(tmp_path):
             assert not (await old.run("x")).ok
         with pytest.raises(BrokenError, match="lease"):
             await old.close()
+
+
+async def test_lost_claim_ends_a_save_that_waits_for_the_frozen_process(tmp_path):
+    async with kept_cluster(tmp_path, 2) as cluster:
+        box = await new_sandbox(await sandboxes_of(cluster), "x = 1")
+        (awake,) = cluster.kept[0].keeper().awake.values()
+        async with awake.lock:  # as a forced save, which waits to interrupt a snippet
+            async with cut_off(cluster):
+                await (await sandboxes_of(cluster, number=1))[box.id].kill()
+            await awake.python.thawed.wait()
+        await until(lambda: awake.has_ended)
+
+
+async def test_stop_without_the_store_names_only_sandboxes_with_changes(tmp_path):
+    async with kept_cluster(tmp_path) as cluster:
+        boxes, ledger = await sandboxes_of(cluster), cluster.kept[0].keeper().ledger
+        saved, changed = [await new_sandbox(boxes, "x = 1") for _ in range(2)]
+        await saved.save()
+
+        async def fail(*_, **__):
+            raise ClosedError("there is no store")
+
+        ledger.write = fail
+        await cluster.kept[0].finish_work(0)
+        assert [line.split()[1] for line in cluster.kept[0].unsaved_at_stop] == [changed.id]

@@ -112,3 +112,19 @@ async def test_agent_behind_a_leash_keeps_its_files(tmp_path):
     ):
         await session.run(f"open('a', 'w').write('1'); {EXIT}")
         assert (await session.run(LIST)).result.value == {"a": "1"}
+
+
+async def test_agent_keeps_its_files_if_the_next_interpreter_ends_before_it_has_them(node):
+    async with AsyncSession(node) as session:
+        await session.run(f"open('a', 'w').write('1'); {EXIT}")
+        (await session._interpreter())._start_up_source = EXIT
+        assert "with its files" in (await session.run("pass")).notice
+        assert (await session.run(LIST)).result.value == {"a": "1"}
+
+
+async def test_agent_is_told_once_which_work_a_save_has_ended(node):
+    async with AsyncSession(node, keep="s") as session:
+        await session.run("from threading import *; Thread(target=Event().wait, name='one').start()")
+    async with AsyncSession(node, keep="s") as session:
+        for notice in "Saving the session ended the thread one.", "":
+            assert (await session.run("pass")).notice == notice

@@ -232,13 +232,15 @@ class AsyncSession:
             if self._loss
             else []
         )
+        if python.notice:  # the work that a save has ended
+            notices.append(python.notice)
         if self._setup_failure:
             notices.append(f"Tools or variables may be missing, because setup failed: {self._setup_failure}.")
         ended = None if python.alive or self._closed else python.ended
         if ended is not None:
             await uninterrupted(self._retire(python))
             notices.append(f"The session ended with this call, and is restarted {self._state}: it {ended}.")
-        self._loss = self._setup_failure = ""  # only now, because a cancelled call reports nothing
+        self._loss = self._setup_failure = python.notice = ""  # only now: a cancelled call reports nothing
         return Step(result, ended, encodable(" ".join(notices)))
 
     @property
@@ -304,7 +306,7 @@ class AsyncSession:
         return python
 
     async def _set_up_again(self, python: Interpreter) -> None:
-        self._setup_failure = ""
+        self._setup_failure = python.notice = ""  # this session reports a loss in its own words
         for source, values in self._setup.items():
             await self._run_setup(python, source, values)
 

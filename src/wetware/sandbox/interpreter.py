@@ -501,7 +501,12 @@ class Interpreter:
     async def _last_files(self) -> SavedSession | None:
         """Hand over the files of the ended process, with its last saved variables; None if none were kept."""
         files, self._current_files = self._current_files, None
-        return None if files is None else await files.snapshot()
+        if files is not None:
+            return await files.snapshot()
+        # It has ended before it got its files. If it has refused them, so would every later process.
+        keeping = self._keeping
+        has_refused = keeping and keeping.done() and not keeping.cancelled() and keeping.exception()
+        return self._resumed if self._is_new and not has_refused else None
 
     async def _run_own(self, source: str, seconds: float) -> tuple[Result, bool]:
         """Run a snippet of the host's. Also return whether it has reported on ended work."""
