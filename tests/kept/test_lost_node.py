@@ -106,7 +106,7 @@ async def test_stop_saves_while_all_nodes_stop_and_names_what_it_cannot_save(fle
     fleet.ww("sandbox", "rm", removed, code=0)
     fleet.ww("sandbox", "show", removed, code=127)
     assert [
-        line.split()[0] for line in fleet.ww("sandbox", "ls", code=0).stdout.decode().splitlines()[1:]
+        line.split()[0] for line in fleet.ww("sandbox", "ls", code=0).stdout.decode().splitlines()[2:]
     ] == [kept]
     assert kept in fleet.ww("sandbox", "show", kept, code=0).stdout.decode()
     fleet.ww("stop", "--all", code=0)
