@@ -8,6 +8,7 @@ from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
 
 from wetware.admin.fleet import Fleet
 from wetware.admin.health import ClusterHealth
+from wetware.agents.async_session import AsyncSession
 from wetware.cli.cluster.checks import CLUSTER_CHECKS
 from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kept.client import RelayedSandbox
@@ -211,6 +212,7 @@ async def test_closing_a_remote_named_session_ends_its_work_and_keeps_its_variab
         async with node.interpreter(keep="s") as python:
             await python.run(START + WRITE + THREAD.format(False))
             await python.commands.start(["python", "-c", "import time; time.sleep(900)"])
-        async with node.interpreter(keep="s") as python:
-            assert (await python.run(READ)).value == ["new", 1]
-            assert python.notice == "Saving the session ended all subprocesses, the thread one."
+        async with AsyncSession(node, keep="s") as session:
+            for notice in "Saving the session ended all subprocesses, the thread one.", "":
+                step = await session.run(READ)
+                assert (step.result.value, step.notice) == (["new", 1], notice)
