@@ -155,6 +155,9 @@ class Server(AnyServer):
             cls.METHODS = vars(Server)["METHODS"]
             for one in interfaces.own_methods(client):  # docstrings are generated only for the client
                 getattr(cls, one.name).__doc__ = one.declared.__doc__
+                # Our interfaces gain methods, which would make an application's earlier servers abstract.
+                if one.number and cls.__module__.startswith("wetware.schema."):
+                    setattr(cls, one.name, interfaces.optional(getattr(cls, one.name)))
         super().__init_subclass__()
 
 

@@ -8,11 +8,13 @@ annotations on first use (see `members`).
 
 from __future__ import annotations
 
+from functools import wraps
 from typing import TYPE_CHECKING, Any, Self
 
 from wetware.capnp import templates
 from wetware.capnp.hooks import NO_PIPELINING
 from wetware.capnp.members import Member, resolve_name
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.runtime import MethodInfo, outcome
 from wetware.capnp.templates import instantiate
 from wetware.capnp.values import StructReader
@@ -23,7 +25,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp.hooks import Handler
 
-__all__ = ["Method", "client_methods", "own_methods", "server_methods"]
+__all__ = ["Method", "client_methods", "optional", "own_methods", "server_methods"]
 
 
 class Method(Member):
@@ -106,7 +108,7 @@ def server_methods(server: Any) -> Mapping[tuple[int, int], tuple[str, Handler]]
 def handler(name: str, info: MethodInfo, declared: Any) -> Handler:
     """Create the handler that passes a call's message to the server method `name`."""
     params = info.params
-    code = declared.__code__
+    code = getattr(declared, "__wrapped__", declared).__code__
     names = [one for one in code.co_varnames[1 : 1 + code.co_kwonlyargcount] if one != "context"]
     results: Any = None if info.streaming else info.results.Builder  # type: ignore[attr-defined]
     is_union = hasattr(params, "which")  # a union is passed as one argument
@@ -126,6 +128,16 @@ def handler(name: str, info: MethodInfo, declared: Any) -> Handler:
         return None if results is None else outcome(results, answer)
 
     return handle
+
+
+def optional(declared: Callable[..., object]) -> Callable[..., object]:
+    """Replace an abstract server method with one whose callers get `UnimplementedError`."""
+
+    @wraps(declared, updated=())
+    async def unimplemented(_server: object, /, **_fields: object) -> None:
+        raise UnimplementedError(f"this object does not implement {declared.__qualname__}")
+
+    return unimplemented
 
 
 def _without_added_fields(method: Callable[..., object], fields: dict[str, object]) -> dict[str, object]:
