@@ -4250,7 +4250,7 @@ func (c SavedState) Keep(ctx context.Context, params func(SavedState_keep_Params
 		},
 	}
 	if params != nil {
-		s.ArgsSize = capnp.ObjectSize{DataSize: 16, PointerCount: 0}
+		s.ArgsSize = capnp.ObjectSize{DataSize: 24, PointerCount: 0}
 		s.PlaceArgs = func(s capnp.Struct) error { return params(SavedState_keep_Params(s)) }
 	}
 
@@ -4430,7 +4430,7 @@ func (c SavedState_info) Args() SavedState_info_Params {
 
 // AllocResults allocates the results struct.
 func (c SavedState_info) AllocResults() (SavedState_info_Results, error) {
-	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 16, PointerCount: 1})
 	return SavedState_info_Results(r), err
 }
 
@@ -4548,12 +4548,12 @@ type SavedState_info_Results capnp.Struct
 const SavedState_info_Results_TypeID = 0xfc6ee86f71c38b37
 
 func NewSavedState_info_Results(s *capnp.Segment) (SavedState_info_Results, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 1})
 	return SavedState_info_Results(st), err
 }
 
 func NewRootSavedState_info_Results(s *capnp.Segment) (SavedState_info_Results, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 1})
 	return SavedState_info_Results(st), err
 }
 
@@ -4621,12 +4621,20 @@ func (s SavedState_info_Results) NewLimits() (Limits, error) {
 	return ss, err
 }
 
+func (s SavedState_info_Results) FilesAreNewer() bool {
+	return capnp.Struct(s).Bit(64)
+}
+
+func (s SavedState_info_Results) SetFilesAreNewer(v bool) {
+	capnp.Struct(s).SetBit(64, v)
+}
+
 // SavedState_info_Results_List is a list of SavedState_info_Results.
 type SavedState_info_Results_List = capnp.StructList[SavedState_info_Results]
 
 // NewSavedState_info_Results creates a new list of SavedState_info_Results.
 func NewSavedState_info_Results_List(s *capnp.Segment, sz int32) (SavedState_info_Results_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 1}, sz)
 	return capnp.StructList[SavedState_info_Results](l), err
 }
 
@@ -4647,12 +4655,12 @@ type SavedState_keep_Params capnp.Struct
 const SavedState_keep_Params_TypeID = 0xbb1089116f9113ff
 
 func NewSavedState_keep_Params(s *capnp.Segment) (SavedState_keep_Params, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 0})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 24, PointerCount: 0})
 	return SavedState_keep_Params(st), err
 }
 
 func NewRootSavedState_keep_Params(s *capnp.Segment) (SavedState_keep_Params, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 0})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 24, PointerCount: 0})
 	return SavedState_keep_Params(st), err
 }
 
@@ -4704,12 +4712,20 @@ func (s SavedState_keep_Params) SetUntil(v int64) {
 	capnp.Struct(s).SetUint64(8, uint64(v))
 }
 
+func (s SavedState_keep_Params) Now() int64 {
+	return int64(capnp.Struct(s).Uint64(16))
+}
+
+func (s SavedState_keep_Params) SetNow(v int64) {
+	capnp.Struct(s).SetUint64(16, uint64(v))
+}
+
 // SavedState_keep_Params_List is a list of SavedState_keep_Params.
 type SavedState_keep_Params_List = capnp.StructList[SavedState_keep_Params]
 
 // NewSavedState_keep_Params creates a new list of SavedState_keep_Params.
 func NewSavedState_keep_Params_List(s *capnp.Segment, sz int32) (SavedState_keep_Params_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 0}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 24, PointerCount: 0}, sz)
 	return capnp.StructList[SavedState_keep_Params](l), err
 }
 
