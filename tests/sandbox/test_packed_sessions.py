@@ -109,9 +109,6 @@ async def test_files_are_read_only_if_the_node_has_memory_for_them(node, monkeyp
         files = (saved := await python.save()).files
     cid = (await node.sessions.keep(node.sessions.with_files(None, files, saved.limits))).cid
     memory = node.guests.executor.memory
-    before = memory.committed
-    await node.sessions.open(cid)
-    assert memory.committed <= before
     monkeypatch.setattr(memory, "allowed", 4 << 20)
     with pytest.raises(LimitError, match="no memory for the saved session's 8"):
         await node.sessions.open(cid)

@@ -153,3 +153,20 @@ async def test_mutated_changes_are_refused_or_give_usable_files(seed):
         assert not any({"", ".."} & set(each.path.split("/")) for each in files.paths())
         with contextlib.suppress(FileError):
             new_tree(files).saved_files(snapshot=True)
+
+
+async def test_changes_left_by_an_ended_worker_get_bounded_time(monkeypatch):
+    async def files_after_end():
+        own, worker = socket.socketpair()
+        mirror = FileMirror(SimpleNamespace(limits=Limits()), own, None)
+        mirror.is_kept = True
+        with worker:
+            changes = [each for inode in range(9, 19) for each in file_of(inode, 0)]
+            worker.sendall(b"".join(encode_message(kind, U64.pack(at) + data) for kind, at, data in changes))
+        mirror.close()
+        return len((await mirror.read()).nodes)
+
+    monkeypatch.setattr("wetware.wasm.isolation.file_mirror._TURN_NS", -1)
+    assert await files_after_end() == 10
+    monkeypatch.setattr("wetware.wasm.isolation.file_mirror._MAX_UNCHARGED_NS", -1)
+    assert await files_after_end() == 0

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import weakref
 from typing import TYPE_CHECKING
 
 from wetware.errors import LocalError
@@ -35,6 +36,8 @@ class _SharedFiles:
         with self._handles.lock:
             if self._handles.memory.is_closed:  # its tree is gone, which must not look like an empty one
                 raise LocalError("cannot keep the session's files: its interpreter has ended")
+            if self._handles.on_files is not None:  # replacing the first reader would free the files
+                raise LocalError("the session's files are already kept: use the result of the first call")
             try:
                 if replacement is not None:
                     replace_files(fiber, replacement)
@@ -43,6 +46,8 @@ class _SharedFiles:
             self._handles.on_files = self._hold
 
     def _hold(self, tree: FileTree) -> None:
+        if self._tree is None:  # an ended process that had subprocesses still refers to its tree
+            weakref.finalize(self, tree.free_files).atexit = False
         self._tree = tree
 
     def read(self) -> SavedFiles:

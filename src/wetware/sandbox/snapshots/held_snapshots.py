@@ -22,7 +22,6 @@ __all__ = ["HeldSnapshots"]
 _KIND: Final = "bytes of snapshots"
 _BYTES_PER_SNAPSHOT: Final = 1 << 20
 """Pays for a snapshot's descriptors and memory maps, which would otherwise run out before the memory does."""
-_BYTES_PER_FILE: Final = 256
 
 
 class HeldSnapshots:
@@ -33,10 +32,9 @@ class HeldSnapshots:
         self._quota.charge_to(memory)
         self._page_files: weakref.WeakSet[OwnedFile] = weakref.WeakSet()
 
-    def charge(self, saved: LoadedSession) -> None:
-        """Charge for a snapshot until it is freed. Raises `LimitError` if the node has no room for it."""
-        state, nodes = saved.state, saved.files.nodes.values()
-        size = sum(each.size + _BYTES_PER_FILE * len(each.names) for each in nodes)
+    def charge(self, saved: LoadedSession, size: int) -> None:
+        """Charge for a snapshot with `size` bytes of files, until it is freed. Raises `LimitError`."""
+        state = saved.state
         # Storing the snapshot makes a second copy of its files.
         self._charge_while_alive(saved if state is None else state.image, _BYTES_PER_SNAPSHOT + 2 * size)
         if state is None:

@@ -44,10 +44,12 @@ class SessionStates:
         self._store = store
         self._held = held
 
-    async def _charged(self, loading: Awaitable[LoadedSession]) -> SavedSession:
+    async def _charged(self, loading: Awaitable[LoadedSession], *, is_stored: bool = False) -> SavedSession:
         loaded = await loading
+        is_paid = is_stored and loaded.files.last_stored is not None  # the store charges for what it unpacks
+        size = await asyncio.to_thread(loaded.files.weight) if loaded.files.nodes and not is_paid else 0
         try:
-            self._held.charge(loaded)
+            self._held.charge(loaded, size)
         except LimitError as error:
             del loaded  # the capability keeps the error, whose frames would keep the refused snapshot
             raise error.with_traceback(None) from None
@@ -95,7 +97,8 @@ class SessionStates:
 
     async def state_for_cid(self, cid: bytes, check: Callable[[], None]) -> State_Server:
         """Return a `State` capability for the session with this CID. See `Sessions.find` for errors."""
-        state = _SnapshotCapability(self._store, self._charged(self._store.open(BlobCid(cid))), check)
+        loading = self._charged(self._store.open(BlobCid(cid)), is_stored=True)
+        state = _SnapshotCapability(self._store, loading, check)
         await state.wait_for_snapshot()
         return state
 

@@ -16,12 +16,13 @@ import asyncio
 import contextlib
 import os
 import secrets
+import sys
 from copy import copy
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, cast
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakValueDictionary, finalize
 
 from wetware.base.linux import fill_holes, memfd_create
 from wetware.base.uninterrupted import uninterrupted
@@ -42,11 +43,12 @@ from wetware.services.blobs.local_files import LocalBlob, scan
 from wetware.services.blobs.local_source import LocalSource
 from wetware.services.blobs.repair import repair
 from wetware.services.blobs.store import NoBlobError
+from wetware.services.holder_quota import HolderQuota
 from wetware.wasm.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.memory_image import MemoryImage, MemoryRange, PageRun, differing_ranges, visible_page_runs
-from wetware.wasm.node_memory import NODE_MEMORY_LIMIT_NAME, SharedCharge
+from wetware.wasm.node_memory import NODE_MEMORY_LIMIT_NAME
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import ProcessSnapshot, ResumedProgram, capture_when_idle
 from wetware.wasm.python.session_format import InvalidSessionError, SessionDescription
@@ -74,6 +76,7 @@ if TYPE_CHECKING:
 __all__ = ["LoadedSession", "SessionBlob", "SessionStore"]
 
 _BLOB_NAME: Final = "session"
+_FILE_BYTES: Final = "bytes of files"
 MAX_INLINE_DESCRIPTION_BYTES: Final = 256 << 10
 """The size above which a session's description is parsed in the compiler process."""
 MAX_UNPACKED_FILES: Final = 100
@@ -134,7 +137,7 @@ class SessionStore:
         blobs: The node's blob service.
         loader: The node's program loader.
         copies: Returns the object that replicates sessions to other nodes.
-        memory: The node's memory, to which files are charged while they are read.
+        memory: The node's memory, to which the files from packs are charged until they are freed.
     """
 
     def __init__(
@@ -147,7 +150,7 @@ class SessionStore:
         self._blobs = blobs
         self._loader = loader
         self._copies = copies
-        self._reading, self._reading_charge = list[int](), SharedCharge(memory)
+        self._memory, self._unpacked = memory, WeakValueDictionary[str, HolderQuota]()
         self._account = ""
         self._max_bytes: int | None = None
         self._pages = SharedPages()
@@ -467,19 +470,26 @@ class SessionStore:
         return LoadedSession(state, found.limits, cid=cid, files_are_newer=bool(found.files_id))
 
     async def _read_files(self, files: SessionFiles, found: SessionDescription) -> SavedFiles:
-        # The session's own limits may be forged, so they do not bound its files.
-        self._reading.append(size := found.packed.memory_bytes if found.packed else 0)
+        if found.packed is None:
+            return await asyncio.to_thread(files.saved_files, found)
+        # The session's limits may be forged. A process pays only for its own copy, once it uses a file.
+        quota = self._unpacked.setdefault(self._account, HolderQuota({_FILE_BYTES: sys.maxsize}))
+        quota.charge_to(self._memory)
         try:
-            if not self._reading_charge.resize(sum(self._reading)):
-                raise LimitError(
-                    f"the node has no memory for the saved session's {format_size(size)} of files: end some "
-                    "processes, or raise the limit of the node",
-                    limit=NODE_MEMORY_LIMIT_NAME,
-                )
-            return await uninterrupted(asyncio.to_thread(files.saved_files, found))
-        finally:
-            self._reading.remove(size)
-            self._reading_charge.resize(sum(self._reading))
+            quota.acquire(_FILE_BYTES, size := found.packed.memory_bytes)
+        except LimitError:
+            raise LimitError(
+                f"the node has no memory for the saved session's {format_size(size)} of files: end some "
+                "processes, or raise the limit of the node",
+                limit=NODE_MEMORY_LIMIT_NAME,
+            ) from None
+        try:
+            saved = await uninterrupted(asyncio.to_thread(files.saved_files, found))
+        except BaseException:
+            quota.add(_FILE_BYTES, -size)
+            raise
+        finalize(saved.origin, quota.add, _FILE_BYTES, -size).atexit = False
+        return saved
 
     def _verify_file_hashes(self, files: Iterable[tuple[Entry, OwnedFile]]) -> None:
         """Raise `InvalidSessionError` if a file does not match the hashes in the blob's manifest."""

@@ -7,7 +7,7 @@ Invariants:
 1. The files have their own socket, which the node always reads. So the worker can block on it, and changes
    that it has sent before a reply arrive even if it is killed next.
 2. The guest's memory limit bounds the copy, and twice that limit the changes that are under way.
-3. The node works in short turns, which count as the guest's CPU time.
+3. The node works in short turns, which count as the guest's CPU time. Those after its end are limited.
 """
 
 from __future__ import annotations
@@ -41,6 +41,8 @@ SEND_INTERVAL_SECONDS: Final = 2.0
 _BATCH_BYTES: Final = 128 << 10
 _SLACK_BYTES: Final = 1 << 20
 _TURN_NS: Final = 2_000_000
+_MAX_UNCHARGED_NS: Final = 3_000_000_000
+"""A forged change can copy a large folder, and the socket of an ended worker can hold thousands."""
 
 
 class FileSender:
@@ -105,7 +107,7 @@ class FileMirror:
         self._socket, self._loop = connection, asyncio.get_running_loop()
         self._builder, self._parser = FilesBuilder(start or NO_FILES), MessageParser()
         self._limit = self._room = guest.limits.memory + _SLACK_BYTES
-        self._received = self._handled = self._charged = 0
+        self._received = self._handled = self._charged = self._uncharged_ns = 0
         self._loop.add_reader(connection, self._on_readable)
         if start is not None:
             self._loop.add_writer(connection, self._on_writable, self._encode(start), bytearray())
@@ -163,7 +165,11 @@ class FileMirror:
             self._handled = self._received
             if guest is not None:
                 guest.end(Trapped(f"its worker violated the protocol: {error}"))
-        if guest is not None:
+        if guest is None:
+            self._uncharged_ns += time.thread_time_ns() - started
+            if self._uncharged_ns > _MAX_UNCHARGED_NS:
+                self._parser = MessageParser()
+        else:
             guest.charge_cpu(time.thread_time_ns() - started)
             if self.is_kept and (held := builder.growth + builder.pending) > self._charged + _SLACK_BYTES:
                 self._charged = held

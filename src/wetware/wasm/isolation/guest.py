@@ -593,6 +593,7 @@ class IsolatedGuest:
         self._code = None  # that of a resumed session holds its pages, its files, and descriptors
         for carrier in self._relays:
             carrier.close()
+        self._relays = []  # they refer to this guest, whose files would then wait for the garbage collector
         for carried in (self._channel, self._requests):
             if carried is not None:  # so that the host sees the channel close
                 carried[0].reader.close()

@@ -109,7 +109,8 @@ def check_no_threads(fiber: Guest) -> None:
 
 def initial_files(program: object) -> SavedFiles:
     """Return the files of a process that has not accessed any since it started."""
-    return program.state.files if isinstance(program, ResumedProgram) else NO_FILES
+    # A save marks its files as stored, which must not reach the value that all accounts start from.
+    return program.state.files if isinstance(program, ResumedProgram) else NO_FILES.branch()
 
 
 class IdleProcessCapture:

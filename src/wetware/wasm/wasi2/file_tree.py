@@ -569,7 +569,11 @@ class FileTree(TreeLocks):
         self.pipes.release()
         self._storage.has_room = None
         if not keep:
-            self._top.content, self._mnt, self._saved, self._storage.journal = {}, None, None, None
+            self.free_files()
+
+    def free_files(self) -> None:
+        """Free the files of a process that has ended."""
+        self._top.content, self._mnt, self._saved, self._storage.journal = {}, None, None, None
 
 
 def _ancestor_bytes(opened: OpenFile) -> int:

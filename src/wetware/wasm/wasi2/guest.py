@@ -240,11 +240,15 @@ def _module_bytecode(caller: Caller, path: str) -> str | Blocked:
 
 def _file_usage_flags(caller: Caller) -> int:
     handles = caller.handles
-    if handles.shared is None and not handles.has_ever_held_a_resource:
+    # The reply must wait for the files of its request to be reported, even if the snippet opened none.
+    by_others = handles.shared is not None or (
+        handles.on_files is not None and handles.tree is not None and handles.tree.changed.possible
+    )
+    if not by_others and not handles.has_ever_held_a_resource:
         return 0
     kinds = {each.is_root if isinstance(each, Descriptor) else None for each in handles}
     return (
-        (FILES_ACCESSED_FLAG if True in kinds or handles.shared is not None else 0)
+        (FILES_ACCESSED_FLAG if True in kinds or by_others else 0)
         | (FILES_OPEN_FLAG if False in kinds else 0)
         | (OTHER_RESOURCES_OPEN_FLAG if None in kinds else 0)
     )

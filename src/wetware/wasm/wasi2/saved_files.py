@@ -88,12 +88,17 @@ class SavedEntry(NamedTuple):
     chunks: Iterable[bytes]
 
 
+class _Origin:
+    """See `SavedFiles.origin`."""
+
+
 @dataclass(slots=True)
 class _History:
     """Shared by the successive values of one tree: which was stored last, and in what form."""
 
     serial: int = 0
     stored: object = None
+    origin: object = field(default_factory=_Origin)
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,7 +115,12 @@ class SavedFiles:
 
     def branch(self) -> SavedFiles:
         """Return these files as the first value of another tree."""
-        return SavedFiles(self.nodes, _History(stored=self.last_stored))
+        return SavedFiles(self.nodes, _History(stored=self.last_stored, origin=self.origin))
+
+    @property
+    def origin(self) -> object:
+        """An object that lives as long as any of the values and branches that may share these nodes."""
+        return self._history.origin
 
     @property
     def last_stored(self) -> object:
