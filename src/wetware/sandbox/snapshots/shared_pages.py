@@ -69,9 +69,8 @@ class SharedPages:
                 digests -= known[file].keys()
         found: list[PageRun] = []
         for begin, digest, page in pages:
-            file = next((file for file, offsets in places.items() if digest in offsets), None)
-            if file is None:
-                file = own
+            file = next((file for file, offsets in places.items() if digest in offsets), own)
+            if digest not in places[file]:
                 places[own][digest] = len(content)
                 content += page
             _append_page(found, PageRun(begin, PAGE_BYTES, file, places[file][digest]))
