@@ -115,4 +115,4 @@ async def test_stop_saves_while_all_nodes_stop_and_names_what_it_cannot_save(fle
     assert await run(nodes[0], "a", "x += 1; x") == (kept, 43)
     for node in nodes[1:]:
         node.kill()
-    assert f"could not save sandbox {kept}" in fleet.ww("stop", "--all", code=1).stderr
+    assert f"could not save sandbox {kept}" in fleet.ww("stop", "--all", code=1).stderr.decode()
