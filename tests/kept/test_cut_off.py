@@ -6,8 +6,9 @@ import contextlib
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import expire_leases, kept_cluster, new_sandbox, sandboxes_of, until
+from tenant_cluster import TENANT
 
-from wetware.errors import BrokenError, ClosedError
+from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.kv.internal_records import InternalRecords
 from wetware.sandbox import interpreter
 from wetware.work.node import node_lease
@@ -133,3 +134,13 @@ async def test_stop_without_the_store_names_only_sandboxes_with_changes(tmp_path
         ledger.write = fail
         await cluster.kept[0].finish_work(0)
         assert [line.split()[1] for line in cluster.kept[0].unsaved_at_stop] == [changed.id]
+
+
+async def test_named_session_refuses_the_process_of_another_account(tmp_path):
+    async with kept_cluster(tmp_path, ada='grant = "all"', bob=TENANT) as cluster:
+        ada, bob = [(await cluster.login(name)).node for name in ("ada", "bob")]
+        async with ada.interpreter(keep="s") as own, bob.interpreter() as other:
+            mine, foreign = [await ada.find(each._process.pid) for each in (own, other)]
+            await own._held.confirm(process=mine.capability, timeout=-1)
+            with pytest.raises(WetwareError, match="a process of this account"):
+                await own._held.confirm(process=foreign.capability, timeout=-1)
