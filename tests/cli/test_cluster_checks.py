@@ -3,6 +3,7 @@
 import contextlib
 import time
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from tenant_cluster import tenant_cluster
@@ -134,7 +135,7 @@ async def test_store_with_a_failed_replica_reports_no_leader_and_does_not_sugges
         with monkeypatch.context() as patch:
             patch.setattr(operations, "_query", query)
             patch.setattr(type(store.own), "failure", "disk full")
-            metrics = {each.name: each.value for each in store_metrics(store, [])}
+            metrics = {each.name: each.value for each in store_metrics(store)}
             (found,) = (await operations.status())["problems"]
     assert ("no leader" in found, "recover" in found, metrics["store_has_quorum"]) == (True, False, False)
 
@@ -173,3 +174,19 @@ async def test_missing_capability_error_says_whether_the_version_or_the_policy_i
     session.local.peer, session.local.revision = "anna", revision
     with pytest.raises(LocalError, match=message):
         getattr(RemoteNode(Session.read(bytes(frame(session)))), name)
+
+
+async def test_quorum_ignores_a_replica_that_an_unaccepted_member_claims(tmp_path, monkeypatch):
+    async with tenant_cluster(tmp_path, ada='grant = "tenant"', bob='grant = "all"') as cluster:
+        await cluster.nodes[0].store.put("key", "value")
+        store = cluster.nodes[0].features.kv.store
+        raft, quorum = store.own.engine.node, {}
+        status = Mock(id=raft.status().id, voters=[raft.status().id, 7])
+        meta = [f"ww.store={store.replica_state._replace(member=7)}"]
+        for name, key in cluster.keys.items():
+            with monkeypatch.context() as patch:
+                patch.setattr(type(raft), "status", Mock(return_value=status))
+                members = [Mock(beat=Mock(peer=key.peer, meta=meta))]
+                patch.setattr(store._neighbours, "_all_records", members.copy)
+                quorum[name] = {each.name: each.value for each in store_metrics(store)}["store_has_quorum"]
+    assert quorum == {"ada": False, "bob": True}

@@ -24,9 +24,11 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, cast
 
+from wetware.base.steps import BRIEF_VALUES
 from wetware.capnp.client import hook_of
 from wetware.capnp.members import non_null_fields
 from wetware.capnp.rpc.exceptions import FailedError
+from wetware.capnp.rpc.large_calls import build_for, read_for
 from wetware.capnp.rpc.membrane import unwrap_membranes
 from wetware.capnp.rpc.runner import server_of
 from wetware.capnp.rpc.vat import local
@@ -40,9 +42,9 @@ from wetware.host.process_capability import ProcessFacade, local_process_of
 from wetware.host.process_streams import with_retention
 from wetware.host.spawn_limits import limits_for_spawn
 from wetware.process.entry import INIT_PID, Entry
-from wetware.schema.core_capnp import Executor_Server, Limits
+from wetware.schema.core_capnp import Executor_EndedResults, Executor_PsResults, Executor_Server, Limits
 from wetware.schema.inheritance_capnp import Inheritable_Server
-from wetware.services.volumes import local_volumes
+from wetware.services.volumes import MAX_DIRECTORIES, local_volumes
 from wetware.spawn.lineage import Lineage
 from wetware.spawn.process_info import exit_reason_fields, info_fields
 from wetware.spawn.wire import decode_spawn_arguments, session_arguments
@@ -70,6 +72,7 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import Session, SpawnRequest, Started_Fields
     from wetware.schema.process_capnp import BytecodeCache
     from wetware.schema.process_capnp import Process as ProcessClient
+    from wetware.spawn.process_info import ProcessInfo
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.limits import Limits as ProcessLimits
     from wetware.wasm.program import Program
@@ -219,15 +222,15 @@ class ExecutorFacade(Executor_Server):
     async def exec(
         self, *, session: Session, bytecode: Any, ppid: int, args: Sequence[str], context: Any
     ) -> Any:
-        return {"process": await self._start_uncancellable(bytes(bytecode), session, ppid, args)}
+        return {"process": await self._start_uncancellable(bytes(bytecode), session, ppid, args, context)}
 
     async def exec_cached(
         self, *, session: Session, cid: Any, ppid: int, args: Sequence[str], context: Any
     ) -> Any:
-        return {"process": await self._start_uncancellable(Cid(bytes(cid)), session, ppid, args)}
+        return {"process": await self._start_uncancellable(Cid(bytes(cid)), session, ppid, args, context)}
 
     async def _start_uncancellable(
-        self, source: bytes | Cid, session: Session, ppid: int, args: Sequence[str]
+        self, source: bytes | Cid, session: Session, ppid: int, args: Sequence[str], call: object
     ) -> ProcessFacade:
         """Start a process, and complete the start even if the caller cancels the RPC call.
 
@@ -238,12 +241,14 @@ class ExecutorFacade(Executor_Server):
             program = await self._load_program(source)
             isolated = await self.prepare_spawn(program, asked=False)
             granted = cast("SpawnPlan", session_arguments(session))
+            granted["capabilities"] = await _read_capabilities(call, session)
+            granted["args"] = await read_for(call, args, len(args))
             await self._inherit_executor(granted, INHERITANCE_TIMEOUT_SECONDS)
             if self.root is None or not self.root.numbered:
-                return self._start(program, isolated, granted, ppid, args)
+                return self._start(program, isolated, granted, ppid)
             await self._start_lock.acquire()
             try:
-                started = self._start(program, isolated, granted, ppid, args)
+                started = self._start(program, isolated, granted, ppid)
             except BaseException:
                 self._start_lock.release()
                 raise
@@ -300,19 +305,13 @@ class ExecutorFacade(Executor_Server):
         return None if held is None else Spawner(held.account or "", held.limits)
 
     def _start(
-        self,
-        program: Program,
-        isolated: WorkerCode | None,
-        granted: SpawnPlan,
-        ppid: int,
-        args: Sequence[str],
+        self, program: Program, isolated: WorkerCode | None, granted: SpawnPlan, ppid: int
     ) -> ProcessFacade:
         root, guests = self.root, self._guests
         plan: SpawnPlan = {
             **granted,
             **cast("SpawnPlan", guests.inherited_outputs(root)),
             "program": program,
-            "args": list(args),
             "parent": self.parent_of(ppid),
             "numbered": True,
             "isolated": isolated,
@@ -324,7 +323,7 @@ class ExecutorFacade(Executor_Server):
 
     async def ps(self, *, context: Any) -> Any:
         self.check()
-        executor, node = self._guests.executor, self._guests.remote_nodes.name
+        executor = self._guests.executor
         if self.whole or self.client_session is None:
             rows = executor.ps(None if self.whole else self.caller)
             if self.tenant is not None:
@@ -333,14 +332,20 @@ class ExecutorFacade(Executor_Server):
         else:
             found = {row.pid: row for process in self.client_session for row in executor.ps(process.entry)}
             rows = [found[pid] for pid in sorted(found)]
-        return {"procs": [info_fields(row, node) for row in rows]}
+        return await self._listing(context, Executor_PsResults.new(), rows)
 
     async def ended(self, *, context: Any) -> Any:
         self.check()
-        node = self._guests.remote_nodes.name
         seen = [process.info() for process in self._guests.ended() if self.is_visible(process.entry)]
         seen += [record.info for record in self._guests.executor.exit_records if self._may_read(record)]
-        return {"procs": [info_fields(info, node) for info in sorted(seen, key=lambda info: info.pid)]}
+        return await self._listing(
+            context, Executor_EndedResults.new(), sorted(seen, key=lambda info: info.pid)
+        )
+
+    async def _listing(self, call: object, results: object, rows: Sequence[ProcessInfo]) -> object:
+        fields = {"procs": [info_fields(row, self.remote_nodes.name) for row in rows]}
+        count = sum(len(row.args) for row in rows)
+        return fields if count < BRIEF_VALUES else await build_for(call, results, fields, count)
 
     async def bytecode_cache(self, *, context: Any) -> Any:
         self.check()
@@ -366,7 +371,7 @@ class ExecutorFacade(Executor_Server):
     async def spawn(self, *, request: SpawnRequest, context: Any) -> Any:
         guests, given, link = self._guests, non_null_fields(request), request.link
         if "node" in given and request.node not in ("", self.remote_nodes.name):
-            return await self.remote_nodes.children.spawn(self, PeerId.parse(request.node), request)
+            return await self.remote_nodes.children.spawn(self, PeerId.parse(request.node), request, context)
         if "state" in given and request.state:
             program = await self._resumed_program(request)
         elif (requested := request.program).which == "cid":
@@ -386,11 +391,17 @@ class ExecutorFacade(Executor_Server):
                     "the requested parent process runs on another node; link to that process instead"
                 )
             parent = under
-        volumes = (
-            await local_volumes([(one.path, one.volume) for one in request.dirs]) if "dirs" in given else ()
-        )
+        dirs = request.dirs[: MAX_DIRECTORIES + 1] if "dirs" in given else ()  # enough to be refused
+        volumes = await local_volumes([(one.path, one.volume) for one in dirs]) if dirs else ()
         isolated = await self.prepare_spawn(program, asked=request.isolated)
         arguments = decode_spawn_arguments(request, guests.inherited_outputs(self.root))
+        if "args" in given:
+            arguments["args"] = await read_for(context, args := request.args, len(args))
+        if "env" in given:
+            env = request.env
+            arguments["env"] = dict(await read_for(context, ((v.name, v.value) for v in env), len(env)))
+        if "session" in given:
+            arguments["capabilities"] = await _read_capabilities(context, request.session)
         if "lineage" in given and not (self.client_session and self.client_session.for_program):
             # Only another node reports a parent. Listings would show a false one instead of the real one.
             arguments["lineage"] = Lineage(arguments["lineage"].child, arguments["lineage"].restarts)
@@ -414,7 +425,7 @@ class ExecutorFacade(Executor_Server):
         if not (soon or sandbox or (detached and self.client_session is not None)):
             unread = RetainedOutput in (type(arguments["stdout"]), type(arguments["stderr"]))
             guests.executor.exit_records.watch(process, self.owner, only_crash=not unread)
-        if soon and not detached and await _wait_for_quick_exit(process):
+        if soon and not detached and len(process.args) < BRIEF_VALUES and await _wait_for_quick_exit(process):
             end = {
                 "info": info_fields(process.info(), self._guests.remote_nodes.name),
                 "stdout": _remaining_output(process.stdout),
@@ -560,6 +571,11 @@ async def _wait_for_quick_exit(process: Process) -> bool:
 
 def _remaining_output(stream: Any) -> bytes:
     return b"" if stream is None else bytes(stream.read_nowait())
+
+
+async def _read_capabilities(call: object, session: Session) -> dict[str, Client]:
+    extra = session.extra
+    return dict(await read_for(call, ((each.name, each.client) for each in extra), len(extra)))
 
 
 def _release_abandoned_process(begun: asyncio.Task[ProcessFacade]) -> None:

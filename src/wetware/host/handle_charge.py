@@ -16,7 +16,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import sys
 import weakref
 from collections import Counter
 from typing import TYPE_CHECKING, Final
@@ -102,11 +101,9 @@ class HandleCharge:
             # Drop the pages of the saved session, once the executor has finished with its program.
             self._loop.call_soon(setattr, fiber, "program", program := snapshot.program)
         self._program = program, process.program_bytes
-        texts = [process.name, *process.args]
-        if fiber.wasi is not None:
-            texts += [*process.args, *[text for pair in fiber.wasi.environment for text in pair]]
+        texts = sum(map(str.__sizeof__, (process.name, *process.args)))
         objects = _COMPONENT_PROCESS_BYTES if fiber.program.is_component else _MODULE_PROCESS_BYTES
-        self._fixed = objects + sum(map(sys.getsizeof, texts))
+        self._fixed = objects + texts + (0 if fiber.wasi is None else fiber.wasi.held_bytes)
         for payer in self._payers:
             payer.programs[self._program] += 1
         self.measure()

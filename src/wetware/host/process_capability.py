@@ -5,12 +5,14 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
+from wetware.base.steps import BRIEF_VALUES
+from wetware.capnp.rpc.large_calls import build_for
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError
 from wetware.host.handle_charge import charge_for
 from wetware.process.entry import INIT_PID, Entry
 from wetware.process.stimuli import Kill, Link, Pause, Resume, Unlink
-from wetware.schema.process_capnp import Process_Server
+from wetware.schema.process_capnp import Process_InfoResults, Process_Server
 from wetware.spawn.process_info import exit_reason_fields, info_fields
 
 if TYPE_CHECKING:
@@ -110,7 +112,10 @@ class ProcessFacade(Process_Server):
 
     async def info(self, *, context: Any) -> Any:
         self._check_access()
-        return {"info": info_fields(self.process.info(), self._executor_facade.remote_nodes.name)}
+        fields = {"info": info_fields(self.process.info(), self._executor_facade.remote_nodes.name)}
+        if (count := len(self.process.args)) < BRIEF_VALUES:
+            return fields
+        return await build_for(context, Process_InfoResults.new(), fields, count)
 
     async def write_stdin(self, *, content: Any, context: Any) -> Any:
         self._check_access()

@@ -23,6 +23,7 @@ from wetware.base.limit_table import non_default
 from wetware.capnp.client import release
 from wetware.capnp.members import non_null_fields
 from wetware.capnp.rpc.exceptions import DisconnectedError
+from wetware.capnp.rpc.large_calls import build_for, read_for
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
 from wetware.schema.core_capnp import SpawnRequest
@@ -47,7 +48,7 @@ if TYPE_CHECKING:
 __all__ = ["RemoteChildren"]
 
 _FORWARDED_FIELDS: Final = (
-    *("name", "args", "env", "stdin", "stdin_content", "stdout", "stderr"),
+    *("name", "stdin", "stdin_content", "stdout", "stderr"),
     *("retain_stdout", "retain_stderr", "monitor", "channel", "numbered", "source"),
 )
 _LOCAL_FIELDS: Final = ("detached", "parent", "state", "dirs")
@@ -61,7 +62,7 @@ class RemoteChildren:
         self._holds: dict[Process, set[asyncio.Task[None]]] = {}
 
     async def spawn(
-        self, view: ExecutorFacade, peer: PeerId, request: SpawnRequest
+        self, view: ExecutorFacade, peer: PeerId, request: SpawnRequest, call: object
     ) -> Executor_SpawnResults_Fields:
         """Spawn a child of the process that holds `view` on the node `peer`."""
         parent = _checked_parent(view, request)
@@ -71,7 +72,7 @@ class RemoteChildren:
             # Defaults are omitted, so that an older node with a lower maximum applies that.
             asked = non_default(view.effective_limits(request.limits).given)
             executor, holder, limits = await _executors_at(view, peer, asked)
-            forwarded = await _forwarded_request(view, parent, request, executor)
+            forwarded = await _forwarded_request(view, parent, request, executor, call)
             forwarded.limits = limits
             spawned = await holder.spawn(request=forwarded)
             if request.link:
@@ -173,13 +174,19 @@ async def _executors_at(
 
 
 async def _forwarded_request(
-    view: ExecutorFacade, parent: Process, request: SpawnRequest, executor: Executor
+    view: ExecutorFacade, parent: Process, request: SpawnRequest, executor: Executor, call: object
 ) -> SpawnRequest_Builder:
     """Build the request for the other node, without its limits. It has no field that is not set here."""
     forwarded = SpawnRequest.new(isolated=view.must_isolate(asked=request.isolated))
     for name in _FORWARDED_FIELDS:
         if value := getattr(request, name):
             setattr(forwarded, name, value)
+    args, env = request.args, request.env
+    lists = {
+        "args": await read_for(call, args, len(args)),
+        "env": await read_for(call, ({"name": each.name, "value": each.value} for each in env), len(env)),
+    }
+    await build_for(call, forwarded, lists, len(args) + len(env))
     label, address = Lineage.read(request.lineage), f"{parent.pid}@{view.remote_nodes.name}"
     forwarded.lineage = Lineage(
         label.child, label.restarts, address, int(parent.entry.created * 1000)
@@ -194,7 +201,9 @@ async def _forwarded_request(
     if "session" in non_null_fields(request):
         given, session = request.session, forwarded.session
         session.view, session.cap_store = given.view, given.cap_store
-        session.extra = [{"name": each.name, "client": each.client} for each in given.extra]
+        extra = given.extra
+        named = await read_for(call, ({"name": one.name, "client": one.client} for one in extra), len(extra))
+        await build_for(call, session, {"extra": named}, len(named))
         if given.exec:
             spans_nodes = _checked_executor(view, given.exec).spans_nodes
             session.exec = (await executor.narrowed(cluster=spans_nodes)).executor

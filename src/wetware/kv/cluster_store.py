@@ -211,6 +211,12 @@ class ClusterStore:
         return None if self._etcd_engine is None else self._etcd_engine.quota
 
     @property
+    def live_members(self) -> set[int]:
+        """The Raft ids of the replicas on the visible nodes that may take part in the store."""
+        replicas = {} if self._neighbours is None else self._neighbours.replicas()
+        return {replica.member for replica in replicas.values()}
+
+    @property
     def exists(self) -> bool:
         """Whether the cluster has a store that was ever written to."""
         if self._etcd is not None:

@@ -120,7 +120,7 @@ class KvExtension(Extension):
 
         if (quota := self.store.etcd_quota) is not None:
             await quota.refresh()
-        return store_metrics(self.store, self._cluster.members())
+        return store_metrics(self.store)
 
     async def drain(self) -> None:
         self._is_node_stopping = True

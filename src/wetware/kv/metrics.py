@@ -8,19 +8,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from wetware.base.metrics import Metric
-from wetware.kv.core.group import ReplicaState
 from wetware.kv.core.keyspace import MAX_STORE_BYTES
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from wetware.cluster.core.routing_table import Record
     from wetware.kv.cluster_store import ClusterStore
 
 __all__ = ["store_metrics"]
 
 
-def store_metrics(store: ClusterStore, members: Iterable[Record]) -> list[Metric]:
+def store_metrics(store: ClusterStore) -> list[Metric]:
     """Return the write latency and, if this node has a replica, the state of the Raft group."""
     operations = store.service.operations
     warnings = [] if operations is None else operations.report()["problems"]
@@ -37,12 +33,7 @@ def store_metrics(store: ClusterStore, members: Iterable[Record]) -> list[Metric
         quota = store.etcd_quota
         return metrics if quota is None else [*metrics, *_size_metrics(quota.size, quota.limit)]
     status, keyspace = engine.node.status(), engine.keyspace
-    live = {
-        replica.member
-        for record in members
-        if (replica := ReplicaState.from_meta(record.beat.meta)) is not None
-    }
-    reachable = len({*live, status.id}.intersection(status.voters))
+    reachable = len({*store.live_members, status.id}.intersection(status.voters))
     working = reachable - bool(store.own.failure and status.id in status.voters)
     return [
         *metrics,

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, NoReturn, Typ
 from wetware.base.metrics import Histogram
 from wetware.base.quota import AccountQuotas, Quota
 from wetware.capnp.hooks import LATER
+from wetware.capnp.rpc.large_calls import build_for, read_for
 from wetware.cluster.core.policy import tenant_prefix
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, RemoteError, WetwareError
 from wetware.kv.client import lease_seconds
@@ -31,7 +32,7 @@ from wetware.kv.embedded import decode_commit_result
 from wetware.kv.transaction_reader import read_transaction
 from wetware.kv.usage import Usage
 from wetware.kv.watch_call import WatchCall
-from wetware.schema.store_capnp import Lease_Server, Store_Server
+from wetware.schema.store_capnp import Lease_Server, Store_GetResults, Store_Server
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
@@ -346,11 +347,15 @@ class StoreHandle(Store_Server):
         return self._sees_internal_keys or not key.startswith(_INTERNAL_PREFIXES)
 
     # --- reading
+    def _readable_key(self, key: str) -> str:
+        self._engine((full := self._prefix + key,))
+        return full
+
     async def get(self, *, keys: Sequence[str], context: Any) -> Any:
         if len(keys) * len(self._prefix) > MAX_RESPONSE_BYTES:  # each key gets a copy of the prefix
             raise LimitError(f"cannot get {len(keys)} keys in one call: request fewer keys", limit="keys")
-        full = list(dict.fromkeys(self._prefix + key for key in keys))
-        found, revision = await self._engine(full).get(full)
+        full = await read_for(context, map(self._readable_key, keys), len(keys))
+        found, revision = await self._engine(()).get(list(dict.fromkeys(full)))
         size = sum(len(item.value) for item in found)
         if size > MAX_RESPONSE_BYTES:
             raise LimitError(
@@ -360,7 +365,10 @@ class StoreHandle(Store_Server):
                 used=size,
                 allowed=MAX_RESPONSE_BYTES,
             )
-        return {"items": self._item_fields(found), "revision": revision}
+        if len(found) <= MAX_PAGE_ITEMS:
+            return {"items": self._item_fields(found), "revision": revision}
+        items = await read_for(context, (self._item_fields([item])[0] for item in found), len(found))
+        return await build_for(context, Store_GetResults.new(revision=revision), {"items": items}, len(items))
 
     async def list(self, *, prefix: str, after: str, limit: int, since: int, context: Any) -> Any:
         after, prefix = self._prefix + after if after else "", self._prefix + prefix

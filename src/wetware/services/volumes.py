@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from wetware.wasm.wasi.setup import Directory
 
 __all__ = [
+    "MAX_DIRECTORIES",
     "AccountVolumes",
     "DirectoriesInUse",
     "Revocable",

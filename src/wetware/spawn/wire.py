@@ -180,7 +180,7 @@ def _resolve_volumes(dirs: Any, spawner: Spawner) -> Mapping[str, Volume]:
 
 # --- reading ---
 def decode_spawn_arguments(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[str, Any]:
-    """Decode a request's spawn arguments, except its program, limits, directories, parent and links.
+    """Decode a request's spawn arguments, except its program, limits, lists, parent and links.
 
     Args:
         request: The request from a client or a guest.
@@ -198,8 +198,6 @@ def decode_spawn_arguments(request: SpawnRequest, inherited: Mapping[str, Any]) 
             if (value := getattr(request, name))
         },
         "name": (request.name or None) if "name" in given else None,
-        "args": list(request.args) if "args" in given else [],
-        "env": {variable.name: variable.value for variable in request.env} if "env" in given else {},
         "channel": _CHANNELS_FROM_WIRE.get(request.channel, "auto"),
         "numbered": request.numbered,
     }
@@ -223,12 +221,11 @@ def _detached_copy(value: Any) -> Any:
 
 
 def session_arguments(session: Session) -> dict[str, Any]:
-    """Return the spawn arguments that correspond to the capabilities in a spawner's `Session`."""
+    """Return the spawn arguments for the capabilities in a spawner's `Session`, except its `extra`."""
     local = session.local
     return {
         "view": session.view or None,
         "executor": session.exec or None,
         "cap_store": session.cap_store or None,
-        "capabilities": {extra.name: extra.client for extra in session.extra},
         "local": {"host": local.host, "peer": local.peer, "server": local.server},
     }

@@ -8,9 +8,8 @@ stored as an early answer.
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
-from wetware.base import plain_data
 from wetware.errors import LocalError, RemoteError
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.work.core.functions import (
@@ -40,7 +39,7 @@ MAX_WAITS_ANSWERABLE_IN_ADVANCE: Final = 10_000
 
 
 async def store_answer(
-    store: Store, address: str, answer: Any, *, shown: AwaitedAnswer | None = None, person: str = ""
+    store: Store, address: str, content: bytes, *, shown: AwaitedAnswer | None = None, person: str = ""
 ) -> bool:
     """Store an answer for a waiting durable function.
 
@@ -49,12 +48,11 @@ async def store_answer(
     Args:
         store: the store prefix of the account's functions.
         address: `NAME/ID/N`, or `NAME/N` for the current instance of the function with that name.
-        answer: plain data.
+        content: the answer, as encoded plain data.
         shown: the question that was shown to the person who answers. The caller must have verified that
             person's identity, and `store` must be the node's own handle.
         person: the account of that person.
     """
-    content = plain_data.encode(answer, large_numbers=True)
     as_person = shown is not None
     name, _, rest = address.partition("/")
     start, _, number = rest.rpartition("/")

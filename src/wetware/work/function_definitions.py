@@ -92,9 +92,9 @@ def build_definition(
     )
 
 
-def encode_definition(given: FunctionDefinition) -> bytes:
-    """Encode a definition. Raises `LimitError` if it is too large."""
-    content = given.content()
+def encode_definition(given: FunctionDefinition, encoded: bytes = b"") -> bytes:
+    """Encode a definition, unless it is already `encoded`. Raises `LimitError` if it is too large."""
+    content = encoded or given.content()
     if len(content) > MAX_DEFINITION_BYTES:
         raise LimitError(
             f"source and arguments are too large: {len(content)} bytes (maximum {MAX_DEFINITION_BYTES}); "

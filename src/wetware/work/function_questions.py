@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
+from wetware.base import plain_data
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
 from wetware.kv.core.transaction import CompactedError
@@ -97,7 +98,8 @@ class FunctionQuestions:
         """Answer a question. Return False if it is no longer open."""
         async for store, wait in self._unanswered_questions():
             if wait.id == question:
-                return await store_answer(store, wait.address, answer, shown=wait, person=self._person)
+                content = plain_data.encode(answer, large_numbers=True)
+                return await store_answer(store, wait.address, content, shown=wait, person=self._person)
         return False
 
     async def wait_for_change(self) -> None:

@@ -27,11 +27,15 @@ from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
+from wetware.base import plain_data
+from wetware.base.plain_steps import encoding
+from wetware.base.steps import in_steps
 from wetware.base.units import format_duration
 from wetware.errors import LimitError, LocalError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import CompactedError
 from wetware.process.reasons import Exited, Killed, Trapped
+from wetware.sandbox.replies import served_account
 from wetware.spawn.host_objects import exported
 from wetware.work.access import NEWER_FEATURE
 from wetware.work.answers import delete_messages, store_answer
@@ -225,6 +229,12 @@ class Functions:
             origin = replace(origin, code=given.code_version)
         return given, origin
 
+    async def _encode(self, value: object) -> bytes:
+        """Encode plain data; in steps if it comes from an account's guest, because nothing changes that."""
+        if (account := served_account(self._access)) is None:
+            return plain_data.encode(value, large_numbers=True)
+        return await in_steps(encoding(value), 0, None, account)
+
     async def _start(
         self, written: FunctionDefinition, origin: Origin, name: str, *, fetch: bool = False
     ) -> str:
@@ -232,10 +242,11 @@ class Functions:
         may_be_reused = bool(name)
         name = name or f"{given.name[: MAX_NAME_LENGTH - 9]}-{secrets.token_hex(4)}"
         _check_name(name)
-        content = encode_definition(given)
+        content = encode_definition(given, await self._encode(given.to_plain()))
         await self._warn_if_refused(given)
         digest = blake2b(content, digest_size=32).digest()
-        origin = replace(origin, arguments=arguments_digest(given.arguments), digest=digest)
+        arguments = arguments_digest(given.arguments, await self._encode(given.arguments))
+        origin = replace(origin, arguments=arguments, digest=digest)
         absent = {f"{kind}{name}": 0 for kind in (FUNCTION_PREFIX, RESULT_PREFIX)}
         put = {
             f"{FUNCTION_PREFIX}{name}": new_execution(given, time.time()).content(),
@@ -452,7 +463,8 @@ class Functions:
             LocalError: the function is no longer waiting for this answer, the answer was already given, or
                 there is no such function.
         """
-        if not await self._with_function_records(partial(store_answer, address=str(address), answer=answer)):
+        store = partial(store_answer, address=str(address), content=await self._encode(answer))
+        if not await self._with_function_records(store):
             raise LocalError(
                 f"no function expects an answer at {address!r}: an answer was already sent, the function "
                 "has stopped waiting, or the function does not exist"

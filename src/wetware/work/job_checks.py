@@ -9,7 +9,7 @@ import logging
 import math
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.host_paths import open_host_path
 from wetware.base.snippet_request import MAX_FILE_BYTES
@@ -22,6 +22,9 @@ from wetware.spawn.arguments import check_values
 from wetware.wasm.python.bundle import MAX_FILES, BundleError, check_name, is_bundle
 from wetware.wasm.python.path_conflicts import check_paths_form_tree
 from wetware.work.programs import read_program, warn_about_packages
+
+if TYPE_CHECKING:
+    from wetware.base.steps import Steps
 
 __all__ = [
     "MAX_KEY_BYTES",
@@ -80,14 +83,16 @@ def check_size(what: str, content: bytes, maximum: int) -> None:
         )
 
 
-def validate_job_items(queue: str, jobs: object) -> dict[str, Any]:
+def validate_job_items(queue: str, jobs: object) -> Steps[dict[str, Any]]:
     """Validate the `jobs` argument, a mapping or an iterable of keys, and return the items by key."""
     if isinstance(jobs, str | bytes) or not isinstance(jobs, Iterable):
         raise LocalError(f"`add` takes a list of keys or a mapping of keys to items: use add([{jobs!r:.60}])")
-    pairs = list(jobs.items()) if isinstance(jobs, Mapping) else [(key, key) for key in jobs]
-    for key, _ in pairs:
+    items = {}
+    for key, item in jobs.items() if isinstance(jobs, Mapping) else ((key, key) for key in jobs):
         check_key(queue, key)
-    return dict(pairs)
+        items[key] = item
+        yield 1
+    return items
 
 
 def check_group(group: object) -> None:
@@ -100,7 +105,9 @@ def check_group(group: object) -> None:
         raise LocalError(f"invalid group {group!a}: it is not valid Unicode") from None
 
 
-def validate_groups(items: Mapping[str, object], group: str | Mapping[str, str] | None) -> Mapping[str, str]:
+def validate_groups(
+    items: Mapping[str, object], group: str | Mapping[str, str] | None
+) -> Steps[Mapping[str, str]]:
     """Validate the `group` argument of `add`, and return the groups by job key."""
     if group is None:
         return {}
@@ -111,6 +118,7 @@ def validate_groups(items: Mapping[str, object], group: str | Mapping[str, str] 
                 f"`group` names {key!r:.60}, which this call does not add: use group={{KEY: GROUP}}"
             )
         check_group(name)
+        yield 1
     return groups
 
 

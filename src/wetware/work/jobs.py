@@ -24,12 +24,12 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Unpack
+from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack
 
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.plain_steps import encoding
 from wetware.base.renamed import renamed_keywords
-from wetware.base.steps import Steps, in_steps
+from wetware.base.steps import Steps, finish, in_steps
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
@@ -100,6 +100,7 @@ if TYPE_CHECKING:
 __all__ = ["Attempt", "JobOutput", "JobResult", "JobSpec", "JobState", "Jobs"]
 
 
+_T = TypeVar("_T")
 MAX_PROGRAM_BYTES: Final = 512 * 1024
 MAX_INLINE_ITEM_BYTES: Final = 256 * 1024
 """The maximum size of an item in the job's record. A larger item is stored as a blob."""
@@ -288,29 +289,33 @@ class Jobs(PausableQueue, JobOutputs):
             LimitError: an item is too large, or the store is full. Jobs are added in batches; the message
                 says how many were added before the store filled up.
         """
-        items = validate_job_items(self.name, jobs)
-        groups = validate_groups(items, group)
+        items = await self._compute(
+            validate_job_items(self.name, jobs), len(jobs) if isinstance(jobs, list | dict) else 0
+        )
+        groups = await self._compute(validate_groups(items, group), len(items))
         check_integer("priority", priority)
         due = time.time() + seconds if (seconds := to_seconds("delay", delay)) else 0.0
         check_types(Mapping, files=files or {})
-        if (files or {}).keys() - items.keys():
+        if files and not files.keys() <= items.keys():
             raise LocalError(
                 "invalid files: use files={KEY: {NAME: CONTENT}}, "
                 "where each KEY is the key of a job that this call adds"
             )
-        own = {key: validate_files(each) for key, each in (files or {}).items()}
-        records, contents = dict[str, Job](), dict[str, bytes]()
+        own, records, contents = dict[str, dict[str, bytes]](), dict[str, Job](), dict[str, bytes]()
 
         def encoding_jobs() -> Steps[None]:
+            for key, each in (files or {}).items():
+                own[key] = validate_files(each)
+                yield 1 + len(own[key])
             for position, (key, item) in enumerate(items.items()):
                 at = due + position * _DUE_TIME_STEP_SECONDS
                 job = records[key] = Job(item=item, priority=priority, due=at, group=groups.get(key, ""))
-                is_nested = isinstance(item, list | tuple | dict)
-                contents[key] = (yield from encoding(job.to_plain())) if is_nested else job.content()
+                is_divided = self._data_only and isinstance(item, list | tuple | dict)
+                contents[key] = (yield from encoding(job.to_plain())) if is_divided else job.content()
                 check_size(f"the item of {key!r}", contents[key], MAX_ITEM_BYTES)
                 yield 1
 
-        await in_steps(encoding_jobs(), len(items), None, getattr(self._access, "account", None))
+        await self._compute(encoding_jobs(), len(items))
         added, batch, size = 0, dict[str, bytes](), 0
         try:
             for key, content in contents.items():
@@ -338,15 +343,19 @@ class Jobs(PausableQueue, JobOutputs):
             await self.warn_if_waiting()
         return added
 
+    async def _compute(self, steps: Steps[_T], size: int) -> _T:
+        """Take steps only for a guest's jobs. A program could change its own items between two steps."""
+        if not self._data_only:
+            return finish(steps)
+        return await in_steps(steps, size, None, getattr(self._access, "account", None))
+
     async def _add_with_blobs(
         self, key: str, job: Job, files: Mapping[str, bytes] | None, *, large: bool
     ) -> int:
         """Add a job whose input or files are stored as blobs. Return 1 if the job is new."""
 
         async def stored(data: object) -> str:
-            content = await in_steps(
-                encoding(data), MAX_ITEM_BYTES, None, getattr(self._access, "account", None)
-            )
+            content = await self._compute(encoding(data), MAX_ITEM_BYTES)
             return str(await self._access.blobs(partial(Blobs.put, content=content, pin=False, name=key)))
 
         if large:

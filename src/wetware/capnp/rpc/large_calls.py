@@ -13,22 +13,23 @@ Tested in `tests/host/test_large_calls.py`.
 from __future__ import annotations
 
 import asyncio
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from wetware.base.steps import POLL_INTERVAL_SECONDS, Place, in_steps
+from wetware.base.steps import BRIEF_VALUES, POLL_INTERVAL_SECONDS, Place, in_steps
 from wetware.capnp.rpc.core.local import LocalCall
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator, Mapping
 
     from wetware.base.steps import Steps
     from wetware.capnp.wire.message_reader import Sender
 
-__all__ = ["in_steps_for", "postponing_cancellation"]
+__all__ = ["build_for", "in_steps_for", "postponing_cancellation", "read_for"]
 
 _T = TypeVar("_T")
 _MAX_UNCANCELLABLE_NS_PER_BYTE: Final = 100_000
+_ELEMENT_BYTES: Final = 8
 
 
 @contextmanager
@@ -62,3 +63,42 @@ async def in_steps_for(call: object, steps: Steps[_T], size: int) -> _T:
             sender.on_cpu(nanoseconds)
 
     return await in_steps(steps, size, charge, None if sender is None else sender.account)
+
+
+async def read_for(call: object, elements: Iterable[_T], count: int) -> list[_T]:
+    """Collect the `count` elements that a lazy iterable reads from `call`, in steps if they are many."""
+    if count < BRIEF_VALUES:
+        return list(elements)
+
+    def reading() -> Steps[list[_T]]:
+        found = []
+        for element in elements:
+            found.append(element)
+            yield 1
+        return found
+
+    with closing(Place(getattr(call, "sender", None))), postponing_cancellation(call):
+        return await in_steps_for(call, reading(), count * _ELEMENT_BYTES)
+
+
+async def build_for(call: object, struct: _T, fields: Mapping[str, object], count: int) -> _T:
+    """Set fields of a struct builder in steps, and return it. Their lists have about `count` elements."""
+    await in_steps_for(call, _building(struct, fields), count * _ELEMENT_BYTES)
+    return struct
+
+
+def _building(struct: object, fields: Mapping[str, object]) -> Steps[None]:
+    for name, value in fields.items():
+        if isinstance(value, dict) and not {list, dict}.isdisjoint(map(type, value.values())):
+            yield from _building(getattr(struct, f"init_{name}")(), value)
+        elif isinstance(value, list):
+            elements = getattr(struct, f"init_{name}")(len(value))
+            for index, element in enumerate(value):
+                if isinstance(element, dict):
+                    yield from _building(elements[index], element)
+                else:
+                    elements[index] = element
+                yield 1
+        else:
+            setattr(struct, name, value)
+    yield len(fields)

@@ -18,6 +18,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.base.loop_turns import SameIterationCallbacks
+from wetware.base.steps import QUEUES
 
 if TYPE_CHECKING:
     import asyncio
@@ -89,7 +90,7 @@ class WriteBatcher:
             while left:
                 left -= 1
                 if ready:
-                    if not last:
+                    if not last or QUEUES:  # or the steps of a large call would run without a pause
                         break
                     callbacks.run_first_ready_callback()
                 elif pending:

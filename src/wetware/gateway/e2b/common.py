@@ -40,8 +40,8 @@ __all__ = [
 ]
 
 _T = TypeVar("_T")
-Strings: TypeAlias = Annotated[dict[str, str], Field(fail_fast=True)]
-"""Describing every invalid value of a large body would hold up all requests for seconds."""
+Strings: TypeAlias = Annotated[dict[str, str], Field(fail_fast=True, max_length=1 << 16)]
+"""Checking or describing every value of a large body would hold up all requests. No node accepts more."""
 
 HOME: Final = "/home/user"
 KEEP_ALIVE_SECONDS: Final = 25.0

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
+from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -140,6 +141,7 @@ def normalize_granted_directories(
     return found
 
 
+_STRING_OVERHEAD_BYTES = 49
 _MAX_SHORT_BYTES, _MAX_SHORT_STRINGS = 16 << 10, 64
 
 
@@ -192,6 +194,12 @@ class WasiSetup:
         for name, value in self._env:
             size += len(name) + len(value)
         return size > _MAX_SHORT_BYTES or len(self._argv) + len(self._env) > _MAX_SHORT_STRINGS
+
+    @property
+    def held_bytes(self) -> int:
+        """The memory that the arguments and the environment take."""
+        texts = [*self._argv, *chain.from_iterable(self._env)]
+        return sum(map(len, texts)) + len(texts) * _STRING_OVERHEAD_BYTES
 
     @property
     def arguments(self) -> list[str]:

@@ -129,9 +129,10 @@ class History(Record):
         return replace(self, entries=entries[-MAX_EVENTS:], omitted=self.omitted + len(entries[:-MAX_EVENTS]))
 
 
-def arguments_digest(arguments: Sequence[object]) -> str:
-    """Return a hash of arguments that does not depend on the order of string keys."""
-    text = json.dumps(json.loads(plain_data.encode(arguments, large_numbers=True)), sort_keys=True)
+def arguments_digest(arguments: Sequence[object], encoded: bytes = b"") -> str:
+    """Return a hash of arguments, which may be `encoded` already, that ignores the order of string keys."""
+    encoded = encoded or plain_data.encode(arguments, large_numbers=True)
+    text = json.dumps(json.loads(encoded), sort_keys=True)
     return blake2b(text.encode(), digest_size=16).hexdigest()
 
 

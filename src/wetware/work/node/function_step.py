@@ -15,8 +15,9 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base import plain_data
 from wetware.base.backoff import exponential_delay
+from wetware.base.plain_steps import decoding
+from wetware.base.steps import in_steps
 from wetware.errors import BrokenError, ClosedError, LimitError, NodeLostError, WetwareError
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
@@ -258,8 +259,10 @@ class FunctionExecutionStep(StepRecords):
                 else self._worker.read_record(self._answer_key(number, early=True))
             )
             if item is not None:
-                answers[number] = plain_data.decode(item.value)
-                await self._note_answer(task, number, item.value)
+                answers[number] = await in_steps(
+                    decoding(item.value), len(item.value), None, self._place.account
+                )
+                await self._note_answer(task, number, answers[number])
         self._last_wait = max(self._last_wait, 0 if task.runtime else task.last_wait)
         return await self._run_snippet(python, RESUME_SNIPPET, {"__answers": answers})
 

@@ -9,7 +9,6 @@ import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from wetware.base import plain_data
 from wetware.errors import LimitError, LocalError
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS, Space
 from wetware.process.reasons import Limit, NodeLost, Shutdown
@@ -134,7 +133,7 @@ class StepRecords:
                 self._history = self._history.with_events(event)
         self._noted = task.asks
 
-    async def _note_answer(self, task: Function, number: str, answer: bytes) -> None:
+    async def _note_answer(self, task: Function, number: str, answer: object) -> None:
         """Add an answer to the history."""
         given_at, answerer = await asyncio.gather(
             self._read_value(self._answer_key(f"{ANSWER_TIME_PREFIX}{number}", early=True)),
@@ -144,7 +143,7 @@ class StepRecords:
         with contextlib.suppress(LocalError):
             account = Answerer.read(answerer or b"").account
         at = int.from_bytes(given_at[:8]) / 1e9 if given_at else time.time()
-        text = f"#{number} {describe_value(plain_data.decode(answer))}"
+        text = f"#{number} {describe_value(answer)}"
         person = str(task.asks[number][0]) if number in task.asks else ""
         self._history = self._history.with_events(FunctionEvent(at, "answer", text, person, account))
 

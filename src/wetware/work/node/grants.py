@@ -38,7 +38,7 @@ class _SessionAccess:
     def __init__(self, node: AccountSession) -> None:
         self._node = node
         self._work = node.work
-        self.account = served_account(node)
+        self.account = self.served_account = served_account(node)
 
     async def call_with_record_store(self, question: Callable[[Store], Awaitable[T]], /) -> T:
         return await question(self._work)
