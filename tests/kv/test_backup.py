@@ -171,9 +171,9 @@ async def test_store_can_be_restored_and_backed_up_through_a_node_that_has_no_re
     await nodes.start("dora", data=False)
     dora = nodes.running["dora"][0]
     await restore(dora, saved[0])
-    await nodes.voters(*names)
-    for name in nodes.running:
+    for name in nodes.running:  # at once: no node may still serve the empty store
         assert await items(nodes.running[name][0]) == saved[1]
+    await nodes.voters(*names)
     assert (await take_backup(backups(dora), tmp_path / "again")).blobs == 1
     await check_restored(nodes.running["bert"][0], saved)
 

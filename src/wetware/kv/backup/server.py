@@ -373,14 +373,36 @@ class _RestoreServer(Restore_Server):
             self.transfer.active = False
         for _ in range(MAX_POLLS_FOR_RESTORED_STORE):  # other nodes take a moment to drop the empty store
             with contextlib.suppress(TwoStoresError):
-                return {
-                    "revision": (await self._store.get(()))[1],
-                    "warnings": await self._run_after_restore_hooks(),
-                }
+                revision = (await self._store.get(()))[1]
+                warnings = await self._run_after_restore_hooks() + await self._wait_for_all_nodes(revision)
+                return {"revision": revision, "warnings": warnings}
             await asyncio.sleep(RESTORED_STORE_POLL_SECONDS)
         raise RemoteError(
             "the backup is restored, but some nodes still use a different store: see `ww doctor`"
         )
+
+    async def _wait_for_all_nodes(self, revision: int) -> list[str]:
+        """Wait until each reachable node serves the restored store. Return a warning if one does not.
+
+        The others still have a quorum of the empty store: they would find nothing, and lose their writes.
+        """
+        pending = 0
+
+        async def check(member: Member) -> None:
+            nonlocal pending
+            pending += 1
+            if (await member.store().store.get(keys=())).revision >= revision:
+                pending -= 1
+
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(MAX_POLLS_FOR_RESTORED_STORE * RESTORED_STORE_POLL_SECONDS):
+                while True:
+                    await self._store.blobs.on_all_nodes(check)
+                    if not pending:
+                        return []
+                    pending = 0
+                    await asyncio.sleep(RESTORED_STORE_POLL_SECONDS)
+        return ["some nodes do not serve the restored store yet: run `ww doctor` before clients write"]
 
     async def _run_after_restore_hooks(self) -> list[str]:
         warnings = []
