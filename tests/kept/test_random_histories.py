@@ -404,7 +404,7 @@ async def play(fleet, count, seed, steps):
 
 @pytest.mark.seeds(range(10))
 async def test_random_use_loses_no_files(fleet, seed):
-    await play(fleet, 1, seed, [CHANGES, LIFECYCLE] * 3 + [RARE])
+    await play(fleet, 1, seed, [CHANGES, LIFECYCLE] * 4 + [RARE] * 2)
 
 
 @pytest.mark.seeds(range(1, 11))
