@@ -62,6 +62,7 @@ from wetware.sandbox.run import (
 )
 from wetware.sandbox.running import wait_for_delivery
 from wetware.sandbox.session_streams import SessionStreams
+from wetware.sandbox.stale_files import CLOSE_STALE_FILES_SOURCE
 from wetware.sandbox.step_limits import (
     MIN_CPU_BETWEEN_STEPS,
     CpuWatch,
@@ -162,7 +163,7 @@ class Interpreter:
 
     notice = ""
     _start_up_source = "None"
-    _argv_source = ""
+    _resume_source = ""
     _keeps_files = False  # its files outlive its process
     _has_saved_files = False  # under its name, after its process has ended
     _resumed: SavedSession | None = None  # what its process has started from, until `_keep_files`
@@ -265,7 +266,9 @@ class Interpreter:
             first["persistent"] = True
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
-            self._argv_source = _argv_source(self._spec.get("name"), *(options.get("args") or ()))
+            self._resume_source = _argv_source(self._spec.get("name"), *(options.get("args") or ()))
+            if start is not None and start.files_are_newer:
+                self._resume_source += CLOSE_STALE_FILES_SOURCE
             if self._command_env:
                 options["env"] = self._command_env
         spawn = self._node.spawn_sandbox
@@ -465,7 +468,7 @@ class Interpreter:
         if self._startup is None:
             report = "" if self._is_new else background_work.report_source("after_resume")
             self._startup, has_reported = await self._run_own(
-                report + self._argv_source + self._start_up_source, seconds
+                report + self._resume_source + self._start_up_source, seconds
             )
             self._is_old_guest = bool(report) and not has_reported
         if (start := self._resumed) is not None or self._keeps_files:
@@ -575,8 +578,8 @@ class Interpreter:
         if self._is_new and self._resumed is not None:  # it does not have its files yet
             await self._start_up(DEFAULT_DEADLINE_SECONDS)
             self._ready.clear()
-        if self._argv_source and self._is_starting and self._startup is None:
-            await self._run_own(self._argv_source, DEFAULT_DEADLINE_SECONDS)
+        if self._resume_source and self._is_starting and self._startup is None:
+            await self._run_own(self._resume_source, DEFAULT_DEADLINE_SECONDS)
         try:
             return await self._capture_if_idle()
         except WetwareError as error:

@@ -1,0 +1,53 @@
+"""An interpreter that an earlier version saved does not overwrite files that are newer than it."""
+
+import subprocess
+import sys
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from versions import LATEST_WORK_FIRST, checkout_or_skip, environment
+
+import wetware
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+
+SAVE = """
+import asyncio, sys, wetware
+async def main():
+    async with wetware.Node() as node:
+        for name in ("used", "unused"):
+            async with node.interpreter(keep=name) as python:
+                assert (await python.run(sys.argv[1])).ok
+asyncio.run(main())
+"""
+OPEN = """
+import os, sqlite3, tempfile
+text, log, raw = open('text', 'w'), open('log', 'ab', 0), os.open('raw', os.O_RDWR | os.O_CREAT)
+nameless = tempfile.TemporaryFile(); nameless.write(b'n')
+db = sqlite3.connect('db', isolation_level=None); db.execute('create table t (x)')
+"""
+WRITES = "text.write('{0}'); text.flush()", "os.write(raw, b'{0}')", "db.execute('insert into t select {0}')"
+READ = """
+log.write(b'2'); nameless.seek(0)
+[*(open(name).read() for name in ('text', 'raw', 'log')), nameless.read(),
+ *sqlite3.connect('db').execute('select sum(x) from t').fetchone()]
+"""
+
+
+@pytest.mark.parametrize("version", LATEST_WORK_FIRST)
+async def test_open_files_fail_on_use_unless_they_append(version, tmp_path, monkeypatch):
+    env = environment(checkout_or_skip(version), tmp_path)
+    subprocess.run([sys.executable, "-c", SAVE, OPEN], env=env, check=True)  # noqa: ASYNC221 - nothing else runs
+    monkeypatch.setenv("WW_DATA", env["WW_DATA"])
+    async with wetware.Node() as node:
+        for name in ("used", "unused"):
+            async with node.interpreter(keep=name) as python:
+                assert (await python.run("\n".join(WRITES).format(1))).stderr == ""
+                await python.run("log.write(b'1'); os._exit(3)")
+            if name == "unused":
+                async with node.interpreter(keep=name):  # it is saved before any snippet
+                    pass
+            async with node.interpreter(keep=name) as python:
+                results = [await python.run(each.format(2)) for each in WRITES]
+                assert (await python.run(READ)).value == ["1", "1", "12", b"n", 1]
+                assert not any(each.ok for each in results)
