@@ -10,6 +10,7 @@ from weakref import WeakSet
 from wetware.errors import RemoteError
 
 if TYPE_CHECKING:
+    import asyncio
     from collections.abc import Callable
 
     from wetware.kept.node.commands import SharedCommand
@@ -29,6 +30,7 @@ class AccountState:
 
     revoked: str = ""
     commands: WeakSet[SharedCommand] = field(default_factory=WeakSet)
+    last_saves: dict[str, asyncio.Task[None]] = field(default_factory=dict)  # for lost clients, by id
 
 
 @dataclass(frozen=True)

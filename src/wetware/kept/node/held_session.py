@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
@@ -17,6 +18,7 @@ from wetware.kept.node.last_snapshot import last_snapshot
 from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record
 from wetware.kept.records import NoSandboxError, new_id, timeout_from_wire
 from wetware.kv.client import HeldLease
+from wetware.sandbox.named_interpreter import ENDED_NOTICE, kept_state
 from wetware.schema import kept_capnp as wire
 from wetware.work.node.node_lease import LEASE_SECONDS
 
@@ -32,6 +34,9 @@ if TYPE_CHECKING:
 __all__ = ["hold_session"]
 
 _THAW_WAIT_SECONDS: Final = 5.0
+_LAST_SAVE_WAIT_SECONDS: Final = 20.0
+
+_log = logging.getLogger("wetware.kept")
 
 
 async def hold_session(access: Access, name: str) -> wire.Sandboxes_HoldResults_Fields:
@@ -44,6 +49,8 @@ async def hold_session(access: Access, name: str) -> wire.Sandboxes_HoldResults_
     if not name:
         raise LocalError("`keep` is empty: give the session a name")
     address = Address(account, NAMED_MARK + new_id(account, "keep", name)[1:])
+    if (last_save := access.state.last_saves.get(address.id)) is not None:
+        await asyncio.wait([last_save], timeout=_LAST_SAVE_WAIT_SECONDS)
     found = await keeper.ledger.find_or_clear(address) or Entry(
         address, Record(name=name, created=time.time())
     )
@@ -93,6 +100,32 @@ class _HeldSession(wire.HeldSession_Server):
         self._guard = self._keeper.guard(self._claim, lambda: self._process, self._on_lost, self._on_stop)
 
     def released(self) -> None:
+        saves, key = self._access.state.last_saves, self._claim.address.id
+        if self._process is None or self._is_stopping or self._claim.new_lease is None:
+            self._end_lease()
+        else:
+            self._process.kill()
+            saves[key] = asyncio.create_task(self._save_for_lost_client(), name="kept sandboxes")
+            saves[key].add_done_callback(lambda _: saves.pop(key, None))
+
+    async def _save_for_lost_client(self) -> None:
+        try:
+            await self._guard.thawed.wait()  # one outage may have cut off both the client and the store
+            async with self._saving:
+                if self._files is not None and not self._is_stopping:
+                    files = await asyncio.wait_for(self._files(), _LAST_SAVE_WAIT_SECONDS)
+                    notice = f"{ENDED_NOTICE}, so it was restarted {kept_state(variables=files.has_memory)}."
+                    await self._save_and_release(files, notice)
+                    self._files = None
+        except (WetwareError, TimeoutError) as error:  # the record stays `running`, which reports the loss
+            _log.warning("cannot save session %s of %s: %r", *reversed(self._claim.address), error)
+            with contextlib.suppress(WetwareError):
+                if not self._is_stopping:
+                    await self._keeper.ledger.update_claimed(self._claim, lambda each: each, release=True)
+        finally:
+            self._end_lease()
+
+    def _end_lease(self) -> None:
         if not self._is_stopping:  # the last save needs the lease, which ends with the node
             self._keeper.unguard(self._guard)
             self._process = self._files = None
@@ -146,7 +179,13 @@ class _HeldSession(wire.HeldSession_Server):
 
     async def _release(self) -> None:
         ledger = self._keeper.ledger
-        if (entry := await ledger.check(self._claim)).cid:
+        entry = await ledger.check(self._claim)
+        if self._files is not None:  # its client could not save them, and the next one must learn that
+            why = "its last save failed"
+            await ledger.update_claimed(
+                self._claim, lambda each: each.with_timeout(self._timeout).after_loss(why), release=True
+            )
+        elif entry.cid:
             await ledger.update_claimed(
                 self._claim, lambda record: replace(record, running=False, notice=""), release=True
             )
@@ -172,9 +211,11 @@ class _HeldSession(wire.HeldSession_Server):
             return ""
         was_live = process.entry.live
         snapshot = await last_snapshot(process, ledger.sessions)
-
-        def change(record: Record) -> Record:
-            return replace(record.with_timeout(self._timeout), running=False, notice="")
-
-        self._last_cid = await ledger.save(self._claim, snapshot or await files(), change, release=True)
+        await self._save_and_release(snapshot or await files(), "")
         return "its code did not stop, so only its files were saved" if was_live and snapshot is None else ""
+
+    async def _save_and_release(self, snapshot: SavedSession, notice: str) -> None:
+        def change(record: Record) -> Record:
+            return replace(record.with_timeout(self._timeout), running=False, notice=notice)
+
+        self._last_cid = await self._keeper.ledger.save(self._claim, snapshot, change, release=True)

@@ -12,6 +12,7 @@ from wetware.errors import BrokenError, LocalError
 from wetware.kept.node.ledger import saving
 from wetware.kept.records import SandboxBusyError
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, InterpreterSpec
+from wetware.sandbox.snapshots.save_charge import SaveCharge
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.resumed import ResumedProgram
 from wetware.work.job_types import JobSpec
@@ -43,6 +44,7 @@ if TYPE_CHECKING:
 __all__ = ["KeptInterpreter", "Launcher"]
 
 DEFAULT_IDLE_SECONDS: Final = 30.0
+_LOW_MEMORY_IDLE_SECONDS: Final = 1.0
 _OPERATOR_ARGUMENTS: Final = ("step_limits", "installable")
 """What a template may have beyond the arguments of a job, because only an operator can write it."""
 
@@ -80,6 +82,7 @@ class KeptInterpreter(Interpreter):
     has_unsaved_start = False
     _keeps_files = True
     _current_files: LocalFiles | None
+    _charge: SaveCharge | None = None
 
     def __init__(
         self,
@@ -109,7 +112,7 @@ class KeptInterpreter(Interpreter):
     async def start(self, snippets: int) -> None:
         """Start the process, and number its snippets from `snippets` on, for tracebacks."""
         await self._start_process()
-        self._count = snippets
+        self._count, self._charge = snippets, SaveCharge(self.process())
 
     async def _start_up(self, seconds: float) -> Result:
         """Omit the output of a successful start, which would shift the streamed output."""
@@ -153,7 +156,7 @@ class KeptInterpreter(Interpreter):
             await self._wait_until_ready()
         try:
             with saving():
-                return await self._capture_state(force=force)
+                return self._charged(await self._capture_state(force=force))
         except LocalError as error:
             if error.error_code != SandboxBusyError.error_code:
                 raise
@@ -167,7 +170,12 @@ class KeptInterpreter(Interpreter):
         if (files := self._current_files) is None:
             return self._resumed if self.has_unsaved_start else None
         snapshot = await files.snapshot()
-        return None if files.is_saved(snapshot) and not self.has_unsaved_start else snapshot
+        return None if files.is_saved(snapshot) and not self.has_unsaved_start else self._charged(snapshot)
+
+    def _charged(self, snapshot: SavedSession) -> SavedSession:
+        if self._charge is not None and not self._charge.update(cast("LoadedSession", snapshot)):
+            self.sleeps_after = min(self.sleeps_after, _LOW_MEMORY_IDLE_SECONDS)  # which frees the copy
+        return snapshot
 
     def mark_saved(self, snapshot: SavedSession) -> None:
         """Record that one of its snapshots is now its last save."""
@@ -187,6 +195,9 @@ class KeptInterpreter(Interpreter):
     async def stop(self) -> None:
         """End the process. A running snippet gets its result first."""
         self._spawner.process.kill()
+        if self._charge is not None:
+            self._charge.release()
+            self._charge = None
         await asyncio.wait([self._streams.exit])
         async with self._lock:
             await self.close()

@@ -6,7 +6,9 @@ The holder of a state can resume processes from it. A saved state is given only 
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any
+import contextlib
+import weakref
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.deadline import on_this_clock
 from wetware.base.limit_table import resolve
@@ -30,6 +32,8 @@ if TYPE_CHECKING:
     from wetware.wasm.program import Program
 
 __all__ = ["SessionStates", "state_of"]
+
+_MIN_PROCESS_BYTES: Final = 1 << 20
 
 
 class SessionStates:
@@ -89,11 +93,24 @@ class SessionStates:
             saved = await given.wait_for_snapshot()
         files = await self._store.keep_files(process, saved, limits)
 
-        async def take(files: LocalFiles) -> LoadedSession:
-            await process.monitor()  # until then, the process pays for them
-            return await files.snapshot()
+        return _SnapshotCapability(self._store, self._files_at_exit(process, files), check)
 
-        return _SnapshotCapability(self._store, self._charged(take(files)), check)
+    async def _files_at_exit(self, process: Process, files: LocalFiles) -> LoadedSession:
+        memory, budgets, loop = process.executor.memory, process.fiber.budgets, asyncio.get_running_loop()
+        await process.monitor()  # until then, the process pays for them
+        last = await files.snapshot()
+        size = await asyncio.to_thread(last.files.weight)
+
+        def release() -> None:
+            with contextlib.suppress(RuntimeError):  # the node has ended
+                loop.call_soon_threadsafe(memory.force, budgets, -size)  # a finalizer must not take its lock
+
+        try:
+            self._held.charge(last, size)
+        except LimitError:  # this is their only copy, so they count as if the process still had them
+            memory.force(budgets, size := size + _MIN_PROCESS_BYTES)
+            weakref.finalize(last, release).atexit = False
+        return last
 
     async def state_for_cid(self, cid: bytes, check: Callable[[], None]) -> State_Server:
         """Return a `State` capability for the session with this CID. See `Sessions.find` for errors."""

@@ -6,13 +6,12 @@ once for all of its names, and at the process's expense.
 
 from __future__ import annotations
 
-import contextlib
 from bisect import bisect_right
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.buffers import copy_range
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import MAX_TRANSFER_BYTES, FileError
+from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES, FileError
 from wetware.wasm.wasi2.tree_paths import walk
 
 if TYPE_CHECKING:
@@ -60,18 +59,16 @@ class ChangedFiles:
         self._copies: dict[Node, bytes] = {}
 
     def mark_unchanged(self, path: str, node: Node) -> None:
-        """Leave a file out of the next result, unless it changes. Raises `FileError`."""
+        """Leave a file out of the next result, unless it changes."""
         self._known.add(_state(path, node))
         if len(self._known) > self._prune_at:  # or adding and removing files in a loop would fill the set
-            current = {_state(*each) for each in walk("", self._top)}
+            current = {_state(*each) for each in walk("", self._top, strict=False)}
             self._known &= current
             self._prune_at = 2 * len(current) + _MIN_PRUNED_STATES
 
     def mark_all_unchanged(self) -> None:
         """Like `mark_unchanged`, for all files."""
-        self._known, self.possible = set(), False
-        with contextlib.suppress(FileError):  # `take` reports a path that is too long
-            self._known.update(_state(*each) for each in walk("", self._top))
+        self._known, self.possible = {_state(*each) for each in walk("", self._top, strict=False)}, False
 
     def take(self) -> Iterator[tuple[str, int]]:
         """Yield the path and size of each file written since the last call. Raises `FileError`."""
@@ -80,10 +77,12 @@ class ChangedFiles:
             return
         self.possible = False
         before, self._known = self._known, set()
-        for path, node in walk("", self._top):
-            if node.kind == abi.FILETYPE_REGULAR:
+        for path, node in walk("", self._top, strict=False):
+            if node.kind == abi.FILETYPE_REGULAR or len(path) > MAX_PATH_BYTES:
                 self._known.add(state := _state(path, node))
                 if state not in before:
+                    if len(path) > MAX_PATH_BYTES:  # a restored one would end each later interpreter too
+                        raise FileError(abi.ENAMETOOLONG)
                     if node.content:
                         self.unsent.add(node)
                         self._files.append(node)

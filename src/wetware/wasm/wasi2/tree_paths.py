@@ -92,10 +92,11 @@ def check_move(node: Node, above: list[Node], replaced: Node | None, there: list
         raise FileError(abi.ENOTEMPTY)
 
 
-def walk(place: str, folder: Node) -> Iterator[tuple[str, Node]]:
+def walk(place: str, folder: Node, *, strict: bool = True) -> Iterator[tuple[str, Node]]:
     """Yield the files and folders below a folder, with their paths, within one `StorageSpace` (mount).
 
-    Raises `FileError` at a path that is too long, which relative paths and renames can produce.
+    Raises `FileError` at a path that is too long, which relative paths and renames can produce. Without
+    `strict`, it yields that path, but nothing below it.
     """
     path, pending = place, [(len(place), iter(folder.content.items()))]
     while pending:
@@ -103,10 +104,10 @@ def walk(place: str, folder: Node) -> Iterator[tuple[str, Node]]:
         for name, node in entries:
             if node.space is folder.space:
                 path = path[:length] + name
-                if len(path) > len(place) + MAX_PATH_BYTES:
+                if (is_too_long := len(path) > len(place) + MAX_PATH_BYTES) and strict:
                     raise FileError(abi.ENAMETOOLONG)
                 yield path, node
-                if node.is_folder:
+                if node.is_folder and not is_too_long:
                     path += "/"
                     pending.append((len(path), iter(node.content.items())))
                     break
