@@ -22,6 +22,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
 from wetware.kept.node.ledger import FencedError
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
+from wetware.process.reasons import Killed
 from wetware.sandbox.background_work import notice_of
 from wetware.sandbox.named_interpreter import kept_state
 
@@ -42,6 +43,7 @@ PUBLISH_SECONDS: Final = 5.0
 BUSY_WAIT_SECONDS: Final = 2.0
 """How long a requested save waits for the requests in progress."""
 MAX_WAITING_SNIPPETS: Final = 32
+_ABANDONED_WAIT_SECONDS: Final = 10.0
 _MAX_ERROR_LENGTH: Final = 300
 
 _log = logging.getLogger("wetware.kept")
@@ -93,6 +95,7 @@ class AwakeSandbox:
         self._files_due, self._publish_at = self.last_used + CHECKPOINT_SECONDS, math.inf
         self._has_captured = self._has_warned = self._overtakes_requests = False
         self._interruption: asyncio.Timeout | None = None
+        self._running: asyncio.Task[object] | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._set_timer()
         python.on_exit(lambda: self.has_ended or background(self._on_exit()))
@@ -136,6 +139,7 @@ class AwakeSandbox:
                 if self.has_ended or self._stopping or not self.python.alive:
                     await self._ledger.get(self.claim.address)
                     raise BrokenError("the sandbox was restarted before this snippet ran: send it again")
+                self._running = asyncio.current_task()
                 try:
                     async with asyncio.timeout(None) as self._interruption:
                         yield
@@ -146,9 +150,14 @@ class AwakeSandbox:
                         f"the sandbox's code was interrupted, because {self._stopping}"
                     ) from None
                 finally:
-                    self._interruption = None
+                    self._interruption = self._running = None
         finally:
             self._snippets -= 1
+
+    async def wait_for_abandoned_snippet(self) -> None:
+        """Wait while a cancelled snippet is being interrupted, because that may end the process."""
+        if self._running is not None and self._running.cancelling():
+            await asyncio.wait([self._running], timeout=_ABANDONED_WAIT_SECONDS)
 
     async def check(self) -> Record:
         """Return its record. If the claim has ended, end the process, and raise like `Ledger.check`."""
@@ -169,7 +178,7 @@ class AwakeSandbox:
                 await uninterrupted(self._pass_on_files())
             if (notice := (await self._ledger.get(self.claim.address)).record.notice) != record.notice:
                 return notice
-            return record.after_loss(f"it {self.python.ended}").notice  # the store has refused it
+            return record.after_loss(self._why_ended()).notice  # the store has refused it
         return (await self.record_warnings() or record).report
 
     async def record_warnings(self) -> Record | None:
@@ -410,9 +419,13 @@ class AwakeSandbox:
         with contextlib.suppress(WetwareError):  # it keeps its files, and the next request tries again
             await self.report_exit()
 
+    def _why_ended(self) -> str:
+        reason = self.python.ended
+        return f"its interpreter was {reason}" if isinstance(reason, Killed) else f"it {reason}"
+
     async def _pass_on_files(self) -> None:
         """Give the files of a process that has ended to the next one. Raises `WetwareError`."""
-        why = f"it {self.python.ended}"
+        why = self._why_ended()
         if not self.has_ended:
             with contextlib.suppress(WetwareError):
                 await self._end_with_files(why)

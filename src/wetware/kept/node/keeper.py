@@ -101,8 +101,10 @@ class Keeper:
         """
         deadline = time.monotonic() + HOLDER_WAIT_SECONDS
         while time.monotonic() < deadline:
-            if (box := self.awake.get(address)) is not None and not box.python.alive:
-                await box.report_exit()
+            if (box := self.awake.get(address)) is not None:
+                await box.wait_for_abandoned_snippet()
+                if not box.python.alive:
+                    await box.report_exit()
             async with self.lock_of(address):
                 entry = await self.ledger.get(address)
                 if entry.record.name:
