@@ -14,7 +14,7 @@ from wetware.base.snippet_request import MAX_FILE_BYTES, MAX_VALUE_BYTES
 from wetware.base.steps import in_steps
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp import to_dict
-from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
+from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, WetwareError
 from wetware.kept.node.awake import AwakeSandbox
 from wetware.kept.node.commands import (
     Attachment,
@@ -83,8 +83,17 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                 if isinstance(found, AwakeSandbox):
                     found.begin_use()
                     stack.callback(found.end_use)
-            async with self._sending_errors():
-                yield found
+            try:
+                async with self._sending_errors():
+                    yield found
+            except ClosedError:
+                if not isinstance(found, AwakeSandbox):
+                    raise
+                await self._access.keeper().ledger.get(self._address)  # it may have been deleted
+                # The process's own error advises a new sandbox, which would abandon the files.
+                raise BrokenError(
+                    "the interpreter ended during this request, which may be incomplete: send it again"
+                ) from None
         self._access.keeper()  # the account may have been revoked meanwhile
 
     # --- the record
