@@ -98,6 +98,23 @@ async def test_stop_saves_the_files_of_a_named_session_that_does_not_react(tmp_p
             assert (await python.files.read("f"), bool(python.notice)) == (b"new", True)
 
 
+async def test_named_session_runs_no_code_that_a_stop_would_not_save(tmp_path, monkeypatch):
+    async def refuse(*_):
+        raise BrokenError("not now")
+
+    async with kept_cluster(tmp_path) as cluster:
+        node = (await cluster.login("ada")).node
+        async with node.interpreter(keep="s") as python:
+            await python.run("x = 1")
+        with monkeypatch.context() as patch:
+            patch.setattr("wetware.client.remote_sessions.RemoteSessions.keep_files", refuse)
+            with pytest.raises(BrokenError, match="could not keep the files"):
+                async with node.interpreter(keep="s") as python:
+                    await python.run("x = 2")
+        async with node.interpreter(keep="s") as python:
+            assert (await python.run("x")).value == 1
+
+
 async def test_named_session_gives_no_answer_after_its_name_was_taken(tmp_path):
     async with kept_cluster(tmp_path, 2) as cluster:
         first, second = [(await cluster.login("ada", number)).node for number in range(2)]

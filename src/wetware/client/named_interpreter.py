@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, cast
 
 from wetware.capnp.client import release
 from wetware.capnp.rpc.exceptions import UnimplementedError
-from wetware.errors import WetwareError
+from wetware.errors import BrokenError, WetwareError
 from wetware.kept.client import wire_timeout
 from wetware.kept.records import check_key
-from wetware.process.reasons import Exited, Limit
+from wetware.process.reasons import Exited, Killed, Limit
 from wetware.sandbox.interpreter import Interpreter
 from wetware.sandbox.named_interpreter import NamedInterpreter
 
@@ -35,6 +35,7 @@ class RemoteNamedInterpreter(NamedInterpreter):
     _node: RemoteNode
     _held: HeldSession | None = None
     _cid = ""
+    _is_confirmed = False
 
     async def _take_name(self) -> Start | None:
         if self._held is None:
@@ -57,6 +58,7 @@ class RemoteNamedInterpreter(NamedInterpreter):
                     timeout=self._timeout,
                 )
                 if not (await self._node.await_slow_request(confirming)).frozen:
+                    self._is_confirmed = True
                     return
                 if not has_warned:
                     _log.warning("session %r is frozen until its node reaches the store again", self._name)
@@ -75,6 +77,11 @@ class RemoteNamedInterpreter(NamedInterpreter):
         await super()._keep_files()
         if self.ended is None:
             await self._confirm()
+        # A node that stops takes a process without kept files to have run nothing, and does not save it.
+        if self.ended is None and self._is_confirmed and self._current_files is None:
+            await self._kill(Killed())
+            await self._wait_for_exit()
+            raise BrokenError(f"the node could not keep the files of session {self._name!r}: open it again")
 
     async def _run(self, message: bytes, seconds: float, max_cpu: float | None) -> Result:
         result = await super()._run(message, seconds, max_cpu)
