@@ -2,14 +2,20 @@
 
 import asyncio
 import itertools
+from types import SimpleNamespace
+from unittest.mock import AsyncMock, MagicMock
 
 import pytest
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
-from wetware.base import steps
+from wetware.base import plain_data, steps
 from wetware.errors import LocalError
+from wetware.kv.core.transaction import Event
+from wetware.sandbox.run import files_as_bytes
 from wetware.schema.store_capnp import Store
+from wetware.work.functions import Functions
 from wetware.work.jobs import Jobs
+from wetware.work.node.worker import Worker
 
 WORDS = [str(number) for number in range(4000)]
 
@@ -67,3 +73,70 @@ async def test_only_the_jobs_of_a_guest_are_checked_in_steps(is_guest, taken):
     with pytest.raises(LocalError, match="not plain data"):
         await jobs.add({"key": [WORDS, WORDS, object()]})
     assert bool(taken) == is_guest
+
+
+async def test_files_of_a_guests_job_are_checked_in_steps(taken):
+    files = {**dict.fromkeys(WORDS, ""), "last": 1}
+    with pytest.raises(LocalError, match="must be text or bytes"):
+        await Jobs(None, "queue", data_only=True).add(["key"], files={"key": files})
+    assert len(taken) > 9  # for the names, the tree and the contents
+
+
+async def test_file_name_needs_a_last_part_and_no_parent():
+    for name in ("".join(each) for size in range(6) for each in itertools.product("./a", repeat=size)):
+        if ".." in (parts := {*name.split("/")}) or parts <= {"", "."}:
+            with pytest.raises(LocalError, match="invalid file name"):
+                await files_as_bytes({name: ""})
+        else:
+            assert await files_as_bytes({name: ""}) == {name: b""}
+
+
+@pytest.mark.slow
+async def test_snippet_with_many_files_takes_steps_and_is_not_overtaken(tmp_path, taken):
+    async with tenant_cluster(tmp_path, 2, ada=TENANT) as cluster:
+        nodes = [(await cluster.login("ada", number)).node for number in range(2)]
+        info = await nodes[0].sandboxes.create()
+        for number, node in enumerate(nodes):
+            box, files = node.sandboxes[info.id], {f"{number}/{word}": word for word in WORDS[:1500]}
+            await box.run("import os")
+            taken.clear()
+            _, after = await asyncio.gather(box.run("", files=files), box.run(f"len(os.listdir('{number}'))"))
+            assert (after.value, len(taken) >= 3 + 2 * number) == (1500, True)
+
+
+@pytest.mark.slow
+async def test_session_with_many_capabilities_is_built_in_steps(tmp_path, taken):
+    source = (
+        "from wetware.guest import connect\nfrom wetware.kv.client import store_of\n"
+        "async with connect() as host:\n"
+        "    await store_of(host.session).put('names', ' '.join(each.name for each in host.session.extra))"
+    )
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        ada = await cluster.login("ada")
+        granted = {**dict.fromkeys(WORDS, Store(None)), "store": ada.store.capability}
+        assert (await ada.node.run(source, capabilities=granted)).stderr == ""
+        assert (await ada.store.get("names")).value.decode().split() == list(granted)
+    assert len(taken) >= 7
+
+
+async def test_worker_pauses_between_large_transactions_but_not_within_one():
+    events = [Event("key", bytes(100_000), version) for version in (1, 1, 2, 3)]
+    store = MagicMock(revision=AsyncMock(), changes=AsyncMock(side_effect=[(events, 3), EOFError]))
+    store.with_space.return_value = store
+    worker, seen = Worker(store, "node", [], lease=MagicMock()), []
+
+    def dispatch(_key, _value, version):
+        seen.append(version)
+        asyncio.get_running_loop().call_soon(seen.append, "other")
+
+    worker._dispatch_change = dispatch
+    with pytest.raises(EOFError):
+        await worker._watch_records()
+    assert seen == [1, 1, "other", "other", 2, "other", 3]
+
+
+@pytest.mark.parametrize("last", [1, 10**4400], ids=["small", "huge"])
+async def test_guest_and_client_encode_the_arguments_of_a_function_alike(last):
+    arguments = [10**4000, WORDS, WORDS, last]
+    encoded = await Functions(SimpleNamespace(served_account="ada"))._encode(arguments)
+    assert encoded == plain_data.encode(arguments, large_numbers=True)

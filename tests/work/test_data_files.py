@@ -188,4 +188,4 @@ async def test_queue_can_run_a_data_file_on_purpose(node):
 @pytest.mark.parametrize("names", [["rules.py\0"], ["./a"], ["a", "a/b"]])
 def test_impossible_files_are_refused_before_the_job_is_added(names):
     with pytest.raises(LocalError, match="invalid file"):
-        validate_files(dict.fromkeys(names, ""))
+        list(validate_files(dict.fromkeys(names, "")))

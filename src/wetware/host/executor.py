@@ -14,7 +14,7 @@ import asyncio
 import logging
 import time
 from collections import Counter, deque
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -214,7 +214,9 @@ class Executor:
             capabilities = plan.get("capabilities")
             if capabilities:  # each process has its own names and sockets
                 fiber.network = guest_network_for(capabilities, process.usages, self.memory)
-                fiber.deadline = deadline_excluding_approval_waits(limits.deadline, capabilities.values())
+                fiber.deadline = deadline_excluding_approval_waits(
+                    limits.deadline, _distinct(capabilities.values())
+                )
                 # A trace lists the messages on the connection, so a traced process must send its calls there.
                 if connect is not None and isinstance(fiber, Fiber) and not plan.get("trace"):
                     fiber.calls = process.open_direct_calls(capabilities)
@@ -646,3 +648,12 @@ def _process_of_entry(entry: Entry) -> Process:
 def _process_of(what: object) -> Process:
     assert isinstance(what, Process)
     return what
+
+
+def _distinct(capabilities: Iterable[object]) -> Iterable[object]:
+    """Omit repetitions. A message has few capabilities, but can list them under very many names."""
+    from wetware.capnp.client import Client, hook_of
+
+    yield from {
+        id(hook_of(each) if isinstance(each, Client) else each): each for each in capabilities
+    }.values()

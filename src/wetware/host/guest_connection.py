@@ -22,9 +22,10 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from wetware.base.steps import POLL_INTERVAL_SECONDS, QUEUES, Place
+from wetware.base.steps import BRIEF_VALUES, POLL_INTERVAL_SECONDS, QUEUES, Place, Steps
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.limits import Limits as ConnectionLimits
+from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.capnp.rpc.membrane import methods
 from wetware.capnp.rpc.transport import Options
 from wetware.errors import WetwareError
@@ -35,17 +36,19 @@ from wetware.schema.core_capnp import (
     ProcessInit_Server,
     Session,
     Terminal,
+    Terminal_LoginResults,
     Terminal_Server,
 )
 from wetware.schema.http_capnp import Requester
 from wetware.schema.tcp_capnp import ByteSource
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
+    from collections.abc import Callable, Coroutine, Mapping
 
     from wetware.capnp.client import Client
     from wetware.capnp.rpc.memory import Pipe
     from wetware.capnp.rpc.vat import Connection, Vat
+    from wetware.capnp.runtime import Server
     from wetware.host.process import Process
     from wetware.schema.cluster_capnp import Signer
     from wetware.schema.core_capnp import Session_Builder
@@ -97,6 +100,7 @@ class GuestConnection:
 
     Attributes:
         session: the session that the guest's login returns.
+        extra: the session's named capabilities, if they are so many that each login adds them in steps.
         itself: creates the capability for the guest's own process.
         events: the guest's handler for pause and resume, once it has registered one.
         asked: whether the guest has requested its session.
@@ -120,6 +124,7 @@ class GuestConnection:
         "_vat",
         "asked",
         "events",
+        "extra",
         "itself",
         "process",
         "session",
@@ -137,6 +142,7 @@ class GuestConnection:
     ) -> None:
         self.process = process
         self.session = session
+        self.extra: Mapping[str, Client | Server] = {}
         self.events: Events | None = None
         self.asked = False
         self.itself = itself
@@ -278,7 +284,7 @@ class GuestConnection:
             return
         self._closed = True
         self._channel.close()
-        self.session = Session.new()
+        self.session, self.extra = Session.new(), {}
         self.process.offer.set_capability(None)
         self.unregister_event_handler()
         if self._connection is not None:
@@ -378,7 +384,17 @@ class Bootstrap(Terminal_Server, ProcessInit_Server):
 
     async def login(self, *, account: Signer, context: Any) -> Any:
         self._guest.asked = True
+        if self._guest.extra:
+            return await in_steps_for(context, self._building_session(), len(self._guest.extra))
         return {"session": self._guest.session}
+
+    def _building_session(self) -> Steps[Terminal_LoginResults]:
+        yield BRIEF_VALUES  # so that waiting logins allocate nothing
+        results, extra = Terminal_LoginResults.new(session=self._guest.session), self._guest.extra
+        for item, (name, held) in zip(results.session.init_extra(len(extra)), extra.items(), strict=True):
+            item.name, item.client = name, held
+            yield 1
+        return results
 
     async def terminal(self, *, context: Any) -> Any:
         return {"terminal": self}

@@ -17,6 +17,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 from wetware.base.deadline import Deadline
+from wetware.base.steps import BRIEF_VALUES
 from wetware.base.stopwatch import Stopwatch
 from wetware.capnp.rpc.vat import Vat, local
 from wetware.cluster.keys.identity import PeerId
@@ -260,6 +261,12 @@ class Guests:
                 trace,
             )
 
+    def _connect(self, plan: SpawnPlan, process: Process) -> None:
+        are_many = len(extra := plan.get("capabilities") or {}) >= BRIEF_VALUES
+        self.attach(process, self.session(process, {**plan, "capabilities": {}} if are_many else plan))
+        if are_many and process.connection is not None:
+            process.connection.extra = extra
+
     def spawn(
         self,
         view: ExecutorFacade,
@@ -293,7 +300,7 @@ class Guests:
         given = (
             plan.copy()
         )  # see `build_spawn_plan`. It shares `capabilities`, so extensions can remove theirs.
-        plan["connect"] = lambda process: self.attach(process, self.session(process, given))
+        plan["connect"] = partial(self._connect, given)
         for extension in self.extensions:
             if (process := extension.start_process(plan)) is not None:
                 break

@@ -229,7 +229,7 @@ class KeptSandbox:
             values=plain_data.encode_converted(dict(values)) if values else b"",
             files=[
                 {"name": name.encode(errors="surrogatepass"), "content": content}
-                for name, content in files_as_bytes(files).items()
+                for name, content in (await files_as_bytes(files)).items()
             ],
             timeout=wire_timeout(timeout),
             output=sink,

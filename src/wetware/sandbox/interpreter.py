@@ -258,7 +258,7 @@ class Interpreter:
         self._keeping = self._current_files = None
         self._calls = trace_calls(options)
         options["limits"] = replace(self._limits, output=None)
-        first = initial_request(self._token, options)
+        first = await initial_request(self._token, options, served_account(self._node))
         # These are added after the first request is built, so that they do not become variables.
         options["capabilities"] |= export_capabilities(self._own_capabilities)[1]
         if self._is_new:
@@ -422,7 +422,7 @@ class Interpreter:
             inputs = {
                 "stdin": content,
                 "values": dict(values or {}),
-                "files": files_as_bytes(files),
+                "files": await files_as_bytes(files, served_account(self._node)),
             }
         async with self._lock:
             await self._check_alive()

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, Unpack
 from wetware.base import snippet_request
 from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.base.snippet_request import MAX_FILE_BYTES
-from wetware.base.steps import QUEUES, in_steps
+from wetware.base.steps import QUEUES, Steps, finish, in_steps
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
@@ -242,9 +242,8 @@ async def _start_snippet(
     token = new_token()
     _add_compression(source, options)
     if any(map(options.get, _REQUEST_ARGUMENTS)):
-        content = await encode_inputs(
-            {**initial_request(token, options), "source": source}, served_account(node)
-        )
+        request = await initial_request(token, options, account := served_account(node))
+        content = await encode_inputs({**request, "source": source}, account)
     else:
         for name in ("values", "files"):
             options.pop(name, None)
@@ -285,12 +284,12 @@ async def snippet_runner_for(node: Spawner, options: dict[str, Any]) -> bytes | 
     )
 
 
-def initial_request(token: str, options: dict[str, Any]) -> dict[str, object]:
+async def initial_request(token: str, options: dict[str, Any], account: str | None) -> dict[str, object]:
     """Build the first request to an interpreter from `options`.
 
     The options that the request consumes are removed, so that only the arguments for `spawn` remain.
     """
-    files = files_as_bytes(options.pop("files", None))
+    files = await files_as_bytes(options.pop("files", None), account)
     allowed = Limits.of(options.get("limits")).file_bytes
     if (size := sum(map(len, files.values()))) > allowed:
         raise LimitError(
@@ -358,13 +357,23 @@ def as_bytes(content: object, argument: str = "stdin") -> bytes:
     raise LocalError(f"{argument} must be text or bytes, not {type(content).__name__}")
 
 
-def files_as_bytes(files: Mapping[str, object] | None) -> dict[str, bytes]:
+async def files_as_bytes(files: Mapping[str, object] | None, account: str | None = None) -> dict[str, bytes]:
+    """Return the result of `converting_files`; in steps for a `served_account`."""
+    steps = converting_files(files)
+    return finish(steps) if account is None else await in_steps(steps, len(files or ()), None, account)
+
+
+def converting_files(files: Mapping[str, object] | None) -> Steps[dict[str, bytes]]:
     """Convert the contents of a `files` argument to bytes. Raises `LocalError`."""
-    for name in map(str, files or ()):
+    found = {}
+    for key, content in (files or {}).items():
+        path = (name := str(key)).removeprefix(DATA_FILE_PREFIX)
         # The host refuses such a name too, but only by ending the session.
-        if ".." in (parts := {*name.removeprefix(DATA_FILE_PREFIX).split("/")}) or parts <= {"", "."}:
+        if "/../" in f"/{path}/" or not (".." in path or path.strip("/.")):
             raise LocalError(f"invalid file name {name[:80]!r}: use a path without '..', such as 'in/a.csv'")
-    return {name: as_bytes(content, f"files[{name!r}]") for name, content in (files or {}).items()}
+        found[key] = as_bytes(content, f"files[{key!r}]")
+        yield 1
+    return found
 
 
 def export_capabilities(given: Mapping[str, object] | None) -> tuple[list[str], dict[str, Client | Server]]:

@@ -22,6 +22,7 @@ from wetware.work.core.functions import (
     functions_prefix,
 )
 from wetware.work.core.records import WORK_PREFIX, RecordKey
+from wetware.work.pacing import Pacer
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Sequence
@@ -126,7 +127,7 @@ class FunctionQuestions:
         Each question comes with the key prefix under which the asking account's functions are stored.
         """
         store = self._store()
-        account = ""
+        account, pacer = "", Pacer()
         while store is not None:
             # Skip the remaining records of the previous account.
             page = await store.capability.list(
@@ -140,6 +141,7 @@ class FunctionQuestions:
             own = store.narrowed(functions_prefix(account))
             answered = {item.key.removeprefix(ANSWER_PREFIX) async for item in own.items(ANSWER_PREFIX)}
             async for item in own.items(FUNCTION_PREFIX):
+                await pacer.before(item.value, item.version)
                 place = RecordKey(
                     functions_prefix(account), FUNCTION_PREFIX, item.key.removeprefix(FUNCTION_PREFIX)
                 )

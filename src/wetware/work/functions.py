@@ -33,7 +33,7 @@ from wetware.base.steps import in_steps
 from wetware.base.units import format_duration
 from wetware.errors import LimitError, LocalError
 from wetware.kv.client import Store
-from wetware.kv.core.transaction import CompactedError
+from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, CompactedError
 from wetware.process.reasons import Exited, Killed, Trapped
 from wetware.sandbox.replies import served_account
 from wetware.spawn.host_objects import exported
@@ -231,9 +231,13 @@ class Functions:
 
     async def _encode(self, value: object) -> bytes:
         """Encode plain data; in steps if it comes from an account's guest, because nothing changes that."""
-        if (account := served_account(self._access)) is None:
-            return plain_data.encode(value, large_numbers=True)
-        return await in_steps(encoding(value), 0, None, account)
+        if (account := served_account(self._access)) is not None:
+            content = await in_steps(encoding(value), 0, None, account)
+            # One huge integer changes the form of others, but in steps only of those near it, so hashes
+            # would differ from a client's. Content of twice the limit is refused in either form.
+            if b'{"$int":' not in content or len(content) > 2 * MAX_TRANSACTION_BYTES:
+                return content
+        return plain_data.encode(value, large_numbers=True)
 
     async def _start(
         self, written: FunctionDefinition, origin: Origin, name: str, *, fetch: bool = False

@@ -16,11 +16,11 @@ from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.sandbox.function_source import ITEM_VARIABLE, source_with_call
-from wetware.sandbox.run import files_as_bytes
+from wetware.sandbox.run import converting_files
 from wetware.sandbox.source_text import reject_file_name
 from wetware.spawn.arguments import check_values
 from wetware.wasm.python.bundle import MAX_FILES, BundleError, check_name, is_bundle
-from wetware.wasm.python.path_conflicts import check_paths_form_tree
+from wetware.wasm.python.path_conflicts import checking_paths
 from wetware.work.programs import read_program, warn_about_packages
 
 if TYPE_CHECKING:
@@ -122,7 +122,7 @@ def validate_groups(
     return groups
 
 
-def validate_files(files: Mapping[str, object]) -> dict[str, bytes]:
+def validate_files(files: Mapping[str, object]) -> Steps[dict[str, bytes]]:
     """Return the files of a job as bytes by name."""
     check_values({"files": files})
     for name in files or ():
@@ -132,11 +132,12 @@ def validate_files(files: Mapping[str, object]) -> dict[str, bytes]:
             raise LocalError(
                 f"invalid file name {name[:80]!r}: use a short, safe relative path such as 'in/data.csv'"
             ) from None
+        yield 1
     try:
-        check_paths_form_tree(((name, False) for name in files or ()), MAX_FILES)
+        yield from checking_paths(((name, False) for name in files or ()), MAX_FILES)
     except ValueError as error:
         raise LocalError(f"invalid files: {error}; rename or remove some") from None
-    found = files_as_bytes(files)
+    found = yield from converting_files(files)
     check_size("the content of the files", b"".join(found.values()), MAX_FILE_BYTES)
     return found
 

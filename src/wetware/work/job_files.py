@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.base.plain_steps import decoding
-from wetware.base.steps import in_steps
+from wetware.base.steps import Steps, in_steps
 from wetware.errors import LocalError, WetwareError
 
 if TYPE_CHECKING:
@@ -35,8 +35,16 @@ async def decode_job_files(content: bytes, account: str) -> dict[str, object]:
         case dict(files):
             return files
         case [dict(files)]:
-            return {f"{DATA_FILE_PREFIX}{name}": each for name, each in files.items()}
+            return await in_steps(_marking_as_data(files), len(content), None, account)
     raise LocalError("the stored files of the job are damaged: remove the job, and add it again")
+
+
+def _marking_as_data(files: Mapping[str, object]) -> Steps[dict[str, object]]:
+    marked = {}
+    for name, content in files.items():
+        marked[f"{DATA_FILE_PREFIX}{name}"] = content
+        yield 1
+    return marked
 
 
 async def may_be_data_only(cid: str, blobs: Blobs) -> bool:

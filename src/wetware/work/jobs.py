@@ -198,7 +198,7 @@ class Jobs(PausableQueue, JobOutputs):
             check_integer("concurrency", concurrency, 1)
         if group_concurrency is not None:
             check_integer("group_concurrency", group_concurrency, 1)
-        files = validate_files(stored.get("files") or {})
+        files = finish(validate_files(stored.get("files") or {}))
         source, suffix = await source_of(program, stored, fetch=fetch_packages)
         header = source if fetch_packages and isinstance(source, str) else ""
         if packages := await packages_with_header(header, stored.get("packages") or (), self._access):
@@ -305,8 +305,8 @@ class Jobs(PausableQueue, JobOutputs):
 
         def encoding_jobs() -> Steps[None]:
             for key, each in (files or {}).items():
-                own[key] = validate_files(each)
-                yield 1 + len(own[key])
+                own[key] = yield from validate_files(each)
+                yield 1
             for position, (key, item) in enumerate(items.items()):
                 at = due + position * _DUE_TIME_STEP_SECONDS
                 job = records[key] = Job(item=item, priority=priority, due=at, group=groups.get(key, ""))

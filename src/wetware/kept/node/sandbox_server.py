@@ -11,9 +11,11 @@ from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.plain_steps import decoding, encoding
 from wetware.base.snippet_request import MAX_FILE_BYTES, MAX_VALUE_BYTES
-from wetware.base.steps import in_steps
+from wetware.base.steps import Place, in_steps
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp import to_dict
+from wetware.capnp.rpc.large_calls import build_for, read_for
+from wetware.capnp.rpc.membrane import methods
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, WetwareError
 from wetware.kept.node.awake import AwakeSandbox
 from wetware.kept.node.commands import (
@@ -29,7 +31,7 @@ from wetware.schema import kept_capnp as wire
 from wetware.spawn.process_info import exit_reason_fields
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterable
+    from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 
     from wetware.kept.node.access import Access
     from wetware.sandbox.result import Result
@@ -38,6 +40,7 @@ if TYPE_CHECKING:
 
 __all__ = ["KeptSandboxServer"]
 
+(_RUN_METHOD,) = methods(wire.KeptSandbox, "run")
 _MAX_ARGUMENT_BYTES: Final = 4 << 20
 _MAX_RESULT_FILE_BYTES: Final = 32 << 20
 """Keeps an outcome within the size of a message."""
@@ -95,6 +98,13 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                     "the interpreter ended during this request, which may be incomplete: send it again"
                 ) from None
         self._access.keeper()  # the account may have been revoked meanwhile
+
+    @contextlib.asynccontextmanager
+    async def _in_order(self) -> AsyncIterator[None]:
+        """Keep snippets from overtaking one with many files. Each forwarded call has its own server."""
+        with contextlib.closing(Place((self._access.keeper(), self._address))) as place:
+            await place.wait()
+            yield
 
     # --- the record
     async def info(self, *, context: object) -> wire.KeptSandbox_InfoResults_Fields:
@@ -177,7 +187,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         source: memoryview,
         stdin: memoryview,
         values: memoryview,
-        files: Iterable[wire.File],
+        files: Sequence[wire.File],
         timeout: float,
         output: wire.OutputSink,
         context: object,
@@ -186,24 +196,25 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         parts = _bounded(
             "files", (part for each in files for part in (each.name, each.content)), MAX_FILE_BYTES
         )
-        (given,), contents = (
-            _bounded("stdin", [stdin], MAX_FILE_BYTES),
-            dict(zip(parts[::2], parts[1::2], strict=True)),
-        )
+        (given,) = _bounded("stdin", [stdin], MAX_FILE_BYTES)
+        async with self._in_order():
+            contents = dict(await read_for(context, zip(parts, parts, strict=True), len(files)))
         relay, seconds = _OutputRelay(output), timeout_from_wire(timeout)
         with contextlib.closing(relay):
             async with self._use() as box:
                 if not isinstance(box, AwakeSandbox):
                     listed: list[wire.File_Fields] = [{"name": n, "content": c} for n, c in contents.items()]
-                    call = box.run(
+                    params = wire.KeptSandbox_RunParams.new(
                         source=code,
                         stdin=given,
                         values=variables,
-                        files=listed,
                         timeout=timeout,
                         output=relay if output else None,
                     )
-                    outcome = (await call).outcome
+                    async with self._in_order():
+                        await build_for(context, params, {"files": listed}, len(listed))
+                    sent = box._send(*_RUN_METHOD, params._m)  # noqa: SLF001 - `run` would copy in one piece
+                    outcome = (await wire.KeptSandbox_RunResults_Promise(sent)).outcome
                     await self._sending(outcome.notice)
                     return {"outcome": outcome}
                 async with box.turn():
@@ -272,8 +283,8 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         context: object,
     ) -> sandbox_capnp.Sandbox_StartResults_Fields:
         words, variables = (
-            _bounded("arguments", argv, _MAX_ARGUMENT_BYTES),
-            _bounded("env", env, _MAX_ARGUMENT_BYTES),
+            list(_bounded("arguments", argv, _MAX_ARGUMENT_BYTES)),
+            list(_bounded("env", env, _MAX_ARGUMENT_BYTES)),
         )
         request: sandbox_capnp.Sandbox_StartParams_Fields = {
             "argv": words,
@@ -367,9 +378,9 @@ class _OutputRelay(wire.OutputSink_Server):
             self._sending.cancel()
 
 
-def _bounded(what: str, parts: Iterable[memoryview], allowed: int) -> list[bytes]:
+def _bounded(what: str, parts: Iterable[memoryview], allowed: int) -> Iterator[bytes]:
     """Copy data from a request. It is counted first, because a message can list the same bytes many times."""
-    copies, size = [], 0
+    size = 0
     for part in parts:
         if (size := size + len(part) + _ITEM_OVERHEAD_BYTES) > allowed:
             raise LimitError(
@@ -378,8 +389,7 @@ def _bounded(what: str, parts: Iterable[memoryview], allowed: int) -> list[bytes
                 used=size,
                 allowed=allowed,
             )
-        copies.append(bytes(part))
-    return copies
+        yield bytes(part)
 
 
 async def _outcome_fields(result: Result, notice: str, account: str) -> wire.Outcome_Fields:

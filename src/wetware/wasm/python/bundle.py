@@ -249,7 +249,7 @@ def _check_entries(entries: Sequence[ZipInfo], archive_bytes: int) -> None:
 
 def check_name(name: str) -> None:
     """Raise `BundleError` if a file name would lead outside its archive."""
-    parts = name.split("/")
+    parts = name.split("/", MAX_NAME_LENGTH)
     if len(name) > MAX_NAME_LENGTH or not all(parts) or "\0" in name or {".", ".."} & set(parts):
         raise BundleError(
             f"the archive has a file {name[:80]!r}, whose name is not a safe relative path; rebuild it"

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from wetware.base.steps import Steps, finish
+
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["check_paths_form_tree"]
+__all__ = ["check_paths_form_tree", "checking_paths"]
 
 
 def check_paths_form_tree(entries: Iterable[tuple[str, bool]], max_parents: int) -> None:
@@ -20,6 +22,11 @@ def check_paths_form_tree(entries: Iterable[tuple[str, bool]], max_parents: int)
         max_parents: The maximum number of parent folders that have no entry. A path can imply a folder with
             every second character, and each folder takes hundreds of bytes.
     """
+    finish(checking_paths(entries, max_parents))
+
+
+def checking_paths(entries: Iterable[tuple[str, bool]], max_parents: int) -> Steps[None]:
+    """Like `check_paths_form_tree`, in steps."""
     folders: dict[tuple[int, str], int | None] = {}  # by parent and name: a folder's number, None for a file
     parents = 0
     for path, is_folder in entries:
@@ -36,3 +43,4 @@ def check_paths_form_tree(entries: Iterable[tuple[str, bool]], max_parents: int)
         if (above, last) in folders:
             raise ValueError(f"the path {path[:80]!r} is used twice")
         folders[above, last] = len(folders) + 1 if is_folder else None
+        yield 1 + len(names)

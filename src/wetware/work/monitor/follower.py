@@ -12,6 +12,7 @@ from wetware.errors import BrokenError, WetwareError
 from wetware.kv.internal_records import InternalRecords
 from wetware.work.core.records import LEASE_HOLDER_PREFIX, WORK_PREFIX
 from wetware.work.monitor.index import Counters, WorkIndex
+from wetware.work.pacing import Pacer
 
 if TYPE_CHECKING:
     from wetware.kv.cluster_store import ClusterStore
@@ -75,9 +76,10 @@ class IndexFollower:
             await asyncio.sleep(RETRY_INTERVAL_SECONDS)
 
     async def _follow(self, records: InternalRecords) -> None:
-        since, index, count = await records.revision(), WorkIndex(), 0
+        since, index, count, pacer = await records.revision(), WorkIndex(), 0, Pacer()
         for prefix in (LEASE_HOLDER_PREFIX, WORK_PREFIX):
             async for item in records.items(prefix):
+                await pacer.before(item.value, item.version)
                 if item.version <= since:  # the watch delivers later changes, in order
                     index.apply(item.key, item.value, item.version, time.time())
                 if (count := count + 1) % RECORDS_PER_LOOP_ITERATION == 0:
@@ -86,4 +88,5 @@ class IndexFollower:
         self._index, self._loaded = index, True
         self._attempted.set()
         async for key, value, version in records.watch(since=since):
+            await pacer.before(value, version)
             index.apply(key, value, version, time.time())

@@ -41,6 +41,7 @@ from wetware.work.core.records import LEASE_HOLDER_PREFIX, QUEUE_CLAIM_KEY, WORK
 from wetware.work.core.waiting import waiting_reason_key
 from wetware.work.node.cpu_load import CPU_SAMPLE_SECONDS
 from wetware.work.node.node_lease import LEASE_CHECK_INTERVAL_SECONDS, NodeLease
+from wetware.work.pacing import Pacer
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
@@ -249,6 +250,7 @@ class Worker:
     # --- watching the store
     async def _watch_records(self) -> None:
         """Keep the schedulers in sync with the store. Reload all records if the watch has missed changes."""
+        pacer = Pacer()
         while True:
             try:
                 since = await self._store.revision()
@@ -258,6 +260,7 @@ class Worker:
                 # Load the leases first: a task whose holder is unknown would count as free.
                 for prefix in (LEASE_HOLDER_PREFIX, WORK_PREFIX):
                     async for item in self._store.items(prefix):
+                        await pacer.before(item.value, item.version)
                         # A `QueueClaim` record that is newer than the tasks loaded so far would let a claim
                         # exceed the queue's limit. The watch delivers it later, after the tasks that were
                         # claimed with it.
@@ -269,6 +272,7 @@ class Worker:
                 while True:
                     events, since = await self._store.changes("", since)
                     for key, value, version in events:
+                        await pacer.before(value, version)
                         if value is None and key == f"{LEASE_HOLDER_PREFIX}{self.mine}":
                             raise _LeaseLostError("this node's lease has expired")
                         self._dispatch_change(key, value, version)
@@ -352,10 +356,11 @@ class Worker:
         The tasks start when the watch delivers the changed records.
         """
         wanted: dict[str, tuple[ClaimCandidate, Claim]] = {}
-        size = 0
+        size, pacer = 0, Pacer()
         for choice, content in await self._records(runner, choices):
             if size > MAX_TRANSACTION_BYTES // 2:
                 break
+            await pacer.before(content, choice.version)
             try:
                 task = runner.decode_task(content)
                 if choice.last:
