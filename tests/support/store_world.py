@@ -107,6 +107,9 @@ class Blobs:
     def __init__(self, host):
         self.host, self.store = host, self
 
+    def saved_session_digests(self):
+        return set()
+
     async def ensure_open(self):
         return self
 

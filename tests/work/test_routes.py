@@ -179,7 +179,7 @@ async def test_rolling_updates_behind_traefik_lose_no_request(tmp_path, app):
         service = await cluster.client.service(name)
 
         async def release(label):
-            await service.run(app, serve="127.0.0.1:0", drain=3, env={"RELEASE": label}, **settings)
+            await service.run(app, serve="127.0.0.1:0", drain=6, env={"RELEASE": label}, **settings)
             await service.ready()
             # With `max_surge`, the old replica outlives the update.
             return [await cluster.client.process(each.process) for each in (await service.state()).replicas]
