@@ -104,7 +104,7 @@ def test_file_in_memory_gets_space_for_its_holes():
 
 @pytest.mark.slow
 async def test_failed_saves_and_the_saves_that_a_stopped_node_missed_are_released(tmp_path, monkeypatch):
-    monkeypatch.setattr(named_blobs, "RELEASE_DELAY_SECONDS", 0)
+    monkeypatch.setattr(named_blobs, "RELEASE_DELAY_SECONDS", 900)  # or a scan could delete the failed save
     monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 0.05)
     replicate = named_blobs.ReferencedBlobs.fetch_and_hold
 
@@ -121,6 +121,7 @@ async def test_failed_saves_and_the_saves_that_a_stopped_node_missed_are_release
                 await box.save()
             assert not has_named_blobs(store)
             store.add_hold_within_limit(cid := store.cids()[0], Hold(ada.id, "session", private=True))
+            monkeypatch.setattr(named_blobs, "RELEASE_DELAY_SECONDS", 0)
             with pytest.raises(BrokenError, match="only 0 of 1"):  # as on a replica, where no save cleans up
                 await ada.store.put("k", "", blobs=[cid])
             await until(lambda: not has_named_blobs(store))
