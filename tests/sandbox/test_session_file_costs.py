@@ -31,7 +31,9 @@ async def test_loaded_files_are_charged_for_as_long_as_a_sandbox_holds_them(node
     copy = FilesBuilder((await sessions.open(cid)).files)
     with pytest.raises(LimitError, match="no memory for"):
         await sessions.open(cid)
+    held = memory.committed
     del copy
+    await until(lambda: memory.committed < held - (4 << 20))  # the loading thread may still refer to them
     await sessions.open(cid)
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.base.steps import Steps, finish
-
 if TYPE_CHECKING:
     from collections.abc import Iterable
+
+    from wetware.base.steps import Steps
 
 __all__ = ["check_paths_form_tree", "checking_paths"]
 
@@ -22,7 +22,8 @@ def check_paths_form_tree(entries: Iterable[tuple[str, bool]], max_parents: int)
         max_parents: The maximum number of parent folders that have no entry. A path can imply a folder with
             every second character, and each folder takes hundreds of bytes.
     """
-    finish(checking_paths(entries, max_parents))
+    for _ in checking_paths(entries, max_parents):  # `steps.finish` would make `ww inspect` import asyncio
+        pass
 
 
 def checking_paths(entries: Iterable[tuple[str, bool]], max_parents: int) -> Steps[None]:
