@@ -5,7 +5,7 @@ import sys
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from versions import LATEST_WORK_FIRST, checkout_or_skip, environment
+from versions import checkout_or_skip, environment, formats
 
 import wetware
 
@@ -34,7 +34,7 @@ log.write(b'2'); nameless.seek(0)
 """
 
 
-@pytest.mark.parametrize("version", LATEST_WORK_FIRST)
+@pytest.mark.parametrize("version", formats(first=4, last=7))
 async def test_open_files_fail_on_use_unless_they_append(version, tmp_path, monkeypatch):
     env = environment(checkout_or_skip(version), tmp_path)
     subprocess.run([sys.executable, "-c", SAVE, OPEN], env=env, check=True)  # noqa: ASYNC221 - nothing else runs

@@ -33,6 +33,7 @@ FORMATS = {
     5: "9cc90a2b",
     6: "773363dc",
     7: "61ca4b1e",
+    8: "d1ff7626",
 }
 WORK_FORMATS = [version for version in FORMATS if version >= 4]
 """The formats that have jobs, services, durable functions and secrets."""
