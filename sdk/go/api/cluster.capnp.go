@@ -341,12 +341,12 @@ type Heartbeat capnp.Struct
 const Heartbeat_TypeID = 0xa97471079836f720
 
 func NewHeartbeat(s *capnp.Segment) (Heartbeat, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 2})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 3})
 	return Heartbeat(st), err
 }
 
 func NewRootHeartbeat(s *capnp.Segment) (Heartbeat, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 2})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 3})
 	return Heartbeat(st), err
 }
 
@@ -463,12 +463,44 @@ func (s Heartbeat) SetLag(v uint8) {
 	capnp.Struct(s).SetUint8(4, v)
 }
 
+func (s Heartbeat) Reach() uint8 {
+	return capnp.Struct(s).Uint8(5)
+}
+
+func (s Heartbeat) SetReach(v uint8) {
+	capnp.Struct(s).SetUint8(5, v)
+}
+
+func (s Heartbeat) Relays() (capnp.DataList, error) {
+	p, err := capnp.Struct(s).Ptr(2)
+	return capnp.DataList(p.List()), err
+}
+
+func (s Heartbeat) HasRelays() bool {
+	return capnp.Struct(s).HasPtr(2)
+}
+
+func (s Heartbeat) SetRelays(v capnp.DataList) error {
+	return capnp.Struct(s).SetPtr(2, v.ToPtr())
+}
+
+// NewRelays sets the relays field to a newly
+// allocated capnp.DataList, preferring placement in s's segment.
+func (s Heartbeat) NewRelays(n int32) (capnp.DataList, error) {
+	l, err := capnp.NewDataList(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return capnp.DataList{}, err
+	}
+	err = capnp.Struct(s).SetPtr(2, l.ToPtr())
+	return l, err
+}
+
 // Heartbeat_List is a list of Heartbeat.
 type Heartbeat_List = capnp.StructList[Heartbeat]
 
 // NewHeartbeat creates a new list of Heartbeat.
 func NewHeartbeat_List(s *capnp.Segment, sz int32) (Heartbeat_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 32, PointerCount: 2}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 32, PointerCount: 3}, sz)
 	return capnp.StructList[Heartbeat](l), err
 }
 

@@ -7459,6 +7459,26 @@ func (c ProcessInit) Process(ctx context.Context, params func(ProcessInit_proces
 
 }
 
+func (c ProcessInit) ReportTree(ctx context.Context, params func(ProcessInit_reportTree_Params) error) (ProcessInit_reportTree_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0x8efe6ee8e0e56459,
+			MethodID:      4,
+			InterfaceName: "core.capnp:ProcessInit",
+			MethodName:    "reportTree",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 1}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(ProcessInit_reportTree_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return ProcessInit_reportTree_Results_Future{Future: ans.Future()}, release
+
+}
+
 func (c ProcessInit) WaitStreaming() error {
 	return capnp.Client(c).WaitStreaming()
 }
@@ -7539,6 +7559,8 @@ type ProcessInit_Server interface {
 	Provide(context.Context, ProcessInit_provide) error
 
 	Process(context.Context, ProcessInit_process) error
+
+	ReportTree(context.Context, ProcessInit_reportTree) error
 }
 
 // ProcessInit_NewServer creates a new Server from an implementation of ProcessInit_Server.
@@ -7557,7 +7579,7 @@ func ProcessInit_ServerToClient(s ProcessInit_Server) ProcessInit {
 // This can be used to create a more complicated Server.
 func ProcessInit_Methods(methods []server.Method, s ProcessInit_Server) []server.Method {
 	if cap(methods) == 0 {
-		methods = make([]server.Method, 0, 4)
+		methods = make([]server.Method, 0, 5)
 	}
 
 	methods = append(methods, server.Method{
@@ -7605,6 +7627,18 @@ func ProcessInit_Methods(methods []server.Method, s ProcessInit_Server) []server
 		},
 		Impl: func(ctx context.Context, call *server.Call) error {
 			return s.Process(ctx, ProcessInit_process{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0x8efe6ee8e0e56459,
+			MethodID:      4,
+			InterfaceName: "core.capnp:ProcessInit",
+			MethodName:    "reportTree",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.ReportTree(ctx, ProcessInit_reportTree{call})
 		},
 	})
 
@@ -7677,6 +7711,23 @@ func (c ProcessInit_process) Args() ProcessInit_process_Params {
 func (c ProcessInit_process) AllocResults() (ProcessInit_process_Results, error) {
 	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
 	return ProcessInit_process_Results(r), err
+}
+
+// ProcessInit_reportTree holds the state for a server call to ProcessInit.reportTree.
+// See server.Call for documentation.
+type ProcessInit_reportTree struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c ProcessInit_reportTree) Args() ProcessInit_reportTree_Params {
+	return ProcessInit_reportTree_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c ProcessInit_reportTree) AllocResults() (ProcessInit_reportTree_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return ProcessInit_reportTree_Results(r), err
 }
 
 // ProcessInit_List is a list of ProcessInit.
@@ -8286,4 +8337,160 @@ func (f ProcessInit_process_Results_Future) Struct() (ProcessInit_process_Result
 }
 func (p ProcessInit_process_Results_Future) Process() Process {
 	return Process(p.Future.Field(0, nil).Client())
+}
+
+type ProcessInit_reportTree_Params capnp.Struct
+
+// ProcessInit_reportTree_Params_TypeID is the unique identifier for the type ProcessInit_reportTree_Params.
+const ProcessInit_reportTree_Params_TypeID = 0xa452cf53ec50a2b4
+
+func NewProcessInit_reportTree_Params(s *capnp.Segment) (ProcessInit_reportTree_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return ProcessInit_reportTree_Params(st), err
+}
+
+func NewRootProcessInit_reportTree_Params(s *capnp.Segment) (ProcessInit_reportTree_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return ProcessInit_reportTree_Params(st), err
+}
+
+func ReadRootProcessInit_reportTree_Params(msg *capnp.Message) (ProcessInit_reportTree_Params, error) {
+	root, err := msg.Root()
+	return ProcessInit_reportTree_Params(root.Struct()), err
+}
+
+func (s ProcessInit_reportTree_Params) String() string {
+	str, _ := text.Marshal(0xa452cf53ec50a2b4, capnp.Struct(s))
+	return str
+}
+
+func (s ProcessInit_reportTree_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (ProcessInit_reportTree_Params) DecodeFromPtr(p capnp.Ptr) ProcessInit_reportTree_Params {
+	return ProcessInit_reportTree_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s ProcessInit_reportTree_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s ProcessInit_reportTree_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s ProcessInit_reportTree_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s ProcessInit_reportTree_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s ProcessInit_reportTree_Params) Status() (TreeStatus, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return TreeStatus(p.Struct()), err
+}
+
+func (s ProcessInit_reportTree_Params) HasStatus() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s ProcessInit_reportTree_Params) SetStatus(v TreeStatus) error {
+	return capnp.Struct(s).SetPtr(0, capnp.Struct(v).ToPtr())
+}
+
+// NewStatus sets the status field to a newly
+// allocated TreeStatus struct, preferring placement in s's segment.
+func (s ProcessInit_reportTree_Params) NewStatus() (TreeStatus, error) {
+	ss, err := NewTreeStatus(capnp.Struct(s).Segment())
+	if err != nil {
+		return TreeStatus{}, err
+	}
+	err = capnp.Struct(s).SetPtr(0, capnp.Struct(ss).ToPtr())
+	return ss, err
+}
+
+// ProcessInit_reportTree_Params_List is a list of ProcessInit_reportTree_Params.
+type ProcessInit_reportTree_Params_List = capnp.StructList[ProcessInit_reportTree_Params]
+
+// NewProcessInit_reportTree_Params creates a new list of ProcessInit_reportTree_Params.
+func NewProcessInit_reportTree_Params_List(s *capnp.Segment, sz int32) (ProcessInit_reportTree_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	return capnp.StructList[ProcessInit_reportTree_Params](l), err
+}
+
+// ProcessInit_reportTree_Params_Future is a wrapper for a ProcessInit_reportTree_Params promised by a client call.
+type ProcessInit_reportTree_Params_Future struct{ *capnp.Future }
+
+func (f ProcessInit_reportTree_Params_Future) Struct() (ProcessInit_reportTree_Params, error) {
+	p, err := f.Future.Ptr()
+	return ProcessInit_reportTree_Params(p.Struct()), err
+}
+func (p ProcessInit_reportTree_Params_Future) Status() TreeStatus_Future {
+	return TreeStatus_Future{Future: p.Future.Field(0, nil)}
+}
+
+type ProcessInit_reportTree_Results capnp.Struct
+
+// ProcessInit_reportTree_Results_TypeID is the unique identifier for the type ProcessInit_reportTree_Results.
+const ProcessInit_reportTree_Results_TypeID = 0xe119c016a97d3059
+
+func NewProcessInit_reportTree_Results(s *capnp.Segment) (ProcessInit_reportTree_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return ProcessInit_reportTree_Results(st), err
+}
+
+func NewRootProcessInit_reportTree_Results(s *capnp.Segment) (ProcessInit_reportTree_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return ProcessInit_reportTree_Results(st), err
+}
+
+func ReadRootProcessInit_reportTree_Results(msg *capnp.Message) (ProcessInit_reportTree_Results, error) {
+	root, err := msg.Root()
+	return ProcessInit_reportTree_Results(root.Struct()), err
+}
+
+func (s ProcessInit_reportTree_Results) String() string {
+	str, _ := text.Marshal(0xe119c016a97d3059, capnp.Struct(s))
+	return str
+}
+
+func (s ProcessInit_reportTree_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (ProcessInit_reportTree_Results) DecodeFromPtr(p capnp.Ptr) ProcessInit_reportTree_Results {
+	return ProcessInit_reportTree_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s ProcessInit_reportTree_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s ProcessInit_reportTree_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s ProcessInit_reportTree_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s ProcessInit_reportTree_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+
+// ProcessInit_reportTree_Results_List is a list of ProcessInit_reportTree_Results.
+type ProcessInit_reportTree_Results_List = capnp.StructList[ProcessInit_reportTree_Results]
+
+// NewProcessInit_reportTree_Results creates a new list of ProcessInit_reportTree_Results.
+func NewProcessInit_reportTree_Results_List(s *capnp.Segment, sz int32) (ProcessInit_reportTree_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	return capnp.StructList[ProcessInit_reportTree_Results](l), err
+}
+
+// ProcessInit_reportTree_Results_Future is a wrapper for a ProcessInit_reportTree_Results promised by a client call.
+type ProcessInit_reportTree_Results_Future struct{ *capnp.Future }
+
+func (f ProcessInit_reportTree_Results_Future) Struct() (ProcessInit_reportTree_Results, error) {
+	p, err := f.Future.Ptr()
+	return ProcessInit_reportTree_Results(p.Struct()), err
 }

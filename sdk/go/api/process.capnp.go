@@ -1365,6 +1365,26 @@ func (c Process) Log(ctx context.Context, params func(Process_log_Params) error)
 
 }
 
+func (c Process) TreeStatus(ctx context.Context, params func(Process_treeStatus_Params) error) (Process_treeStatus_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xda23f0d3a8250633,
+			MethodID:      20,
+			InterfaceName: "process.capnp:Process",
+			MethodName:    "treeStatus",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 0}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Process_treeStatus_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Process_treeStatus_Results_Future{Future: ans.Future()}, release
+
+}
+
 func (c Process) WaitStreaming() error {
 	return capnp.Client(c).WaitStreaming()
 }
@@ -1477,6 +1497,8 @@ type Process_Server interface {
 	Address(context.Context, Process_address) error
 
 	Log(context.Context, Process_log) error
+
+	TreeStatus(context.Context, Process_treeStatus) error
 }
 
 // Process_NewServer creates a new Server from an implementation of Process_Server.
@@ -1495,7 +1517,7 @@ func Process_ServerToClient(s Process_Server) Process {
 // This can be used to create a more complicated Server.
 func Process_Methods(methods []server.Method, s Process_Server) []server.Method {
 	if cap(methods) == 0 {
-		methods = make([]server.Method, 0, 20)
+		methods = make([]server.Method, 0, 21)
 	}
 
 	methods = append(methods, server.Method{
@@ -1735,6 +1757,18 @@ func Process_Methods(methods []server.Method, s Process_Server) []server.Method 
 		},
 		Impl: func(ctx context.Context, call *server.Call) error {
 			return s.Log(ctx, Process_log{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xda23f0d3a8250633,
+			MethodID:      20,
+			InterfaceName: "process.capnp:Process",
+			MethodName:    "treeStatus",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.TreeStatus(ctx, Process_treeStatus{call})
 		},
 	})
 
@@ -2079,6 +2113,23 @@ func (c Process_log) Args() Process_log_Params {
 func (c Process_log) AllocResults() (Process_log_Results, error) {
 	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 16, PointerCount: 1})
 	return Process_log_Results(r), err
+}
+
+// Process_treeStatus holds the state for a server call to Process.treeStatus.
+// See server.Call for documentation.
+type Process_treeStatus struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Process_treeStatus) Args() Process_treeStatus_Params {
+	return Process_treeStatus_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Process_treeStatus) AllocResults() (Process_treeStatus_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Process_treeStatus_Results(r), err
 }
 
 // Process_List is a list of Process.
@@ -4940,18 +4991,174 @@ func (f Process_log_Results_Future) Struct() (Process_log_Results, error) {
 	return Process_log_Results(p.Struct()), err
 }
 
+type Process_treeStatus_Params capnp.Struct
+
+// Process_treeStatus_Params_TypeID is the unique identifier for the type Process_treeStatus_Params.
+const Process_treeStatus_Params_TypeID = 0xde1b887e4cc1b370
+
+func NewProcess_treeStatus_Params(s *capnp.Segment) (Process_treeStatus_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Process_treeStatus_Params(st), err
+}
+
+func NewRootProcess_treeStatus_Params(s *capnp.Segment) (Process_treeStatus_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Process_treeStatus_Params(st), err
+}
+
+func ReadRootProcess_treeStatus_Params(msg *capnp.Message) (Process_treeStatus_Params, error) {
+	root, err := msg.Root()
+	return Process_treeStatus_Params(root.Struct()), err
+}
+
+func (s Process_treeStatus_Params) String() string {
+	str, _ := text.Marshal(0xde1b887e4cc1b370, capnp.Struct(s))
+	return str
+}
+
+func (s Process_treeStatus_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Process_treeStatus_Params) DecodeFromPtr(p capnp.Ptr) Process_treeStatus_Params {
+	return Process_treeStatus_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Process_treeStatus_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Process_treeStatus_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Process_treeStatus_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Process_treeStatus_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+
+// Process_treeStatus_Params_List is a list of Process_treeStatus_Params.
+type Process_treeStatus_Params_List = capnp.StructList[Process_treeStatus_Params]
+
+// NewProcess_treeStatus_Params creates a new list of Process_treeStatus_Params.
+func NewProcess_treeStatus_Params_List(s *capnp.Segment, sz int32) (Process_treeStatus_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	return capnp.StructList[Process_treeStatus_Params](l), err
+}
+
+// Process_treeStatus_Params_Future is a wrapper for a Process_treeStatus_Params promised by a client call.
+type Process_treeStatus_Params_Future struct{ *capnp.Future }
+
+func (f Process_treeStatus_Params_Future) Struct() (Process_treeStatus_Params, error) {
+	p, err := f.Future.Ptr()
+	return Process_treeStatus_Params(p.Struct()), err
+}
+
+type Process_treeStatus_Results capnp.Struct
+
+// Process_treeStatus_Results_TypeID is the unique identifier for the type Process_treeStatus_Results.
+const Process_treeStatus_Results_TypeID = 0xa2bda91ca4542f2e
+
+func NewProcess_treeStatus_Results(s *capnp.Segment) (Process_treeStatus_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Process_treeStatus_Results(st), err
+}
+
+func NewRootProcess_treeStatus_Results(s *capnp.Segment) (Process_treeStatus_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Process_treeStatus_Results(st), err
+}
+
+func ReadRootProcess_treeStatus_Results(msg *capnp.Message) (Process_treeStatus_Results, error) {
+	root, err := msg.Root()
+	return Process_treeStatus_Results(root.Struct()), err
+}
+
+func (s Process_treeStatus_Results) String() string {
+	str, _ := text.Marshal(0xa2bda91ca4542f2e, capnp.Struct(s))
+	return str
+}
+
+func (s Process_treeStatus_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Process_treeStatus_Results) DecodeFromPtr(p capnp.Ptr) Process_treeStatus_Results {
+	return Process_treeStatus_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Process_treeStatus_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Process_treeStatus_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Process_treeStatus_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Process_treeStatus_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Process_treeStatus_Results) Status() (TreeStatus, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return TreeStatus(p.Struct()), err
+}
+
+func (s Process_treeStatus_Results) HasStatus() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Process_treeStatus_Results) SetStatus(v TreeStatus) error {
+	return capnp.Struct(s).SetPtr(0, capnp.Struct(v).ToPtr())
+}
+
+// NewStatus sets the status field to a newly
+// allocated TreeStatus struct, preferring placement in s's segment.
+func (s Process_treeStatus_Results) NewStatus() (TreeStatus, error) {
+	ss, err := NewTreeStatus(capnp.Struct(s).Segment())
+	if err != nil {
+		return TreeStatus{}, err
+	}
+	err = capnp.Struct(s).SetPtr(0, capnp.Struct(ss).ToPtr())
+	return ss, err
+}
+
+// Process_treeStatus_Results_List is a list of Process_treeStatus_Results.
+type Process_treeStatus_Results_List = capnp.StructList[Process_treeStatus_Results]
+
+// NewProcess_treeStatus_Results creates a new list of Process_treeStatus_Results.
+func NewProcess_treeStatus_Results_List(s *capnp.Segment, sz int32) (Process_treeStatus_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	return capnp.StructList[Process_treeStatus_Results](l), err
+}
+
+// Process_treeStatus_Results_Future is a wrapper for a Process_treeStatus_Results promised by a client call.
+type Process_treeStatus_Results_Future struct{ *capnp.Future }
+
+func (f Process_treeStatus_Results_Future) Struct() (Process_treeStatus_Results, error) {
+	p, err := f.Future.Ptr()
+	return Process_treeStatus_Results(p.Struct()), err
+}
+func (p Process_treeStatus_Results_Future) Status() TreeStatus_Future {
+	return TreeStatus_Future{Future: p.Future.Field(0, nil)}
+}
+
 type Info capnp.Struct
 
 // Info_TypeID is the unique identifier for the type Info.
 const Info_TypeID = 0xc3153fa5a13d8a26
 
 func NewInfo(s *capnp.Segment) (Info, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 7})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 8})
 	return Info(st), err
 }
 
 func NewRootInfo(s *capnp.Segment) (Info, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 7})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 8})
 	return Info(st), err
 }
 
@@ -5187,12 +5394,36 @@ func (s Info) NewLineage() (Lineage, error) {
 	return ss, err
 }
 
+func (s Info) Waiting() (WaitingChild_List, error) {
+	p, err := capnp.Struct(s).Ptr(7)
+	return WaitingChild_List(p.List()), err
+}
+
+func (s Info) HasWaiting() bool {
+	return capnp.Struct(s).HasPtr(7)
+}
+
+func (s Info) SetWaiting(v WaitingChild_List) error {
+	return capnp.Struct(s).SetPtr(7, v.ToPtr())
+}
+
+// NewWaiting sets the waiting field to a newly
+// allocated WaitingChild_List, preferring placement in s's segment.
+func (s Info) NewWaiting(n int32) (WaitingChild_List, error) {
+	l, err := NewWaitingChild_List(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return WaitingChild_List{}, err
+	}
+	err = capnp.Struct(s).SetPtr(7, l.ToPtr())
+	return l, err
+}
+
 // Info_List is a list of Info.
 type Info_List = capnp.StructList[Info]
 
 // NewInfo creates a new list of Info.
 func NewInfo_List(s *capnp.Segment, sz int32) (Info_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 48, PointerCount: 7}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 48, PointerCount: 8}, sz)
 	return capnp.StructList[Info](l), err
 }
 
@@ -5211,6 +5442,246 @@ func (p Info_Future) Usage() Usage_Future {
 }
 func (p Info_Future) Lineage() Lineage_Future {
 	return Lineage_Future{Future: p.Future.Field(6, nil)}
+}
+
+type TreeStatus capnp.Struct
+
+// TreeStatus_TypeID is the unique identifier for the type TreeStatus.
+const TreeStatus_TypeID = 0xae199ac081bda77f
+
+func NewTreeStatus(s *capnp.Segment) (TreeStatus, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 3})
+	return TreeStatus(st), err
+}
+
+func NewRootTreeStatus(s *capnp.Segment) (TreeStatus, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 3})
+	return TreeStatus(st), err
+}
+
+func ReadRootTreeStatus(msg *capnp.Message) (TreeStatus, error) {
+	root, err := msg.Root()
+	return TreeStatus(root.Struct()), err
+}
+
+func (s TreeStatus) String() string {
+	str, _ := text.Marshal(0xae199ac081bda77f, capnp.Struct(s))
+	return str
+}
+
+func (s TreeStatus) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (TreeStatus) DecodeFromPtr(p capnp.Ptr) TreeStatus {
+	return TreeStatus(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s TreeStatus) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s TreeStatus) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s TreeStatus) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s TreeStatus) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s TreeStatus) Problem() (string, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.Text(), err
+}
+
+func (s TreeStatus) HasProblem() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s TreeStatus) ProblemBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.TextBytes(), err
+}
+
+func (s TreeStatus) SetProblem(v string) error {
+	return capnp.Struct(s).SetText(0, v)
+}
+
+func (s TreeStatus) Uptime() float64 {
+	return math.Float64frombits(capnp.Struct(s).Uint64(0))
+}
+
+func (s TreeStatus) SetUptime(v float64) {
+	capnp.Struct(s).SetUint64(0, math.Float64bits(v))
+}
+
+func (s TreeStatus) Obstacle() (string, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.Text(), err
+}
+
+func (s TreeStatus) HasObstacle() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s TreeStatus) ObstacleBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.TextBytes(), err
+}
+
+func (s TreeStatus) SetObstacle(v string) error {
+	return capnp.Struct(s).SetText(1, v)
+}
+
+func (s TreeStatus) Waiting() (WaitingChild_List, error) {
+	p, err := capnp.Struct(s).Ptr(2)
+	return WaitingChild_List(p.List()), err
+}
+
+func (s TreeStatus) HasWaiting() bool {
+	return capnp.Struct(s).HasPtr(2)
+}
+
+func (s TreeStatus) SetWaiting(v WaitingChild_List) error {
+	return capnp.Struct(s).SetPtr(2, v.ToPtr())
+}
+
+// NewWaiting sets the waiting field to a newly
+// allocated WaitingChild_List, preferring placement in s's segment.
+func (s TreeStatus) NewWaiting(n int32) (WaitingChild_List, error) {
+	l, err := NewWaitingChild_List(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return WaitingChild_List{}, err
+	}
+	err = capnp.Struct(s).SetPtr(2, l.ToPtr())
+	return l, err
+}
+
+// TreeStatus_List is a list of TreeStatus.
+type TreeStatus_List = capnp.StructList[TreeStatus]
+
+// NewTreeStatus creates a new list of TreeStatus.
+func NewTreeStatus_List(s *capnp.Segment, sz int32) (TreeStatus_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 3}, sz)
+	return capnp.StructList[TreeStatus](l), err
+}
+
+// TreeStatus_Future is a wrapper for a TreeStatus promised by a client call.
+type TreeStatus_Future struct{ *capnp.Future }
+
+func (f TreeStatus_Future) Struct() (TreeStatus, error) {
+	p, err := f.Future.Ptr()
+	return TreeStatus(p.Struct()), err
+}
+
+type WaitingChild capnp.Struct
+
+// WaitingChild_TypeID is the unique identifier for the type WaitingChild.
+const WaitingChild_TypeID = 0xa00e5e929095d299
+
+func NewWaitingChild(s *capnp.Segment) (WaitingChild, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return WaitingChild(st), err
+}
+
+func NewRootWaitingChild(s *capnp.Segment) (WaitingChild, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return WaitingChild(st), err
+}
+
+func ReadRootWaitingChild(msg *capnp.Message) (WaitingChild, error) {
+	root, err := msg.Root()
+	return WaitingChild(root.Struct()), err
+}
+
+func (s WaitingChild) String() string {
+	str, _ := text.Marshal(0xa00e5e929095d299, capnp.Struct(s))
+	return str
+}
+
+func (s WaitingChild) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (WaitingChild) DecodeFromPtr(p capnp.Ptr) WaitingChild {
+	return WaitingChild(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s WaitingChild) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s WaitingChild) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s WaitingChild) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s WaitingChild) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s WaitingChild) Name() (string, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.Text(), err
+}
+
+func (s WaitingChild) HasName() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s WaitingChild) NameBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.TextBytes(), err
+}
+
+func (s WaitingChild) SetName(v string) error {
+	return capnp.Struct(s).SetText(0, v)
+}
+
+func (s WaitingChild) Restarts() uint32 {
+	return capnp.Struct(s).Uint32(0)
+}
+
+func (s WaitingChild) SetRestarts(v uint32) {
+	capnp.Struct(s).SetUint32(0, v)
+}
+
+func (s WaitingChild) LastExit() (string, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.Text(), err
+}
+
+func (s WaitingChild) HasLastExit() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s WaitingChild) LastExitBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.TextBytes(), err
+}
+
+func (s WaitingChild) SetLastExit(v string) error {
+	return capnp.Struct(s).SetText(1, v)
+}
+
+// WaitingChild_List is a list of WaitingChild.
+type WaitingChild_List = capnp.StructList[WaitingChild]
+
+// NewWaitingChild creates a new list of WaitingChild.
+func NewWaitingChild_List(s *capnp.Segment, sz int32) (WaitingChild_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2}, sz)
+	return capnp.StructList[WaitingChild](l), err
+}
+
+// WaitingChild_Future is a wrapper for a WaitingChild promised by a client call.
+type WaitingChild_Future struct{ *capnp.Future }
+
+func (f WaitingChild_Future) Struct() (WaitingChild, error) {
+	p, err := f.Future.Ptr()
+	return WaitingChild(p.Struct()), err
 }
 
 type Lineage capnp.Struct

@@ -3092,12 +3092,12 @@ type Replica capnp.Struct
 const Replica_TypeID = 0xccf93b1e42959ea8
 
 func NewReplica(s *capnp.Segment) (Replica, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 4})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 5})
 	return Replica(st), err
 }
 
 func NewRootReplica(s *capnp.Segment) (Replica, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 4})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 5})
 	return Replica(st), err
 }
 
@@ -3258,13 +3258,30 @@ func (s Replica) NewProblems(n int32) (capnp.TextList, error) {
 	err = capnp.Struct(s).SetPtr(3, l.ToPtr())
 	return l, err
 }
+func (s Replica) Vote() (string, error) {
+	p, err := capnp.Struct(s).Ptr(4)
+	return p.Text(), err
+}
+
+func (s Replica) HasVote() bool {
+	return capnp.Struct(s).HasPtr(4)
+}
+
+func (s Replica) VoteBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(4)
+	return p.TextBytes(), err
+}
+
+func (s Replica) SetVote(v string) error {
+	return capnp.Struct(s).SetText(4, v)
+}
 
 // Replica_List is a list of Replica.
 type Replica_List = capnp.StructList[Replica]
 
 // NewReplica creates a new list of Replica.
 func NewReplica_List(s *capnp.Segment, sz int32) (Replica_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 48, PointerCount: 4}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 48, PointerCount: 5}, sz)
 	return capnp.StructList[Replica](l), err
 }
 

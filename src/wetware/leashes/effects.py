@@ -67,7 +67,7 @@ EFFECTS: Final = {
     ),
     "core:MonitorHandler": "ended",
     "core:PeerLister": "peers",
-    "core:ProcessInit": "terminal events provide process",
+    "core:ProcessInit": "terminal events provide process reportTree",
     "core:State": "info keep forget",
     "core:Terminal": "login",
     "core:Volume": "writable directory* readOnly*",
@@ -84,13 +84,15 @@ EFFECTS: Final = {
     "peering:Half,Witness": "ended undo",
     "peering:LinkEnd": "link",
     "peering:Peering": (
-        "sessionFor bytecode process decide offered blobs resume store questions sandboxes saving"
+        "sessionFor bytecode process decide offered blobs resume store questions sandboxes saving relayLink"
     ),
+    "peering:RelayLink": "dialBack forward connect callBack",
     "process:BytecodeCache": "put get=part has",
     "process:Events": "pause resume",
     "process:Process": (
-        "wait=monitor=reason kill link=linkLocal>kill unlink=unlinkLocal pause=suspend resume id info "
-        "writeStdin closeStdin readStdout readStderr log bootstrap address>bootstrap,link,linkLocal,kill"
+        "wait=monitor=reason kill link=linkLocal>kill unlink=unlinkLocal pause=suspend resume id "
+        "writeStdin closeStdin readStdout readStderr log bootstrap address>bootstrap,link,linkLocal,kill "
+        "info=treeStatus"
     ),
     "program:Leashes": "list revoke",
     "program:Program": "questions leashes",
@@ -112,7 +114,9 @@ EFFECTS: Final = {
     "serve:Addresses": "reserve",
     "serve:Site": "url ready drain connect",
     "store:Lease": "end",
-    "store:Member": "copy store raft join alive named keep forget backups compare report remove withdraw",
+    "store:Member": (
+        "copy store raft join alive named keep forget backups compare report remove withdraw dial"
+    ),
     "store:Store": "get list=watch>get commit lease recover status removeMember narrow*",
     "tcp:Connection,ByteSource": "pull write end",
     "tcp:Dialer": "connect narrowed*",

@@ -27,6 +27,10 @@ struct Heartbeat {
   # The sequence number within an epoch.
   lag @6 :UInt8;
   # How overloaded the node reports itself to be. Peers multiply their timeouts for it by 1 + lag.
+  reach @7 :UInt8;
+  # Whether other nodes can dial this one. 0: not reported, 1: not known yet, 2: yes, 3: no.
+  relays @8 :List(Data);
+  # The peer ids of up to two members through which the node can be reached.
 }
 
 interface View {

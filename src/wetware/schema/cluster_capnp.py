@@ -54,7 +54,7 @@ class Signer_Server(_rt.Server, client=Signer):
         self, *, challenge: memoryview, context: _rt.CallContext,
     ) -> _rt.Returns[Signer_SignResults, Signer_SignResults_Fields]: ...
 
-class Heartbeat(_rt.StructReader, size=(4, 2), id=0xa97471079836f720):
+class Heartbeat(_rt.StructReader, size=(4, 3), id=0xa97471079836f720):
     """The record that each node publishes periodically."""
     __slots__ = ()
     Builder: _rt.TypeAlias = "Heartbeat_Builder"
@@ -65,12 +65,15 @@ class Heartbeat(_rt.StructReader, size=(4, 2), id=0xa97471079836f720):
     epoch: _rt.UInt64 = _rt.at(2, doc="""The boot epoch, which increases each time the node with this key starts.""")
     seq: _rt.UInt64 = _rt.at(3, doc="""The sequence number within an epoch.""")
     lag: _rt.UInt8 = _rt.at(4, doc="""How overloaded the node reports itself to be. Peers multiply their timeouts for it by 1 + lag.""")
+    reach: _rt.UInt8 = _rt.at(5, doc="""Whether other nodes can dial this one. 0: not reported, 1: not known yet, 2: yes, 3: no.""")
+    relays: _rt.DataList = _rt.at(2, doc="""The peer ids of up to two members through which the node can be reached.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Heartbeat_Fields]) -> Heartbeat_Builder:
         return _rt.new_message(Heartbeat_Builder, fields)
 class Heartbeat_Builder(Heartbeat, _rt.StructBuilder):
     __slots__ = ()
     init_meta: _rt.InitList[str] = _rt.init("meta")
+    init_relays: _rt.InitList[memoryview] = _rt.init("relays")
 class Heartbeat_Promise(_rt.PendingCall[Heartbeat]): __slots__ = ()
 
 class View_Handler_RecvParams(_rt.StructReader, size=(0, 1), id=0x8eb96dceb6a99ebd):
@@ -481,7 +484,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Heartbeat_Fields = _rt.TypedDict("Heartbeat_Fields", {
         "ttl": "int", "server": "int", "host": "str", "meta": "_rt.Iterable[str]", "epoch": "int",
-        "seq": "int", "lag": "int",
+        "seq": "int", "lag": "int", "reach": "int", "relays": "_rt.Iterable[_rt.Bytes]",
     }, total=False)
     View_Handler_RecvParams_Fields = _rt.TypedDict("View_Handler_RecvParams_Fields", {
         "record": "View_Record | View_Record_Fields | None",

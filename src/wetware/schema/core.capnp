@@ -30,7 +30,8 @@ struct Session {
     revision @7 :UInt16;
     # The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
     # `wetware.guest.granted` in Python programs; 2 adds subprocesses; 3 adds children on other nodes;
-    # 4 adds `Limits.named`; 5 lists and dials only the members that the policy accepts as nodes.
+    # 4 adds `Limits.named`; 5 lists and dials only the members that the policy accepts as nodes;
+    # 6 adds `Process.treeStatus`, and the readiness settings of services.
     coreOnly @9 :Bool;
     # True if the node runs without the built-in features, such as the key-value store and jobs.
     maxOutput @10 :UInt64;
@@ -309,4 +310,7 @@ interface ProcessInit {
   process @3 () -> (process :Process.Process);
   # Return the guest's own process, which it or another holder can link, monitor or pause. This does not grant
   # an executor: pids passed to it can refer only to the process and its descendants.
+
+  reportTree @4 (status :Process.TreeStatus) -> ();
+  # Report on the children that the guest supervises. This replaces its previous report.
 }

@@ -129,7 +129,8 @@ class Session_Local(_rt.StructReader, size=(4, 8), id=0xbce33359b4dd6c02):
     host: _rt.Text = _rt.at(1, doc="""The host name, as reported by the operating system.""")
     revision: _rt.UInt16 = _rt.at(4, doc="""The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
     `wetware.guest.granted` in Python programs; 2 adds subprocesses; 3 adds children on other nodes;
-    4 adds `Limits.named`; 5 lists and dials only the members that the policy accepts as nodes.
+    4 adds `Limits.named`; 5 lists and dials only the members that the policy accepts as nodes;
+    6 adds `Process.treeStatus`, and the readiness settings of services.
     """)
     core_only: _rt.Bool = _rt.at(80, doc="""True if the node runs without the built-in features, such as the key-value store and jobs.""")
     max_output: _rt.UInt64 = _rt.at(2)
@@ -1022,6 +1023,18 @@ class ProcessInit_ProcessResults_Pipeline(_rt.Pipeline):
     process: _rt.Pipelined[process_capnp.Process] = _rt.pipelined(0)
 class ProcessInit_ProcessResults_Promise(ProcessInit_ProcessResults_Pipeline, _rt.PendingCall[ProcessInit_ProcessResults]): __slots__ = ()
 
+class ProcessInit_ReportTreeParams(_rt.StructReader, size=(0, 1), id=0xa452cf53ec50a2b4):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "ProcessInit_ReportTreeParams_Builder"
+    status: _rt.Struct[process_capnp.TreeStatus, process_capnp.TreeStatus_Builder, process_capnp.TreeStatus_Fields] = _rt.at(0)
+    has_status = _rt.has("status")
+    @staticmethod
+    def new(**fields: _rt.Unpack[ProcessInit_ReportTreeParams_Fields]) -> ProcessInit_ReportTreeParams_Builder:
+        return _rt.new_message(ProcessInit_ReportTreeParams_Builder, fields)
+class ProcessInit_ReportTreeParams_Builder(ProcessInit_ReportTreeParams, _rt.StructBuilder):
+    __slots__ = ()
+    init_status: _rt.InitStruct[process_capnp.TreeStatus_Builder] = _rt.init("status")
+
 class ProcessInit(_rt.Client, id=0x8efe6ee8e0e56459):
     """The bootstrap capability that a guest gets from its host. It also implements `Terminal`."""
     __slots__ = ()
@@ -1033,6 +1046,8 @@ class ProcessInit(_rt.Client, id=0x8efe6ee8e0e56459):
     ProvideResults: _rt.TypeAlias = "_rt.Empty"
     ProcessParams: _rt.TypeAlias = "_rt.Empty"
     ProcessResults: _rt.TypeAlias = "ProcessInit_ProcessResults"
+    ReportTreeParams: _rt.TypeAlias = "ProcessInit_ReportTreeParams"
+    ReportTreeResults: _rt.TypeAlias = "_rt.Empty"
     Server: _rt.TypeAlias = "ProcessInit_Server"
     @_rt.method(0)
     def terminal(self) -> ProcessInit_TerminalResults_Promise: ...
@@ -1049,6 +1064,10 @@ class ProcessInit(_rt.Client, id=0x8efe6ee8e0e56459):
         """Return the guest's own process, which it or another holder can link, monitor or pause. This does not grant
         an executor: pids passed to it can refer only to the process and its descendants.
         """
+        ...
+    @_rt.method(4)
+    def report_tree(self, **params: _rt.Unpack[ProcessInit_ReportTreeParams_Fields]) -> _rt.Empty_Promise:
+        """Report on the children that the guest supervises. This replaces its previous report."""
         ...
 class ProcessInit_Server(_rt.Server, client=ProcessInit):
     __slots__ = ()
@@ -1068,6 +1087,10 @@ class ProcessInit_Server(_rt.Server, client=ProcessInit):
     async def process(
         self, *, context: _rt.CallContext,
     ) -> _rt.Returns[ProcessInit_ProcessResults, ProcessInit_ProcessResults_Fields]: ...
+    @_rt.abstractmethod
+    async def report_tree(
+        self, *, status: process_capnp.TreeStatus, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
 
 if _rt.TYPE_CHECKING:
     from . import capstore_capnp
@@ -1251,4 +1274,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     ProcessInit_ProcessResults_Fields = _rt.TypedDict("ProcessInit_ProcessResults_Fields", {
         "process": "process_capnp.Process | process_capnp.Process_Server | None",
+    }, total=False)
+    ProcessInit_ReportTreeParams_Fields = _rt.TypedDict("ProcessInit_ReportTreeParams_Fields", {
+        "status": "process_capnp.TreeStatus | process_capnp.TreeStatus_Fields | None",
     }, total=False)

@@ -54,6 +54,9 @@ interface Peering {
   saving @10 () -> (saving :Bool);
   # Return whether this node is stopping, and still needs the store to save its sandboxes.
 
+  relayLink @11 (caller :RelayLink) -> (callee :RelayLink);
+  # Make this connection a relay link. It replaces the link that the calling node has opened before.
+
   struct Found {
     union {
       unknown @0 :Void;
@@ -62,6 +65,24 @@ interface Peering {
       # The program that exported the capability has ended.
     }
   }
+}
+
+interface RelayLink {
+  # One end of a control connection between two nodes. Each of them can act as a relay for the other.
+
+  dialBack @0 () -> (reached :Bool);
+  # Test whether this node can open a direct connection to the calling member.
+
+  forward @1 (to :Data, datagram :Data);
+  # Pass a sealed membership datagram to a member, or to this node itself if `to` is empty. It may be dropped.
+
+  connect @2 (to :Data) -> (ticket :Data);
+  # Prepare a stream to a member. To use it, open a TCP connection to this node, and send a hello that has the
+  # ticket as its challenge. All further bytes are exchanged with the member.
+
+  callBack @3 (ticket :Data, relayed :Bool);
+  # Open a TCP connection to the calling node, present the ticket, and treat the connection as an incoming
+  # one. `relayed` is false if the stream ends at the calling node.
 }
 
 interface LinkEnd {

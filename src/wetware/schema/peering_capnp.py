@@ -231,6 +231,28 @@ class Peering_SavingResults(_rt.StructReader, size=(1, 0), id=0xd756714e1886efe4
 class Peering_SavingResults_Builder(Peering_SavingResults, _rt.StructBuilder): __slots__ = ()
 class Peering_SavingResults_Promise(_rt.PendingCall[Peering_SavingResults]): __slots__ = ()
 
+class Peering_RelayLinkParams(_rt.StructReader, size=(0, 1), id=0xcdfb7e5ee6900ba5):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Peering_RelayLinkParams_Builder"
+    caller: _rt.Interface[RelayLink, RelayLink_Server] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Peering_RelayLinkParams_Fields]) -> Peering_RelayLinkParams_Builder:
+        return _rt.new_message(Peering_RelayLinkParams_Builder, fields)
+class Peering_RelayLinkParams_Builder(Peering_RelayLinkParams, _rt.StructBuilder): __slots__ = ()
+
+class Peering_RelayLinkResults(_rt.StructReader, size=(0, 1), id=0xc42311d6905813a0):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Peering_RelayLinkResults_Builder"
+    callee: _rt.Interface[RelayLink, RelayLink_Server] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Peering_RelayLinkResults_Fields]) -> Peering_RelayLinkResults_Builder:
+        return _rt.new_message(Peering_RelayLinkResults_Builder, fields)
+class Peering_RelayLinkResults_Builder(Peering_RelayLinkResults, _rt.StructBuilder): __slots__ = ()
+class Peering_RelayLinkResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    callee: _rt.Pipelined[RelayLink] = _rt.pipelined(0)
+class Peering_RelayLinkResults_Promise(Peering_RelayLinkResults_Pipeline, _rt.PendingCall[Peering_RelayLinkResults]): __slots__ = ()
+
 class Peering(_rt.Client, id=0x85c191f63af930c8):
     """Issued to one peer node, which is identified by its key."""
     __slots__ = ()
@@ -257,6 +279,8 @@ class Peering(_rt.Client, id=0x85c191f63af930c8):
     SandboxesResults: _rt.TypeAlias = "Peering_SandboxesResults"
     SavingParams: _rt.TypeAlias = "_rt.Empty"
     SavingResults: _rt.TypeAlias = "Peering_SavingResults"
+    RelayLinkParams: _rt.TypeAlias = "Peering_RelayLinkParams"
+    RelayLinkResults: _rt.TypeAlias = "Peering_RelayLinkResults"
     Server: _rt.TypeAlias = "Peering_Server"
     @_rt.method(0)
     def session_for(self, **params: _rt.Unpack[Peering_SessionForParams_Fields]) -> Peering_SessionForResults_Promise:
@@ -317,6 +341,10 @@ class Peering(_rt.Client, id=0x85c191f63af930c8):
     def saving(self) -> Peering_SavingResults_Promise:
         """Return whether this node is stopping, and still needs the store to save its sandboxes."""
         ...
+    @_rt.method(11)
+    def relay_link(self, **params: _rt.Unpack[Peering_RelayLinkParams_Fields]) -> Peering_RelayLinkResults_Promise:
+        """Make this connection a relay link. It replaces the link that the calling node has opened before."""
+        ...
 class Peering_Server(_rt.Server, client=Peering):
     __slots__ = ()
     @_rt.abstractmethod
@@ -364,6 +392,110 @@ class Peering_Server(_rt.Server, client=Peering):
     async def saving(
         self, *, context: _rt.CallContext,
     ) -> _rt.Returns[Peering_SavingResults, Peering_SavingResults_Fields]: ...
+    @_rt.abstractmethod
+    async def relay_link(
+        self, *, caller: RelayLink, context: _rt.CallContext,
+    ) -> _rt.Returns[Peering_RelayLinkResults, Peering_RelayLinkResults_Fields]: ...
+
+class RelayLink_DialBackResults(_rt.StructReader, size=(1, 0), id=0x94b24b0bcbecf4b4):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "RelayLink_DialBackResults_Builder"
+    reached: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[RelayLink_DialBackResults_Fields]) -> RelayLink_DialBackResults_Builder:
+        return _rt.new_message(RelayLink_DialBackResults_Builder, fields)
+class RelayLink_DialBackResults_Builder(RelayLink_DialBackResults, _rt.StructBuilder): __slots__ = ()
+class RelayLink_DialBackResults_Promise(_rt.PendingCall[RelayLink_DialBackResults]): __slots__ = ()
+
+class RelayLink_ForwardParams(_rt.StructReader, size=(0, 2), id=0xfb402254bf15361f):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "RelayLink_ForwardParams_Builder"
+    to: _rt.Data = _rt.at(0)
+    datagram: _rt.Data = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[RelayLink_ForwardParams_Fields]) -> RelayLink_ForwardParams_Builder:
+        return _rt.new_message(RelayLink_ForwardParams_Builder, fields)
+class RelayLink_ForwardParams_Builder(RelayLink_ForwardParams, _rt.StructBuilder): __slots__ = ()
+
+class RelayLink_ConnectParams(_rt.StructReader, size=(0, 1), id=0xb5d9db7be982913f):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "RelayLink_ConnectParams_Builder"
+    to: _rt.Data = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[RelayLink_ConnectParams_Fields]) -> RelayLink_ConnectParams_Builder:
+        return _rt.new_message(RelayLink_ConnectParams_Builder, fields)
+class RelayLink_ConnectParams_Builder(RelayLink_ConnectParams, _rt.StructBuilder): __slots__ = ()
+
+class RelayLink_ConnectResults(_rt.StructReader, size=(0, 1), id=0xefe360380b0efbb6):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "RelayLink_ConnectResults_Builder"
+    ticket: _rt.Data = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[RelayLink_ConnectResults_Fields]) -> RelayLink_ConnectResults_Builder:
+        return _rt.new_message(RelayLink_ConnectResults_Builder, fields)
+class RelayLink_ConnectResults_Builder(RelayLink_ConnectResults, _rt.StructBuilder): __slots__ = ()
+class RelayLink_ConnectResults_Promise(_rt.PendingCall[RelayLink_ConnectResults]): __slots__ = ()
+
+class RelayLink_CallBackParams(_rt.StructReader, size=(1, 1), id=0xd0f57aea5469fc64):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "RelayLink_CallBackParams_Builder"
+    ticket: _rt.Data = _rt.at(0)
+    relayed: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[RelayLink_CallBackParams_Fields]) -> RelayLink_CallBackParams_Builder:
+        return _rt.new_message(RelayLink_CallBackParams_Builder, fields)
+class RelayLink_CallBackParams_Builder(RelayLink_CallBackParams, _rt.StructBuilder): __slots__ = ()
+
+class RelayLink(_rt.Client, id=0xc0986841b6ca430b):
+    """One end of a control connection between two nodes. Each of them can act as a relay for the other."""
+    __slots__ = ()
+    DialBackParams: _rt.TypeAlias = "_rt.Empty"
+    DialBackResults: _rt.TypeAlias = "RelayLink_DialBackResults"
+    ForwardParams: _rt.TypeAlias = "RelayLink_ForwardParams"
+    ForwardResults: _rt.TypeAlias = "_rt.Empty"
+    ConnectParams: _rt.TypeAlias = "RelayLink_ConnectParams"
+    ConnectResults: _rt.TypeAlias = "RelayLink_ConnectResults"
+    CallBackParams: _rt.TypeAlias = "RelayLink_CallBackParams"
+    CallBackResults: _rt.TypeAlias = "_rt.Empty"
+    Server: _rt.TypeAlias = "RelayLink_Server"
+    @_rt.method(0)
+    def dial_back(self) -> RelayLink_DialBackResults_Promise:
+        """Test whether this node can open a direct connection to the calling member."""
+        ...
+    @_rt.method(1)
+    def forward(self, **params: _rt.Unpack[RelayLink_ForwardParams_Fields]) -> _rt.Empty_Promise:
+        """Pass a sealed membership datagram to a member, or to this node itself if `to` is empty. It may be dropped."""
+        ...
+    @_rt.method(2)
+    def connect(self, **params: _rt.Unpack[RelayLink_ConnectParams_Fields]) -> RelayLink_ConnectResults_Promise:
+        """Prepare a stream to a member. To use it, open a TCP connection to this node, and send a hello that has the
+        ticket as its challenge. All further bytes are exchanged with the member.
+        """
+        ...
+    @_rt.method(3)
+    def call_back(self, **params: _rt.Unpack[RelayLink_CallBackParams_Fields]) -> _rt.Empty_Promise:
+        """Open a TCP connection to the calling node, present the ticket, and treat the connection as an incoming
+        one. `relayed` is false if the stream ends at the calling node.
+        """
+        ...
+class RelayLink_Server(_rt.Server, client=RelayLink):
+    __slots__ = ()
+    @_rt.abstractmethod
+    async def dial_back(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[RelayLink_DialBackResults, RelayLink_DialBackResults_Fields]: ...
+    @_rt.abstractmethod
+    async def forward(
+        self, *, to: memoryview, datagram: memoryview, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def connect(
+        self, *, to: memoryview, context: _rt.CallContext,
+    ) -> _rt.Returns[RelayLink_ConnectResults, RelayLink_ConnectResults_Fields]: ...
+    @_rt.abstractmethod
+    async def call_back(
+        self, *, ticket: memoryview, relayed: bool, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
 
 class LinkEnd_LinkParams(_rt.StructReader, size=(2, 1), id=0xb7197bbb0c9b2a92):
     __slots__ = ()
@@ -533,6 +665,27 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Peering_SavingResults_Fields = _rt.TypedDict("Peering_SavingResults_Fields", {
         "saving": "bool",
+    }, total=False)
+    Peering_RelayLinkParams_Fields = _rt.TypedDict("Peering_RelayLinkParams_Fields", {
+        "caller": "RelayLink | RelayLink_Server | None",
+    }, total=False)
+    Peering_RelayLinkResults_Fields = _rt.TypedDict("Peering_RelayLinkResults_Fields", {
+        "callee": "RelayLink | RelayLink_Server | None",
+    }, total=False)
+    RelayLink_DialBackResults_Fields = _rt.TypedDict("RelayLink_DialBackResults_Fields", {
+        "reached": "bool",
+    }, total=False)
+    RelayLink_ForwardParams_Fields = _rt.TypedDict("RelayLink_ForwardParams_Fields", {
+        "to": "_rt.Bytes | None", "datagram": "_rt.Bytes | None",
+    }, total=False)
+    RelayLink_ConnectParams_Fields = _rt.TypedDict("RelayLink_ConnectParams_Fields", {
+        "to": "_rt.Bytes | None",
+    }, total=False)
+    RelayLink_ConnectResults_Fields = _rt.TypedDict("RelayLink_ConnectResults_Fields", {
+        "ticket": "_rt.Bytes",
+    }, total=False)
+    RelayLink_CallBackParams_Fields = _rt.TypedDict("RelayLink_CallBackParams_Fields", {
+        "ticket": "_rt.Bytes | None", "relayed": "bool",
     }, total=False)
     LinkEnd_LinkParams_Fields = _rt.TypedDict("LinkEnd_LinkParams_Fields", {
         "id": "int", "pid": "int", "witness": "Witness | Witness_Server | None",

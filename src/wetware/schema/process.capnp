@@ -81,6 +81,9 @@ interface Process {
   log @19 (stderr :Bool, offset :UInt64, limit :UInt32, wait :Bool) -> (content :Data, offset :UInt64, ended :Bool);
   # Read captured output from `offset` without consuming it. With `wait`, block until output is available.
   # `ended` is true if no more output will follow.
+
+  treeStatus @20 () -> (status :TreeStatus);
+  # Combine the reports of the process and its descendants on all nodes, without `waiting`.
 }
 
 struct Info {
@@ -108,6 +111,28 @@ struct Info {
   # The total usage of the process and its descendants. Null in listings, and from older nodes.
   lineage @13 :Lineage;
   # Null unless the process is supervised, or its parent is on another node.
+  waiting @14 :List(WaitingChild);
+  # From the process's own `TreeStatus`.
+}
+
+struct TreeStatus {
+  # The health of supervised children, as reported by their supervisors. Nodes truncate the texts and the list.
+
+  problem @0 :Text;
+  # Names a child that keeps failing, and the cause; empty if there is none.
+  uptime @1 :Float64;
+  # Every child has exited normally, or has had a run of at least this many seconds. It can be infinite.
+  obstacle @2 :Text;
+  # Names the child that limits `uptime`, if that child has failed or is slow to start.
+  waiting @3 :List(WaitingChild);
+}
+
+struct WaitingChild {
+  # A child that waits for its restart, or that has only just been restarted.
+
+  name @0 :Text;
+  restarts @1 :UInt32;
+  lastExit @2 :Text;
 }
 
 struct Lineage {

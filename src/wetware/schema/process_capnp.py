@@ -343,6 +343,19 @@ class Process_LogResults(_rt.StructReader, size=(2, 1), id=0x9c143764dc36086e):
 class Process_LogResults_Builder(Process_LogResults, _rt.StructBuilder): __slots__ = ()
 class Process_LogResults_Promise(_rt.PendingCall[Process_LogResults]): __slots__ = ()
 
+class Process_TreeStatusResults(_rt.StructReader, size=(0, 1), id=0xa2bda91ca4542f2e):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Process_TreeStatusResults_Builder"
+    status: _rt.Struct[TreeStatus, TreeStatus_Builder, TreeStatus_Fields] = _rt.at(0)
+    has_status = _rt.has("status")
+    @staticmethod
+    def new(**fields: _rt.Unpack[Process_TreeStatusResults_Fields]) -> Process_TreeStatusResults_Builder:
+        return _rt.new_message(Process_TreeStatusResults_Builder, fields)
+class Process_TreeStatusResults_Builder(Process_TreeStatusResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_status: _rt.InitStruct[TreeStatus_Builder] = _rt.init("status")
+class Process_TreeStatusResults_Promise(_rt.PendingCall[Process_TreeStatusResults]): __slots__ = ()
+
 class Process(_rt.Client, id=0xda23f0d3a8250633):
     """A running or ended process. Once it has ended, all calls return immediately."""
     __slots__ = ()
@@ -385,6 +398,8 @@ class Process(_rt.Client, id=0xda23f0d3a8250633):
     AddressResults: _rt.TypeAlias = "Process_AddressResults"
     LogParams: _rt.TypeAlias = "Process_LogParams"
     LogResults: _rt.TypeAlias = "Process_LogResults"
+    TreeStatusParams: _rt.TypeAlias = "_rt.Empty"
+    TreeStatusResults: _rt.TypeAlias = "Process_TreeStatusResults"
     Server: _rt.TypeAlias = "Process_Server"
     @_rt.method(0)
     def wait(self) -> Process_WaitResults_Promise:
@@ -470,6 +485,10 @@ class Process(_rt.Client, id=0xda23f0d3a8250633):
         `ended` is true if no more output will follow.
         """
         ...
+    @_rt.method(20)
+    def tree_status(self) -> Process_TreeStatusResults_Promise:
+        """Combine the reports of the process and its descendants on all nodes, without `waiting`."""
+        ...
 class Process_Server(_rt.Server, client=Process):
     __slots__ = ()
     @_rt.abstractmethod
@@ -540,8 +559,12 @@ class Process_Server(_rt.Server, client=Process):
     async def log(
         self, *, stderr: bool, offset: int, limit: int, wait: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Process_LogResults, Process_LogResults_Fields]: ...
+    @_rt.abstractmethod
+    async def tree_status(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Process_TreeStatusResults, Process_TreeStatusResults_Fields]: ...
 
-class Info(_rt.StructReader, size=(6, 7), id=0xc3153fa5a13d8a26):
+class Info(_rt.StructReader, size=(6, 8), id=0xc3153fa5a13d8a26):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Info_Builder"
     pid: _rt.UInt32 = _rt.at(0)
@@ -561,6 +584,7 @@ class Info(_rt.StructReader, size=(6, 7), id=0xc3153fa5a13d8a26):
     has_usage = _rt.has("usage")
     lineage: _rt.Struct[Lineage, Lineage_Builder, Lineage_Fields] = _rt.at(6, doc="""Null unless the process is supervised, or its parent is on another node.""")
     has_lineage = _rt.has("lineage")
+    waiting: _rt.StructList[WaitingChild, WaitingChild_Builder, WaitingChild_Fields] = _rt.at(7, doc="""From the process's own `TreeStatus`.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Info_Fields]) -> Info_Builder:
         return _rt.new_message(Info_Builder, fields)
@@ -570,7 +594,37 @@ class Info_Builder(Info, _rt.StructBuilder):
     init_reason: _rt.InitStruct[ExitReason_Builder] = _rt.init("reason")
     init_usage: _rt.InitStruct[Usage_Builder] = _rt.init("usage")
     init_lineage: _rt.InitStruct[Lineage_Builder] = _rt.init("lineage")
+    init_waiting: _rt.InitList[WaitingChild_Builder] = _rt.init("waiting")
 class Info_Promise(_rt.PendingCall[Info]): __slots__ = ()
+
+class TreeStatus(_rt.StructReader, size=(1, 3), id=0xae199ac081bda77f):
+    """The health of supervised children, as reported by their supervisors. Nodes truncate the texts and the list."""
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "TreeStatus_Builder"
+    problem: _rt.Text = _rt.at(0, doc="""Names a child that keeps failing, and the cause; empty if there is none.""")
+    uptime: _rt.Float64 = _rt.at(0, doc="""Every child has exited normally, or has had a run of at least this many seconds. It can be infinite.""")
+    obstacle: _rt.Text = _rt.at(1, doc="""Names the child that limits `uptime`, if that child has failed or is slow to start.""")
+    waiting: _rt.StructList[WaitingChild, WaitingChild_Builder, WaitingChild_Fields] = _rt.at(2)
+    @staticmethod
+    def new(**fields: _rt.Unpack[TreeStatus_Fields]) -> TreeStatus_Builder:
+        return _rt.new_message(TreeStatus_Builder, fields)
+class TreeStatus_Builder(TreeStatus, _rt.StructBuilder):
+    __slots__ = ()
+    init_waiting: _rt.InitList[WaitingChild_Builder] = _rt.init("waiting")
+class TreeStatus_Promise(_rt.PendingCall[TreeStatus]): __slots__ = ()
+
+class WaitingChild(_rt.StructReader, size=(1, 2), id=0xa00e5e929095d299):
+    """A child that waits for its restart, or that has only just been restarted."""
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "WaitingChild_Builder"
+    name: _rt.Text = _rt.at(0)
+    restarts: _rt.UInt32 = _rt.at(0)
+    last_exit: _rt.Text = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[WaitingChild_Fields]) -> WaitingChild_Builder:
+        return _rt.new_message(WaitingChild_Builder, fields)
+class WaitingChild_Builder(WaitingChild, _rt.StructBuilder): __slots__ = ()
+class WaitingChild_Promise(_rt.PendingCall[WaitingChild]): __slots__ = ()
 
 class Lineage(_rt.StructReader, size=(2, 2), id=0xbaff603e21424980):
     """A process's place in a supervision tree, as reported by its spawner. It grants nothing."""
@@ -737,11 +791,21 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Process_LogResults_Fields = _rt.TypedDict("Process_LogResults_Fields", {
         "content": "_rt.Bytes", "offset": "int", "ended": "bool",
     }, total=False)
+    Process_TreeStatusResults_Fields = _rt.TypedDict("Process_TreeStatusResults_Fields", {
+        "status": "TreeStatus | TreeStatus_Fields",
+    }, total=False)
     Info_Fields = _rt.TypedDict("Info_Fields", {
         "pid": "int", "ppid": "int", "cid": "_rt.Bytes", "argv": "_rt.Iterable[str]", "time": "int",
         "state": "State", "name": "str", "cpu": "float", "memory": "int", "output": "int",
         "reason": "ExitReason | ExitReason_Fields", "node": "str", "usage": "Usage | Usage_Fields",
-        "lineage": "Lineage | Lineage_Fields",
+        "lineage": "Lineage | Lineage_Fields", "waiting": "_rt.Iterable[WaitingChild | WaitingChild_Fields]",
+    }, total=False)
+    TreeStatus_Fields = _rt.TypedDict("TreeStatus_Fields", {
+        "problem": "str", "uptime": "float", "obstacle": "str",
+        "waiting": "_rt.Iterable[WaitingChild | WaitingChild_Fields]",
+    }, total=False)
+    WaitingChild_Fields = _rt.TypedDict("WaitingChild_Fields", {
+        "name": "str", "restarts": "int", "last_exit": "str",
     }, total=False)
     Lineage_Fields = _rt.TypedDict("Lineage_Fields", {
         "child": "str", "restarts": "int", "parent": "str", "parent_time": "int",

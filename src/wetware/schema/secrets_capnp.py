@@ -23,16 +23,18 @@ class Secrets_SetParams(_rt.StructReader, size=(0, 2), id=0xc46e30318caf20b2):
         return _rt.new_message(Secrets_SetParams_Builder, fields)
 class Secrets_SetParams_Builder(Secrets_SetParams, _rt.StructBuilder): __slots__ = ()
 
-class Secrets_ListResults(_rt.StructReader, size=(0, 1), id=0xa3e7ebc7f04486e4):
+class Secrets_ListResults(_rt.StructReader, size=(0, 2), id=0xa3e7ebc7f04486e4):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Secrets_ListResults_Builder"
     names: _rt.TextList = _rt.at(0)
+    revisions: _rt.UInt64List = _rt.at(1)
     @staticmethod
     def new(**fields: _rt.Unpack[Secrets_ListResults_Fields]) -> Secrets_ListResults_Builder:
         return _rt.new_message(Secrets_ListResults_Builder, fields)
 class Secrets_ListResults_Builder(Secrets_ListResults, _rt.StructBuilder):
     __slots__ = ()
     init_names: _rt.InitList[str] = _rt.init("names")
+    init_revisions: _rt.InitList[int] = _rt.init("revisions")
 class Secrets_ListResults_Promise(_rt.PendingCall[Secrets_ListResults]): __slots__ = ()
 
 class Secrets_RemoveParams(_rt.StructReader, size=(0, 1), id=0xf77644c98c65899e):
@@ -59,7 +61,9 @@ class Secrets(_rt.Client, id=0x8a09d1718befa1cb):
         """Store a secret, replacing any with the same name."""
         ...
     @_rt.method(1)
-    def list(self) -> Secrets_ListResults_Promise: ...
+    def list(self) -> Secrets_ListResults_Promise:
+        """For each name, the key-value store's revision at which the secret got its value. Older nodes send none."""
+        ...
     @_rt.method(2)
     def remove(self, **params: _rt.Unpack[Secrets_RemoveParams_Fields]) -> _rt.Empty_Promise:
         """Delete a secret. Unknown names are ignored."""
@@ -84,7 +88,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "name": "str | None", "value": "str | None",
     }, total=False)
     Secrets_ListResults_Fields = _rt.TypedDict("Secrets_ListResults_Fields", {
-        "names": "_rt.Iterable[str]",
+        "names": "_rt.Iterable[str]", "revisions": "_rt.Iterable[int]",
     }, total=False)
     Secrets_RemoveParams_Fields = _rt.TypedDict("Secrets_RemoveParams_Fields", {
         "name": "str | None",

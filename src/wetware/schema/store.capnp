@@ -95,9 +95,9 @@ struct Transaction {
 interface Member {
   # The interface through which the nodes of a cluster replicate the key-value store.
 
-  copy @0 () -> (store :Text, member :UInt64, empty :Bool, replaced :List(Text));
+  copy @0 () -> (store :Text, member :UInt64, empty :Bool, replaced :List(Text), seedProblem :Text);
   # Describe this node's replica: the store's id, its Raft member id, whether it has never been written to,
-  # and the stores that it replaced.
+  # and the stores that it replaced. `seedProblem` is set while it waits for seeds that may have a store.
 
   store @1 () -> (store :Store);
   # Return the store as served by this node. Creates one if the cluster has none.
@@ -134,14 +134,18 @@ interface Member {
   compare @9 (store :Text, member :UInt64, peer :Text, history :Data) -> (history :Data, accepted :Bool);
   # Exchange histories (`kv/core/history.py`). The caller sends Raft messages only if it is accepted.
 
-  report @10 () -> (revision :UInt64, keys :UInt64, bytes :UInt64, problems :List(Text));
-  # The state of this node's replica.
+  report @10 () -> (revision :UInt64, keys :UInt64, bytes :UInt64, problems :List(Text),
+                    passedOver :List(Text));
+  # The state of this node's replica. A leader lists the nodes that network faults keep from voting.
 
   remove @11 (member :UInt64) -> ();
   # Ask this node's replica to remove a member from its Raft group.
 
   withdraw @12 (cid :Data, owner :Text) -> ();
   # The value for which `keep` stored a saved session will not be written.
+
+  dial @13 (peer :Text) -> (problem :Text);
+  # Test whether this node can open a direct connection to another member. `problem` is empty if it can.
 }
 
 struct Replica {
@@ -157,4 +161,6 @@ struct Replica {
   keys      @7 :UInt64;
   bytes     @8 :UInt64;
   problems  @9 :List(Text);
+  vote      @10 :Text;
+  # "yes" or "no" if the operator has decided whether the node may vote; else "undialable", or empty.
 }

@@ -396,13 +396,14 @@ class Transaction_Builder(Transaction, _rt.StructBuilder):
     init_blobs: _rt.InitList[memoryview] = _rt.init("blobs")
 class Transaction_Promise(_rt.PendingCall[Transaction]): __slots__ = ()
 
-class Member_CopyResults(_rt.StructReader, size=(2, 2), id=0xfbf8d028210c73cf):
+class Member_CopyResults(_rt.StructReader, size=(2, 3), id=0xfbf8d028210c73cf):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Member_CopyResults_Builder"
     store: _rt.Text = _rt.at(0)
     member: _rt.UInt64 = _rt.at(0)
     empty: _rt.Bool = _rt.at(64)
     replaced: _rt.TextList = _rt.at(1)
+    seed_problem: _rt.Text = _rt.at(2)
     @staticmethod
     def new(**fields: _rt.Unpack[Member_CopyResults_Fields]) -> Member_CopyResults_Builder:
         return _rt.new_message(Member_CopyResults_Builder, fields)
@@ -558,19 +559,21 @@ class Member_CompareResults(_rt.StructReader, size=(1, 1), id=0xcacee0e697c5bdc7
 class Member_CompareResults_Builder(Member_CompareResults, _rt.StructBuilder): __slots__ = ()
 class Member_CompareResults_Promise(_rt.PendingCall[Member_CompareResults]): __slots__ = ()
 
-class Member_ReportResults(_rt.StructReader, size=(3, 1), id=0x9f5c38b2b65f41ee):
+class Member_ReportResults(_rt.StructReader, size=(3, 2), id=0x9f5c38b2b65f41ee):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Member_ReportResults_Builder"
     revision: _rt.UInt64 = _rt.at(0)
     keys: _rt.UInt64 = _rt.at(1)
     bytes: _rt.UInt64 = _rt.at(2)
     problems: _rt.TextList = _rt.at(0)
+    passed_over: _rt.TextList = _rt.at(1)
     @staticmethod
     def new(**fields: _rt.Unpack[Member_ReportResults_Fields]) -> Member_ReportResults_Builder:
         return _rt.new_message(Member_ReportResults_Builder, fields)
 class Member_ReportResults_Builder(Member_ReportResults, _rt.StructBuilder):
     __slots__ = ()
     init_problems: _rt.InitList[str] = _rt.init("problems")
+    init_passed_over: _rt.InitList[str] = _rt.init("passed_over")
 class Member_ReportResults_Promise(_rt.PendingCall[Member_ReportResults]): __slots__ = ()
 
 class Member_RemoveParams(_rt.StructReader, size=(1, 0), id=0xd410bf02ff50d9b5):
@@ -591,6 +594,25 @@ class Member_WithdrawParams(_rt.StructReader, size=(0, 2), id=0x9e0ebd14eae0313a
     def new(**fields: _rt.Unpack[Member_WithdrawParams_Fields]) -> Member_WithdrawParams_Builder:
         return _rt.new_message(Member_WithdrawParams_Builder, fields)
 class Member_WithdrawParams_Builder(Member_WithdrawParams, _rt.StructBuilder): __slots__ = ()
+
+class Member_DialParams(_rt.StructReader, size=(0, 1), id=0xae080ea3b3495eca):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Member_DialParams_Builder"
+    peer: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Member_DialParams_Fields]) -> Member_DialParams_Builder:
+        return _rt.new_message(Member_DialParams_Builder, fields)
+class Member_DialParams_Builder(Member_DialParams, _rt.StructBuilder): __slots__ = ()
+
+class Member_DialResults(_rt.StructReader, size=(0, 1), id=0x893c085640979978):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Member_DialResults_Builder"
+    problem: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Member_DialResults_Fields]) -> Member_DialResults_Builder:
+        return _rt.new_message(Member_DialResults_Builder, fields)
+class Member_DialResults_Builder(Member_DialResults, _rt.StructBuilder): __slots__ = ()
+class Member_DialResults_Promise(_rt.PendingCall[Member_DialResults]): __slots__ = ()
 
 class Member(_rt.Client, id=0x897d988b975c0865):
     """The interface through which the nodes of a cluster replicate the key-value store."""
@@ -621,11 +643,13 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     RemoveResults: _rt.TypeAlias = "_rt.Empty"
     WithdrawParams: _rt.TypeAlias = "Member_WithdrawParams"
     WithdrawResults: _rt.TypeAlias = "_rt.Empty"
+    DialParams: _rt.TypeAlias = "Member_DialParams"
+    DialResults: _rt.TypeAlias = "Member_DialResults"
     Server: _rt.TypeAlias = "Member_Server"
     @_rt.method(0)
     def copy(self) -> Member_CopyResults_Promise:
         """Describe this node's replica: the store's id, its Raft member id, whether it has never been written to,
-        and the stores that it replaced.
+        and the stores that it replaced. `seedProblem` is set while it waits for seeds that may have a store.
         """
         ...
     @_rt.method(1)
@@ -679,7 +703,7 @@ class Member(_rt.Client, id=0x897d988b975c0865):
         ...
     @_rt.method(10)
     def report(self) -> Member_ReportResults_Promise:
-        """The state of this node's replica."""
+        """The state of this node's replica. A leader lists the nodes that network faults keep from voting."""
         ...
     @_rt.method(11)
     def remove(self, **params: _rt.Unpack[Member_RemoveParams_Fields]) -> _rt.Empty_Promise:
@@ -688,6 +712,10 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     @_rt.method(12)
     def withdraw(self, **params: _rt.Unpack[Member_WithdrawParams_Fields]) -> _rt.Empty_Promise:
         """The value for which `keep` stored a saved session will not be written."""
+        ...
+    @_rt.method(13)
+    def dial(self, **params: _rt.Unpack[Member_DialParams_Fields]) -> Member_DialResults_Promise:
+        """Test whether this node can open a direct connection to another member. `problem` is empty if it can."""
         ...
 class Member_Server(_rt.Server, client=Member):
     __slots__ = ()
@@ -744,8 +772,12 @@ class Member_Server(_rt.Server, client=Member):
     async def withdraw(
         self, *, cid: memoryview, owner: str, context: _rt.CallContext,
     ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def dial(
+        self, *, peer: str, context: _rt.CallContext,
+    ) -> _rt.Returns[Member_DialResults, Member_DialResults_Fields]: ...
 
-class Replica(_rt.StructReader, size=(6, 4), id=0xccf93b1e42959ea8):
+class Replica(_rt.StructReader, size=(6, 5), id=0xccf93b1e42959ea8):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Replica_Builder"
     peer: _rt.Text = _rt.at(0)
@@ -758,6 +790,7 @@ class Replica(_rt.StructReader, size=(6, 4), id=0xccf93b1e42959ea8):
     keys: _rt.UInt64 = _rt.at(4)
     bytes: _rt.UInt64 = _rt.at(5)
     problems: _rt.TextList = _rt.at(3)
+    vote: _rt.Text = _rt.at(4, doc=""""yes" or "no" if the operator has decided whether the node may vote; else "undialable", or empty.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Replica_Fields]) -> Replica_Builder:
         return _rt.new_message(Replica_Builder, fields)
@@ -832,6 +865,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Member_CopyResults_Fields = _rt.TypedDict("Member_CopyResults_Fields", {
         "store": "str", "member": "int", "empty": "bool", "replaced": "_rt.Iterable[str]",
+        "seed_problem": "str",
     }, total=False)
     Member_StoreResults_Fields = _rt.TypedDict("Member_StoreResults_Fields", {
         "store": "Store | Store_Server | None",
@@ -867,12 +901,15 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Member_ReportResults_Fields = _rt.TypedDict("Member_ReportResults_Fields", {
         "revision": "int", "keys": "int", "bytes": "int", "problems": "_rt.Iterable[str]",
+        "passed_over": "_rt.Iterable[str]",
     }, total=False)
     Member_RemoveParams_Fields = _rt.TypedDict("Member_RemoveParams_Fields", {"member": "int"}, total=False)
     Member_WithdrawParams_Fields = _rt.TypedDict("Member_WithdrawParams_Fields", {
         "cid": "_rt.Bytes | None", "owner": "str | None",
     }, total=False)
+    Member_DialParams_Fields = _rt.TypedDict("Member_DialParams_Fields", {"peer": "str | None"}, total=False)
+    Member_DialResults_Fields = _rt.TypedDict("Member_DialResults_Fields", {"problem": "str"}, total=False)
     Replica_Fields = _rt.TypedDict("Replica_Fields", {
         "peer": "str", "name": "str", "member": "int", "role": "str", "reachable": "bool", "lag": "int",
-        "revision": "int", "keys": "int", "bytes": "int", "problems": "_rt.Iterable[str]",
+        "revision": "int", "keys": "int", "bytes": "int", "problems": "_rt.Iterable[str]", "vote": "str",
     }, total=False)
