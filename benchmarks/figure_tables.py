@@ -183,6 +183,13 @@ def jobs(found):
             yield line(what.partition(": ")[2], number(row))
 
 
+def relay(found):
+    rows = by_name(found)
+    yield header("per call", "direct", "relayed", "ratio")
+    for what in dict.fromkeys(name.partition(": ")[0] for name in rows):
+        yield line(what, *(amount(rows[f"{what}: {column}"]) for column in ("direct", "relayed", "ratio")))
+
+
 def recovery(found):
     yield header("", "time until the lost work restarts")
     for what, row in by_name(found).items():
@@ -339,7 +346,7 @@ BLOCKS = {  # block: the table whose results it shows, and the function that ren
         render.__name__: (render.__name__, render)
         for render in (
             *(agents, busy, compiled, computing, crawler, engine, imports, isolation, jobs, messages),
-            *(native, packages, pools, recovery, run_code, sessions, shell, snippets, store),
+            *(native, packages, pools, recovery, relay, run_code, sessions, shell, snippets, store),
         )
     },
     "capacity_costs": ("jobs", capacity_costs),

@@ -40,6 +40,7 @@ OPTIMISED_MARKER = "wetware/interpreter-is-optimised"
 RUNS = {  # table: the benchmark and its parts
     "processes": ("peers", "spawn", "memory", "remote", "death"),
     "calls": ("peers", "calls"),
+    "relay": ("relay",),
     "topics": ("cluster", "pubsub"),
     "services": ("services",),
     "raft": ("raft", "puts"),

@@ -43,7 +43,7 @@ jobs:
           cache: false
       - run: >-
           apt-get update && apt-get install -y --no-install-recommends
-          binaryen chromium etcd-server iproute2 prometheus redis-server
+          binaryen chromium etcd-server iproute2 nftables prometheus redis-server
           mmdebstrap qemu-user
       - if: matrix.suite != 'examples' && matrix.suite != 'cli' # these packages conflict with the newer Rust below
         run: apt-get install -y --no-install-recommends cargo libstd-rust-dev-wasm32 lld

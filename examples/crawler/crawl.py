@@ -59,7 +59,9 @@ def format_progress(progress: Progress) -> str:
     return f"{'█' * filled:░<{_BAR_WIDTH}} {done} of {progress.known} known pages: {workers}"
 
 
-async def begin(job: Job, workers: int, out: Path, peers: Sequence[str] = (), nodes: int = 1) -> str:
+async def begin(
+    job: Job, workers: int, out: Path, peers: Sequence[str] = (), nodes: int = 1, where: Sequence[str] = ()
+) -> str:
     """Start a crawl, record its workers in the folder `out`, and return the contacted node's peer id.
 
     Connects to one of this user's local nodes, or to the first of `peers` that responds. Waits for it to
@@ -74,7 +76,7 @@ async def begin(job: Job, workers: int, out: Path, peers: Sequence[str] = (), no
                     f"the cluster has fewer than {nodes} nodes after {_CONNECT_TIMEOUT_SECONDS:g} s"
                 )
             await asyncio.sleep(0.05)
-        seats = await start(client, program, job, workers)
+        seats = await start(client, program, job, workers, where)
     (out / WORKERS_FILE).write_text(json.dumps([asdict(seat) for seat in seats], indent=1), encoding="utf-8")
     return str(client.node)
 
@@ -109,7 +111,7 @@ async def main(given: argparse.Namespace) -> None:
             raise SystemExit("crawl.py: name a URL to begin with, or --attach to a crawl")
         domain = given.domain or (urlsplit(given.starts[0]).hostname or "").removeprefix("www.")
         job = Job(given.starts, domain, given.delay, depth=given.depth, pages=given.pages)
-        await begin(job, given.workers, given.out, given.peers)
+        await begin(job, given.workers, given.out, given.peers, where=given.where)
     if not given.detach:
         database = await attach(given.out, Display().show, given.peers)
         print(database, *export(database), sep="\n")
@@ -119,6 +121,9 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("starts", nargs="*", metavar="URL")
     parser.add_argument("--workers", type=int, default=3)
+    parser.add_argument(
+        "--where", action="append", default=[], metavar="KEY=VALUE", help="use matching nodes only"
+    )
     parser.add_argument("--domain", help="fetch pages of this domain only; by default that of the first URL")
     parser.add_argument("--depth", type=int, default=16, help="links from a start page")
     parser.add_argument("--pages", type=int, default=100_000, help="how many at the most")

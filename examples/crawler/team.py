@@ -7,7 +7,7 @@ import sqlite3
 import subprocess
 import sys
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -17,7 +17,7 @@ from crawler_worker.worker_capnp import Worker
 from wetware import ClusterClient, RemoteNode, RemoteProcess
 from wetware.base.renamed import renamed_settings
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
-from wetware.pool.core.placement import Candidate, spread
+from wetware.pool.core.placement import Candidate, matching, spread
 
 __all__ = [
     "VOLUME",
@@ -105,10 +105,12 @@ def ensure_interpreter(program: Path) -> None:
 
 
 # --- starting ---
-async def start(client: ClusterClient, program: Path, job: Job, workers: int) -> list[WorkerLocation]:
-    """Start workers evenly across the nodes, and introduce them to each other."""
+async def start(
+    client: ClusterClient, program: Path, job: Job, workers: int, where: Sequence[str] = ()
+) -> list[WorkerLocation]:
+    """Start workers evenly across the nodes that match `where`, and introduce them to each other."""
     here = RemoteNode(client.session, timeout=START_TIMEOUT_SECONDS)
-    records = [Candidate.of_record(record) for record in await client.nodes()]
+    records = matching([Candidate.of_record(record) for record in await client.nodes()], where)
     nodes = {record.peer: await here.dial(record.peer) or here for record in records}
     await asyncio.gather(*(node.prepare(program) for node in nodes.values()))
     crawl = time.strftime("%Y%m%d-%H%M%S")

@@ -31,6 +31,7 @@ class Server:
         site: the site to serve.
         port: the port to listen on; 0 selects a free one.
         latency: the delay before each response, in seconds.
+        host: the IPv4 address to listen on.
 
     Attributes:
         asked: the number of requests for each URL.
@@ -38,22 +39,23 @@ class Server:
         port: the port that it listens on.
     """
 
-    def __init__(self, site: Site, port: int = 0, latency: float = 0.0) -> None:
+    def __init__(self, site: Site, port: int = 0, latency: float = 0.0, host: str = "127.0.0.1") -> None:
         self.site = site
         self.port = port
         self.asked: Counter[str] = Counter()
         self.served: Counter[str] = Counter()
         self._latency = latency
+        self._host = host
         self._server: asyncio.Server | None = None
         self._open: dict[asyncio.StreamWriter, asyncio.Task[None] | None] = {}
 
     @property
     def grant(self) -> str:
         """The `--http` value that lets a program reach this server."""
-        return f"*.{DOMAIN}=127.0.0.1:{self.port}"
+        return f"*.{DOMAIN}={self._host}:{self.port}"
 
     async def __aenter__(self) -> Self:
-        self._server = await asyncio.start_server(self._serve, "127.0.0.1", self.port, limit=_MAX_HEAD_BYTES)
+        self._server = await asyncio.start_server(self._serve, self._host, self.port, limit=_MAX_HEAD_BYTES)
         self.port = self._server.sockets[0].getsockname()[1]
         return self
 

@@ -16,8 +16,9 @@ Invariants:
    to a node that is shutting down, but receives its pending responses.
 3. Failover candidates are the members that the node has reported: at login, at each `nodes()`, and every
    `REFRESH_INTERVAL_SECONDS`. A node reports only those that its policy accepts (`client/node_trust.py`).
-4. `at` connects directly to the other node. If that fails within `DIRECT_CONNECT_TIMEOUT_SECONDS`, it is
-   dialled through the connected node from then on (test_client_connects_directly_and_falls_back_to_relaying).
+4. `at` connects directly to the other node. If that fails, the node is dialled through the connected node
+   from then on (test_client_connects_directly_and_falls_back_to_relaying). If it takes longer than
+   `DIRECT_CONNECT_TIMEOUT_SECONDS`, that detour is used until the connection is ready.
 
 Tests: `tests/client/test_reconnecting.py`.
 """
@@ -46,6 +47,7 @@ from wetware.cluster.environment import (
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.addresses import Address, addresses_of
 from wetware.cluster.net.dial_pacer import DialPacer
+from wetware.cluster.net.dialer import UnreachableError
 from wetware.errors import BrokenError, ClosedError, NodeLostError, RemoteError, WetwareError
 from wetware.schema.cluster_capnp import View_Handler_Server
 from wetware.work_methods import RemoteWorkMethods
@@ -72,7 +74,7 @@ __all__ = ["DEFAULT_TIMEOUT", "ClusterClient", "connect"]
 T = TypeVar("T")
 
 DIRECT_CONNECT_TIMEOUT_SECONDS: Final = 1.0
-"""The timeout for a direct connection to another node, in seconds."""
+"""How long a request waits for a direct connection to another node, in seconds."""
 FAILOVER_TIMEOUT_SECONDS: Final = 3.0
 """The timeout for finding a replacement for an unresponsive node, in seconds."""
 REFRESH_INTERVAL_SECONDS: Final = 1.0
@@ -97,6 +99,7 @@ class ClusterClient(RemoteWorkMethods):
         address: the address of the connected node.
         key: the account's key.
         connection: the current RPC connection.
+        request_timeout: the seconds that each `repeat` may take, including retries; None for no limit.
     """
 
     def __init__(
@@ -122,16 +125,19 @@ class ClusterClient(RemoteWorkMethods):
         self._connect_locks: defaultdict[PeerId, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._pacer = DialPacer()
         self._timeout = timeout
+        self.request_timeout: float | None = None
+        self._attempts: dict[asyncio.Timeout, Connection] = {}
+        self._direct_dials: set[asyncio.Task[None]] = set()
         self._watching: asyncio.Task[None] | None = None
         self._search_task: asyncio.Task[None] | None = None
-        self._abandoned_connection: Connection | None = None  # to a node that is shutting down
+        self._abandoned_connection: Connection | None = None  # to a node that is shutting down or frozen
 
     async def nodes(self, **query: Any) -> list[View_Record]:
         """Return the cluster's nodes, ordered by peer id, or as selected by a `View.iter` query.
 
         Members that the connected node's policy does not accept as nodes are omitted.
         """
-        return await self._retry_with_failover(lambda: self._nodes(query))
+        return await self._query(lambda: self._nodes(query))
 
     async def _nodes(self, query: dict[str, Any]) -> list[View_Record]:
         collected, address, session, trust = _RecordCollector(), self.address, self.session, self._trust
@@ -157,7 +163,7 @@ class ClusterClient(RemoteWorkMethods):
                 await self.session.view.unaccepted().view.iter(handler=collected)
             return collected.records
 
-        return await self._retry_with_failover(ask)
+        return await self._query(ask)
 
     async def reached(self) -> RemoteNode:
         """Return the connected node. After a lost connection, wait until another node is found.
@@ -213,13 +219,20 @@ class ClusterClient(RemoteWorkMethods):
             known = self._others.get(peer)
             if search is not None and (peer not in self._others or (known and known.connection.is_closed)):
                 await self._pacer.wait_turn()
-                self._others[peer] = known = None
-                with contextlib.suppress(WetwareError, TimeoutError):
-                    async with asyncio.timeout(DIRECT_CONNECT_TIMEOUT_SECONDS):
-                        if not search.has_address(peer):
-                            await self._nodes({})
-                        self._others[peer] = known = await search.connect_to(peer)
+                self._others[peer] = None
+                dialling = asyncio.create_task(self._log_in_directly(search, peer), name=f"dial {peer}")
+                self._direct_dials.add(dialling)
+                dialling.add_done_callback(self._direct_dials.discard)
+                await asyncio.wait([dialling], timeout=DIRECT_CONNECT_TIMEOUT_SECONDS)
+                known = self._others.get(peer)
         return None if known is None else self._remote_node(known.session)
+
+    async def _log_in_directly(self, search: NodeSearch, peer: PeerId) -> None:
+        with contextlib.suppress(WetwareError, TimeoutError):
+            async with asyncio.timeout(max(DEFAULT_TIMEOUT, self._timeout)):
+                if not search.has_address(peer):
+                    await self._nodes({})
+                self._others[peer] = await search.connect_to(peer)
 
     @renamed_keywords(each="per_node_concurrency")
     def pool(self, *, where: Sequence[Condition | str] = (), per_node_concurrency: int | None = None) -> Pool:
@@ -277,7 +290,45 @@ class ClusterClient(RemoteWorkMethods):
         async def ask() -> T:
             return await question(await self.reached())
 
-        return await self._retry_with_failover(ask)
+        return await (self._retry_with_failover(ask) if self.request_timeout is None else self._query(ask))
+
+    async def _query(self, question: Callable[[], Awaitable[T]]) -> T:
+        """Send a short, idempotent request, with one time limit for all attempts."""
+        await self._wait_connected()  # it has its own limit, and its error lists what was tried
+        async with self.deadline(self.request_timeout or max(DEFAULT_TIMEOUT, self._timeout)):
+            return await self._retry_with_failover(question)
+
+    @contextlib.asynccontextmanager
+    async def deadline(
+        self, seconds: float, *, elapsed: float = 0.0, writes: bool = False
+    ) -> AsyncIterator[None]:
+        """Raise `UnreachableError` if the block outlasts `seconds`, of which `elapsed` have passed.
+
+        With `writes`, the error says that the outcome is unknown.
+        """
+        try:
+            async with asyncio.timeout(seconds - elapsed) as limit:
+                yield
+        except TimeoutError:
+            if not limit.expired():
+                raise
+            outcome = ", so the change may or may not have been applied" if writes else ""
+            raise UnreachableError(
+                f"connected to {self.node} at {self.address}, but got no response within {seconds:g} s"
+                f"{outcome}: raise the timeout, or check the cluster with `ww doctor`, and the network's MTU"
+            ) from None
+
+    def abandon(self, connection: Connection) -> None:
+        """Stop using a connection without closing it, and retry its idempotent requests elsewhere."""
+        if connection is self.connection and connection is not self._abandoned_connection:
+            self._abandoned_connection = connection
+            self._restart_watching()
+        for peer, known in list(self._others.items()):
+            if known and known.connection is connection:
+                del self._others[peer]
+        for attempt, used in self._attempts.items():
+            if used is connection and not attempt.expired():
+                attempt.reschedule(0)
 
     async def _retry_with_failover(self, question: Callable[[], Awaitable[T]]) -> T:
         loop = asyncio.get_running_loop()
@@ -286,8 +337,14 @@ class ClusterClient(RemoteWorkMethods):
         while True:
             await self._wait_connected()
             connection, node, began = self.connection, self.node, loop.time()
+            attempt = asyncio.timeout(None)  # only `abandon` lets it expire
+            self._attempts[attempt] = connection
             try:
-                return await question()
+                async with attempt:
+                    return await question()
+            except TimeoutError:
+                if not attempt.expired():
+                    raise
             except BrokenError as error:
                 if self._search is None:
                     raise
@@ -295,12 +352,15 @@ class ClusterClient(RemoteWorkMethods):
                     if not isinstance(error, NodeLostError) or error.node != str(node):
                         raise  # the failure is behind the node, so another node would not help
                     self._abandoned_connection = connection
-                if loop.time() - began > self._timeout:
+                # Silence is not progress: a path that stalls every attempt would be retried for ever.
+                if loop.time() - began - connection.seconds_since_last_received > self._timeout:
                     losses = 0
                     backoff.reset()
                 losses += 1
                 if losses >= MAX_CONSECUTIVE_FAILOVERS:
                     raise
+            finally:
+                del self._attempts[attempt]
             if losses > 1:
                 await asyncio.sleep(backoff.wait())
 
@@ -319,6 +379,7 @@ class ClusterClient(RemoteWorkMethods):
         finally:
             self._search = None
             tasks = [task for task in (cutting, self._watching, self._search_task) if task is not None]
+            tasks += self._direct_dials
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
@@ -326,7 +387,7 @@ class ClusterClient(RemoteWorkMethods):
     async def _watch(self) -> None:
         """Refresh the member list until the connection is lost, then find another node."""
         connection = self.connection
-        while not connection.is_closed:
+        while not connection.is_closed and connection is not self._abandoned_connection:
             members = MAX_MEMBERS
             with contextlib.suppress(WetwareError):  # `view` may not be granted
                 members = len(await self._nodes({}))
@@ -342,6 +403,9 @@ class ClusterClient(RemoteWorkMethods):
         found = await search.find(self._timeout, lost=self.node)
         self.session, self.node, self.address, self.connection = found
         self._trust.record_login(found.node, found.session)
+        self._restart_watching()
+
+    def _restart_watching(self) -> None:
         if self._watching is not None:
             self._watching.cancel()  # it may still be watching a node that is shutting down
         self._watching = asyncio.create_task(self._watch(), name="watch the node that is reached")

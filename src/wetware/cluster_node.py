@@ -46,6 +46,8 @@ from wetware.cluster.net.listener import Listener
 from wetware.cluster.net.membership import Membership, events_of, wait_for_node_count
 from wetware.cluster.net.multicast import MULTICAST_GROUP_V4, MULTICAST_GROUP_V6, Group
 from wetware.cluster.net.peers import Peers
+from wetware.cluster.net.reach_monitor import ReachMonitor
+from wetware.cluster.net.relaying import Relaying
 from wetware.cluster.net.runtime_directory import Entry, Registration
 from wetware.cluster.net.tls import Tls, channel_of
 from wetware.cluster.net.view import ViewServer
@@ -134,6 +136,8 @@ class Cluster:
         http: the hosts to which sessions may send HTTP requests from this node, or an `Http`.
         tcp: the hosts and ports to which sessions may connect from this node, or a `Tcp`.
         serve: the addresses at which programs may serve HTTP on this node, each `HOST:PORT` or `HOST:*`.
+        vote: whether this node may vote in the key-value store; by default, only if it can be dialled.
+        bootstrap: allow creating a key-value store although none of `peers` has responded.
 
     Attributes:
         me: this node's peer id.
@@ -163,6 +167,8 @@ class Cluster:
         http: HttpGrant = None,
         tcp: TcpGrant = None,
         serve: str | Iterable[str] = (),
+        vote: bool | None = None,
+        bootstrap: bool = False,
     ) -> None:
         if listen is None and ring is None:
             listen = "127.0.0.1:0"
@@ -173,6 +179,9 @@ class Cluster:
             )
         if not isinstance(policy, Policy | None):
             raise LocalError(f"policy must be a wetware.Policy, not {policy!r}: use Policy.parse(text)")
+        if not isinstance(vote, bool | None):
+            raise LocalError(f"invalid vote {vote!r}: use True, False or None")
+        self._vote, self._bootstrap = vote, bootstrap
         self.meta = tuple(meta)
         check_user_metadata(self.meta)
         ns = default_namespace() if ns is None else ns
@@ -190,7 +199,7 @@ class Cluster:
         self._serve = (serve,) if isinstance(serve, str) and serve else tuple(serve)
         self._network: AccountNetwork[PeerId] = AccountNetwork(http, tcp, lambda: node.guests.executor.memory)
         self.extras: dict[str, Callable[[PeerId], Client | Server]] = {
-            PEERING_GRANT: lambda account: self._sessions.peering(account),  # noqa: PLW0108 - `_sessions` is created below
+            PEERING_GRANT: lambda account: self._sessions.peering(account, self._relaying.links),
             PUBSUB_GRANT: self.pubsub.router,
             CHANNELS_GRANT: lambda account: node.guests.channels.factory_for(account),  # noqa: PLW0108 - `guests` exists once the node runs
             RELAY_GRANT: lambda account: RelayServer(self._running_components.relays, account),
@@ -255,13 +264,19 @@ class Cluster:
             membership = Membership(self.me, signer, ring, self.ns, *datagrams, settings=self._settings)
             tls = Tls(self.key)
             vat = Vat(self._create_login_server, options=_CONNECTION_OPTIONS)
+            after_connections = await stack.enter_async_context(contextlib.AsyncExitStack())
             stack.push_async_callback(vat.close)
             peers = Peers(vat, self.key, tls, self.server, ring, self.ns, membership)
             stack.push_async_callback(peers.close)
+            membership.moved = peers.check_connections
             handoffs.join(peers)
             stack.push_async_callback(handoffs.close)
             listener = Listener(tls, self.server, self._keys.accepted_keys, self.ns, self._admit_connection)
             stack.push_async_callback(listener.close)
+            self._relaying = Relaying(self.key, peers, membership, listener, self.policy.accepts_node)
+            self._reach_monitor = ReachMonitor(self._relaying, signer)
+            self._reach_monitor.start([self.address, *self._endpoint.advertised_addresses()])
+            after_connections.push_async_callback(self._relaying.links.close)
             cluster_peers = ClusterPeers(
                 self.me, peers, lambda: (r.beat.peer for r in membership.core.table), self.policy
             )
@@ -287,7 +302,10 @@ class Cluster:
                 local=None if directory is None else lambda: directory.entries(self.ns),
                 groups=self._multicast_groups(),
                 explain=self._diagnose_peer,
+                moved=None if self.address.is_loopback else self._on_own_address_changed,
+                connect=self._relaying.links.open_to_seed if peers.open_stream else None,
             )
+            self._relaying.seeds = discovery.seed_members
             if directory is not None:
                 names = tuple(item.removeprefix("name=") for item in self.meta if item.startswith("name="))
                 entry = Entry(
@@ -317,7 +335,15 @@ class Cluster:
             heartbeat=self._latest_heartbeat,
             keys=lambda: self._keys.given,
             announce=self._announce_metadata,
+            vote=self._vote,
+            awaited_seeds=self._awaited_seeds,
         )
+
+    def _awaited_seeds(self) -> list[str]:
+        seeds = self.discovery.seeds
+        if self._bootstrap or "heard" in seeds.values():
+            return []
+        return [str(address) for address, state in seeds.items() if state == "silent"]
 
     async def __aexit__(
         self,
@@ -340,7 +366,7 @@ class Cluster:
         unsaved = [line for each in self.node.guests.extensions for line in each.unsaved_at_stop]
         if unsaved and self._registration is not None:
             self._registration.report_unsaved(unsaved)
-        self._running_components.listener.stop_accepting()
+        await self._running_components.listener.stop_accepting()
         await self.node.drain()
         return unsaved
 
@@ -443,6 +469,10 @@ class Cluster:
     def _announce_metadata(self) -> None:
         """Make the next heartbeat carry the current metadata."""
         self._gossip_signer.meta = self._metadata()
+
+    def _on_own_address_changed(self) -> None:
+        self._announce_metadata()
+        self._reach_monitor.on_own_address_changed()
 
     # --- queries ---
     @property

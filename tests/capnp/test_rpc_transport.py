@@ -404,6 +404,15 @@ async def test_a_quiet_peer_that_answers_pings_is_kept(tmp_path):
         assert (await mine.bootstrap(Echo).ping(n=1)).n == 2
 
 
+async def test_sender_of_a_slow_message_hears_from_the_receiver(tmp_path):
+    options = Options(keep_alive=600, patience=0.04)  # frequent checks, but no pings because of silence
+    async with serving(Lab(), tmp_path, options), Raw(str(tmp_path / "s")) as raw:
+        raw.writer.write((0).to_bytes(4, "little") + (8 << 17).to_bytes(4, "little"))
+        heard = asyncio.ensure_future(raw.reader.read(1))
+        await until(lambda: raw.writer.write(b"x") or heard.done(), "a ping")
+        assert heard.result()
+
+
 async def test_peer_that_does_not_complete_its_message_is_disconnected(tmp_path):
     async with serving(Lab(), tmp_path) as server, Raw(str(tmp_path / "s")) as raw:
         raw.writer.write((0).to_bytes(4, "little") + (8 << 17).to_bytes(4, "little"))

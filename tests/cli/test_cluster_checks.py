@@ -1,6 +1,7 @@
 """The checks of `ww doctor` on a cluster, and the messages about nodes that are too old."""
 
 import contextlib
+import itertools
 import time
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -16,6 +17,8 @@ from wetware.admin.nodes import NodeRow
 from wetware.capnp.wire.framing import frame
 from wetware.cli.cluster.checks import CLUSTER_CHECKS, ClusterCheckRunner
 from wetware.cli.ls import Nodes
+from wetware.cluster.core.heartbeat import Reach
+from wetware.cluster.net.dialer import UnreachableError
 from wetware.errors import LocalError
 from wetware.kv.metrics import store_metrics
 from wetware.schema.core_capnp import Session
@@ -97,7 +100,7 @@ async def test_check_that_lacks_a_grant_names_the_missing_grant(tmp_path, monkey
             "wetware.cli.connection_options.cluster_connection", lambda **_: contextlib.nullcontext(client)
         )
         outcomes = await ClusterCheckRunner({"peers": ("node",), "timeout": 60.0})._check("ww")
-    assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 7
+    assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 8
     assert "'view'" in outcomes["node versions"][1]
 
 
@@ -162,7 +165,7 @@ async def test_node_without_a_version_is_shown_as_older(health):
     state, found, _ = await CLUSTER_CHECKS["node versions"](health)
     assert (state, found.endswith("an older version on elderl")) == ("missing", True)
     nodes = Nodes(health.fleet.rows, {row.peer: "" for row in health.fleet.rows})
-    assert [row[-1] for row in nodes.output_blocks()[0].rows] == [health.fleet.rows[0].version, "older"]
+    assert [row[-2] for row in nodes.output_blocks()[0].rows] == [health.fleet.rows[0].version, "older"]
 
 
 @pytest.mark.parametrize("name", ["store", "work"])
@@ -190,3 +193,50 @@ async def test_quorum_ignores_a_replica_that_an_unaccepted_member_claims(tmp_pat
                 patch.setattr(store._neighbours, "_all_records", members.copy)
                 quorum[name] = {each.name: each.value for each in store_metrics(store)}["store_has_quorum"]
     assert quorum == {"ada": False, "bob": True}
+
+
+async def test_pair_of_nodes_that_cannot_call_each_other_is_named(tmp_path, monkeypatch):
+    async with tenant_cluster(tmp_path, 3, ada='grant = "all"') as cluster:
+        client = (await cluster.login("ada")).client
+
+        async def check():
+            health = ClusterHealth(Fleet(client, [], 60.0))
+            await health.refresh()
+            assert {row.to_json()["path"] for row in health.fleet.rows} == {"direct"}
+            return (*await CLUSTER_CHECKS["node connections"](health), health.node_name)
+
+        assert (await check())[0] == "ok"
+        for caller, callee in itertools.permutations(cluster.clusters, 2):
+
+            async def session(peer, *, blocked=callee.me, real=caller.peers.session, **options):
+                if peer == blocked:
+                    raise UnreachableError("blocked")
+                return await real(peer, **options)
+
+            with monkeypatch.context() as patch:
+                patch.setattr(caller.peers, "session", session)
+                state, found, _, name = await check()
+            expected = f"{name(caller.me.text)} cannot call {name(callee.me.text)} over TCP (blocked)"
+            assert (state, found) == ("wrong", expected)
+
+
+async def test_silent_seeds_are_reported_only_to_accounts_that_may_list_nodes(tmp_path, monkeypatch):
+    async with tenant_cluster(tmp_path, ada='grant = ["view"]', bob='grant = ["questions"]') as cluster:
+        for extension in cluster.nodes[0].guests.extensions:
+            monkeypatch.setattr(extension, "_awaited_seeds", lambda: ["seed:7000"], raising=False)
+        ada, bob = [
+            ClusterHealth(Fleet((await cluster.login(who)).client, [], 60.0)) for who in ("ada", "bob")
+        ]
+        state, found, _ = await CLUSTER_CHECKS["node connections"](ada)
+        assert (state, found.endswith("no seed over UDP or TCP (seed:7000)")) == ("wrong", True)
+        assert await bob.silent_seeds(bob.fleet.rows) == {}
+
+
+async def test_node_that_has_lost_its_only_relay_is_reported(tmp_path):
+    async with tenant_cluster(tmp_path, ada='grant = "all"') as cluster:
+        cluster.clusters[0]._gossip_signer.reach = Reach.RELAYED
+        cluster.clusters[0].membership.announce()
+        health = ClusterHealth(Fleet((await cluster.login("ada")).client, [], 60.0))
+        await health.refresh()
+        state, found, _ = await CLUSTER_CHECKS["node connections"](health)
+        assert (state, "needs a relay, but reaches none" in found) == ("wrong", True)

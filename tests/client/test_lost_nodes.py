@@ -1,13 +1,15 @@
 """Frozen, stopped or killed nodes raise one kind of error, and idempotent calls fail over."""
 
 import asyncio
+import contextlib
 import signal
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from memory_cluster import Cluster
-from started_nodes import started
+from started_nodes import StartedNode, started
 
+from wetware.capnp.rpc.transport import Options
 from wetware.errors import NodeLostError
 
 pytestmark = PYTHON_GUESTS
@@ -73,3 +75,25 @@ async def test_run_on_a_draining_node_fails_with_an_error_saying_that_it_never_s
         with pytest.raises(NodeLostError, match="the process was not started") as lost:
             await client.node.run("1")
         assert not lost.value.begun
+
+
+@pytest.mark.slow
+async def test_lock_outlasts_a_freeze_of_its_node_while_the_client_fails_over(tmp_path, monkeypatch):
+    async with started(tmp_path, "n=0") as (nodes, client), contextlib.AsyncExitStack() as stack:
+        voter = await StartedNode.start(tmp_path, "--data", str(tmp_path / "voter"))
+        stack.push_async_callback(voter.end)
+        await nodes[0].wait_for_joins([voter.peer])
+        await client.nodes()
+        store, connection, home = client.store, client.connection, await client.reached()
+        async with store.lock("lock", seconds=600) as lock:
+            # Without the lease, this timeout would close the connection before the cluster removes the node.
+            monkeypatch.setattr(connection.link, "options", Options(keep_alive=1.5, patience=1.0))
+            nodes[0].process.send_signal(signal.SIGSTOP)
+            try:
+                await client.nodes()
+                assert str(client.node) != home.peer
+            finally:
+                nodes[0].process.send_signal(signal.SIGCONT)
+            await home.ps()
+            assert (await store.get("lock")).lease == lock.number
+        assert connection.link.peer.connection.tolerated_outages == []

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from wetware.capnp.wire.packing import pack, unpack
 from wetware.cluster.core.gossip import Gossip
-from wetware.cluster.core.heartbeat import HEARTBEAT_PURPOSE, read_heartbeat
+from wetware.cluster.core.heartbeat import HEARTBEAT_PURPOSE, Reach, read_heartbeat
 from wetware.cluster.core.login import LOGIN_PURPOSE, AccountSigner, Channel, Login
 from wetware.cluster.core.messages import BucketMembers, Digest, MembershipUpdates, Probe
 from wetware.cluster.core.policy import Policy
@@ -29,6 +29,7 @@ USE = EnvelopePurpose("ww.test", b"\xde\xea")
 RING = KeyRing([ClusterKey(bytes(32))])
 CHANNEL = Channel(KEY.peer, OTHER.peer, bytes(32), bytes(32))
 VOICES = {key.peer: KeyGossipSigner(key, server=1, host="h", meta=["a=b"]) for key in (KEY, OTHER, THIRD)}
+VOICES[KEY.peer].reach, VOICES[KEY.peer].relays = Reach.RELAYED, (OTHER.peer, THIRD.peer)
 
 
 def core():

@@ -103,3 +103,16 @@ async def test_advertised_ipv6_address_with_a_port_is_rejected_unless_it_has_bra
     monkeypatch.setattr(module, "own_addresses", lambda: {"fd00:10:244::5"})
     with pytest.raises(LocalError, match=r"write \[fd00:10:244::5\]:7000"):
         await bound(Address("127.0.0.1", 0), parse_address("fd00:10:244::5:7000", default_port=0))
+
+
+@pytest.mark.parametrize("host", ["0.0.0.0", "::", "::ffff:0.0.0.0", "224.0.0.1", "255.255.255.255"])
+async def test_advertised_address_that_names_no_machine_is_reported_and_replaced(bound, caplog, host):
+    endpoint = await bound(Address("127.0.0.1", 0), Address(host, 7000))
+    assert endpoint.advertised_addresses() == [endpoint.address]
+    assert f"--advertise {host} is a wildcard" in caplog.text
+
+
+@pytest.mark.parametrize("host", ["127.0.0.2", "192.0.2.1"])
+async def test_loopback_listener_that_advertises_an_outside_address_is_reported(bound, caplog, host):
+    await bound(Address("127.0.0.1", 0), Address(host, 7000))
+    assert ("other machines cannot reach" in caplog.text) == (host == "192.0.2.1")

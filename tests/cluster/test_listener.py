@@ -1,6 +1,7 @@
 """The listener and its clients, over loopback."""
 
 import asyncio
+import contextlib
 import random
 import secrets
 from types import SimpleNamespace
@@ -45,6 +46,23 @@ async def test_both_ends_of_a_new_connection_learn_the_identity_of_the_other():
         await until(lambda: [ear.heard for ear in ears] == [b"hello yourself", b"hello"])
         mine.transport.abort()
         theirs.transport.abort()
+
+
+async def test_handshake_that_is_cancelled_before_it_starts_closes_its_connection(monkeypatch):
+    async with start_listener() as (listener, address, _):
+        received, transports = listener.hello_received, []
+
+        def receive_and_cancel(connection, transport):
+            received(connection, transport)
+            transports.append(transport)
+            for task in listener._tasks:  # as `close` does
+                task.cancel()
+
+        monkeypatch.setattr(listener, "hello_received", receive_and_cancel)
+        dialling = asyncio.create_task(dial(address, Tls(BERT), RING, "ww"))
+        await until(lambda: transports and transports[0].is_closing())
+        with contextlib.suppress(BrokenError):
+            (await dialling).transport.abort()
 
 
 async def test_listener_identifies_every_peer_when_many_connect_at_once():

@@ -3,6 +3,7 @@
 import datetime as dt
 import ssl
 from hashlib import sha256
+from unittest.mock import Mock
 
 import pytest
 from cryptography import x509
@@ -17,7 +18,9 @@ from wetware.cluster.net.certificate import (
     node_pem,
     peer_of_certificate,
 )
+from wetware.cluster.net.secure_connection import start_tls
 from wetware.cluster.net.tls import Tls
+from wetware.errors import BrokenError
 
 ANNA, BERT, ROGUE = key(1), key(2), key(3)
 
@@ -183,3 +186,25 @@ def test_certificates_pass_strict_checks_and_never_expire():
 
 def test_repr_hides_the_key():
     assert "hidden" in repr(Tls(ANNA))
+
+
+@pytest.mark.parametrize("odd_end", [0, 1])
+def test_peer_with_another_application_protocol_is_refused(odd_end):
+    ends = Tls(ANNA).context(BERT.peer, server=False), Tls(BERT).context(ANNA.peer, server=True)
+    ends[odd_end].set_alpn_protocols(["ww/2"])
+    with pytest.raises(ssl.SSLError, match="does not offer the protocol ww/1"):
+        Handshake(*ends).run()
+
+
+def test_handshake_succeeds_with_a_clock_that_precedes_the_certificates(monkeypatch):
+    authority_pem()  # it is cached, and must not get the date below
+    monkeypatch.setattr("wetware.cluster.net.certificate._VALID_FROM", dt.datetime(9000, 1, 1, tzinfo=dt.UTC))
+    assert [end.peer for end in shake()] == [BERT.peer, ANNA.peer]
+
+
+async def test_lack_of_descriptors_for_a_context_closes_the_connection(monkeypatch):
+    monkeypatch.setattr("wetware.cluster.net.secure_connection.from_asyncio_transport", lambda raw: raw)
+    raw, tls = Mock(), Mock(context=Mock(side_effect=OSError(24, "Too many open files")))
+    with pytest.raises(BrokenError, match="Too many open files"):
+        await start_tls(raw, tls, Mock(), b"", server=True)
+    raw.abort.assert_called_once()

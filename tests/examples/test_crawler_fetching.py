@@ -98,6 +98,7 @@ async def test_page_that_arrives_too_slowly_is_abandoned(web):
         "http://site.test/"
     )
     assert len(answer.body) < MAX_BODY_BYTES
+    assert answer.is_retryable
     await closed(web)
     assert page.left
     made.revoke()

@@ -36,6 +36,7 @@ class Worker:
         self.colleagues = PeerWorkers(number, self.frontier)
         self.applied = 0
         self.alive = True
+        self.offline = False
         self.lost = asyncio.Event()  # shared by the current connections
         self.crawling = Crawling(
             number,
@@ -69,6 +70,8 @@ class Worker:
     async def agree(self, packed):
         world = self.world
         await world.pause(0.03)
+        if self.offline:
+            raise BrokenError("no network")
         if sum(worker.alive for worker in world.all) * 2 <= world.workers or world.chance(0.05):
             raise BrokenError("no leader")
         world.log.append(packed)
@@ -82,9 +85,11 @@ class Worker:
             raise BrokenError("it may have been taken or not")
 
     async def robots(self, _url):
-        return Response(404)
+        return Response(0 if self.offline else 404)
 
     async def get(self, url):
+        if self.offline:
+            return Response(0)
         world, host = self.world, url.split("/")[2]
         assert world.busy.get(host, self) is self, "two workers ask one host"
         assert host not in world.busy, "a host gets one request at a time"
@@ -205,6 +210,21 @@ def test_every_page_is_fetched_once(workers):
         assert world.refetched_count == 0
         fetched = [member.fetched for member in world.leader.frontier.members.values()]
         assert min(fetched) > 0.4 * len(world.web) / workers, "each has its part"
+
+    virtual_time.run(run())
+
+
+@pytest.mark.parametrize("share", [0.1, 0.5])
+def test_worker_that_is_offline_for_longer_than_its_retries_gives_up_no_page(share):
+    async def run():
+        world = World(1, 3, 200, 30)
+        crawl = asyncio.create_task(world.crawl())
+        await world.reach(share, [crawl])
+        world.all[1].offline = True
+        await asyncio.sleep(5.0)
+        world.all[1].offline = False
+        await crawl
+        world.check()
 
     virtual_time.run(run())
 

@@ -1,11 +1,16 @@
 """A lease lasts as long as it says, and ends early only if its node is known to have exited."""
 
 import asyncio
+import select
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from store_nodes import Nodes
 from store_world import simulated
 
+from wetware import connect
+from wetware.cluster.net.dialer import RefusedError
+from wetware.cluster.net.liveness import Liveness
 from wetware.errors import BrokenError
 from wetware.kv import store_neighbours
 from wetware.kv.core.lease_times import REJOIN_SECONDS
@@ -122,7 +127,9 @@ async def test_refusal_proves_an_exit_only_if_the_node_closed_its_connection(
     await nodes.start("anna", "bert", data=False)
     try:
         peers, bert = nodes.running["anna"][1]._parts.peers, nodes.running["bert"][1]
-        await peers.session(bert.me)
+        await bert.peers.session(nodes.running["anna"][1].me)  # so that anna has no reason to dial
+        peers.liveness.watch(bert.me)
+        await asyncio.gather(*peers.liveness.tasks)
         liveness, run = peers.liveness, (bert.me.text, bert.server)
         assert await liveness.is_running(*run)
         assert not await liveness.has_exited(*run)
@@ -135,3 +142,81 @@ async def test_refusal_proves_an_exit_only_if_the_node_closed_its_connection(
     finally:
         for name in list(nodes.running):
             await nodes.stop(name)
+
+
+@pytest.mark.parametrize(
+    "doubt",
+    [None, "never accepted", "another node accepted", "still a member", "later heartbeats", "came back"],
+)
+async def test_refusal_that_may_come_from_a_router_or_firewall_proves_no_exit(doubt):
+    peer = Mock(text="bert")
+    gossip = Mock(table={peer: Mock()}, detector=Mock(watched={peer}))
+    gossip.member_list.version.return_value = 1, 100
+    found = Mock(peer=Mock() if doubt == "another node accepted" else peer, instance=7)
+    identify = AsyncMock(side_effect=[RefusedError("") if doubt == "never accepted" else found])
+    liveness = Liveness(AsyncMock(side_effect=RefusedError("")), identify, gossip)
+    liveness.on_connected(peer, 7, ["address"])
+    for _ in range(2):
+        liveness.watch(peer)
+        await asyncio.gather(*liveness.tasks)
+    assert identify.await_count == 1
+    liveness.on_disconnected(peer, 7)
+    if doubt == "came back":  # by calling this node, from behind a new firewall
+        liveness.on_connected(peer, 7, ["address"])
+        liveness.on_disconnected(peer, 7)
+    gossip.member_list.version.return_value = 1, 110 if doubt == "later heartbeats" else 101
+    if doubt != "still a member":
+        gossip.table.clear()
+    assert await liveness.has_exited("bert", 7) == (doubt is None)
+
+
+@pytest.fixture
+async def pair(tmp_path, monkeypatch):
+    monkeypatch.setattr(store_neighbours, "DISCOVERY_TIMEOUT_SECONDS", 0.2)
+    nodes = Nodes(tmp_path)
+    await nodes.start("home")
+    await nodes.start("entry", data=False)
+    yield nodes, nodes.running["home"][1], nodes.running["entry"][1]
+    for name in list(nodes.running):
+        await nodes.stop(name)
+
+
+async def test_unread_last_heartbeat_does_not_clear_the_suspicion_of_a_lost_node(pair):
+    nodes, home, entry = pair
+    detector, [udp] = home.membership.core.detector, home.membership._sockets.values()
+    await nodes.until(lambda: entry.me in detector.watched)
+    asyncio.get_running_loop().remove_reader(udp._sock)
+    udp.read()
+    sent = entry.membership.core.member_list.version
+    before = sent(entry.me)
+    await nodes.until(lambda: sent(entry.me) > before and select.select([udp._sock], [], [], 0)[0])
+    home.membership.connection_lost(entry.me)
+    udp.read()
+    assert entry.me in detector.suspects
+
+
+@pytest.mark.parametrize("outcome", ["reconnects", "stays away", "exits"])
+async def test_lease_through_another_node_outlasts_the_connection_between_the_nodes(pair, outcome):
+    nodes, home, entry = pair
+    store, resumption = home.node.store, home.node.guests.remote_nodes.resumption
+    async with connect(str(entry.address), ns="tests", ring=entry.peers.ring) as client:
+        detour = (await (await client.reached()).dial(home.me)).store
+        async with detour.lease(1 if outcome == "stays away" else 600) as lease:
+            await detour.put("k", "v", lease=lease)
+            items = home.node.guests.store.own.engine.keyspace.leases
+            resumption.resume_exports = resume = Mock(wraps=resumption.resume_exports)
+            if outcome != "reconnects":
+                resume.side_effect = BrokenError("the network is down")
+            cut = asyncio.get_running_loop().time()
+            entry.peers.abort_connections(home.me, "the node is dead")
+            await nodes.until(lambda: resume.called)
+            if outcome == "stays away":
+                await nodes.until(lambda: lease.number not in items)
+                assert asyncio.get_running_loop().time() - cut >= 0.99
+            else:
+                await store.put("after", "a revocation, if there was one")
+                assert await store.get("k")
+            if outcome == "exits":
+                await asyncio.gather(*home.peers.liveness.tasks)
+                await nodes.stop("entry")
+        await nodes.until(lambda: lease.number not in items)

@@ -7,7 +7,9 @@ from wetware.services.blobs.core.download import (
     MAX_BATCH_BYTES,
     MAX_CONSECUTIVE_FAILURES,
     Download,
+    RequestWindow,
 )
+from wetware.services.blobs.core.manifest import PIECE_BYTES
 
 SIZE = MAX_BATCH_BYTES
 
@@ -135,3 +137,10 @@ def test_download_completes_with_one_honest_holder():
                 getattr(download, outcome)(ask, "why")
         assert download.left == 0, seed
         assert download.received == sum(size for size, there in zip(sizes, here, strict=True) if not there)
+
+
+def test_window_follows_the_speed_of_the_holder():
+    window = RequestWindow()
+    for queued, seconds, pieces in [(1, 2, 1), (1, 1 / 32, 32), (1, 0.5, 32), (32, 8, 4), (0, 60, 1)]:
+        window.record_response(queued * PIECE_BYTES, seconds)
+        assert window.max_bytes == pieces * PIECE_BYTES

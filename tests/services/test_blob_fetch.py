@@ -10,6 +10,7 @@ from memory_cluster import WAIT_SECONDS, until
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import ClosedError, RemoteError
 from wetware.schema.blobs_capnp import BlobSource, BlobSource_Server
+from wetware.services.blobs.core.download import Download
 from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE_BYTES
 from wetware.services.blobs.fetch import BlobFetcher
 from wetware.services.blobs.local_files import scan
@@ -242,3 +243,18 @@ async def test_empty_file_is_fetched(fetcher, tmp_path):
     empty = scan(tmp_path / "empty")
     await fetcher.fetch(empty.cid, client(Kept(empty)))
     assert fetcher.store.read(empty.cid, "", 0, 9) == b""
+
+
+async def test_slow_holder_is_asked_for_one_chunk_at_a_time(blob, fetcher, monkeypatch):
+    monkeypatch.setattr("wetware.services.blobs.core.download.MAX_QUEUE_SECONDS", 0)
+    received, in_flight = [0], []
+    holder = Kept(blob, lambda content: in_flight.append(holder.bytes - sum(received)) or content)
+    on_received = Download.on_received
+
+    def count(download, request):
+        received.append(download.size_of(request))
+        on_received(download, request)
+
+    monkeypatch.setattr(Download, "on_received", count)
+    await fetcher.fetch(blob.cid, client(holder))
+    assert max(in_flight) == PIECE_BYTES

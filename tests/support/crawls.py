@@ -48,6 +48,20 @@ class CrawlResult:
     killed: list
     seconds: float
 
+    @classmethod
+    def read(cls, database, truth, server, killed=(), seconds=0.0):
+        """Read the result from a crawl's database."""
+        with contextlib.closing(sqlite3.connect(database)) as results:
+            statuses = dict(results.execute("SELECT url, status FROM pages WHERE status IS NOT NULL"))
+            links = set(
+                results.execute(
+                    "SELECT one.url, other.url FROM links JOIN pages one ON source = one.number "
+                    "JOIN pages other ON target = other.number"
+                )
+            )
+            fetched = dict(results.execute("SELECT place, sum(fetched) FROM workers GROUP BY place"))
+        return cls(truth, statuses, links, Counter(server.served), fetched, killed, seconds)
+
     @property
     def refetched_count(self):
         """Return how many pages were fetched more than once."""
@@ -56,7 +70,7 @@ class CrawlResult:
     def check(self):
         """Assert that the result has no missing or extra pages."""
         reached = {url: status for url, status in self.statuses.items() if url not in self.truth.forbidden}
-        assert reached == self.truth.statuses
+        assert reached == self.truth.statuses, reached.items() ^ self.truth.statuses.items()
         assert self.links == self.truth.links
         assert self.served.keys() == self.truth.successes
 
@@ -186,13 +200,4 @@ class Crawls:
         database = await attach(out, see, peers)
         seconds = time.monotonic() - began
         assert not left, "it was over before all were killed"
-        with contextlib.closing(sqlite3.connect(database)) as results:
-            statuses = dict(results.execute("SELECT url, status FROM pages WHERE status IS NOT NULL"))
-            links = set(
-                results.execute(
-                    "SELECT one.url, other.url FROM links JOIN pages one ON source = one.number "
-                    "JOIN pages other ON target = other.number"
-                )
-            )
-            fetched = dict(results.execute("SELECT place, sum(fetched) FROM workers GROUP BY place"))
-        return CrawlResult(truth, statuses, links, Counter(server.served), fetched, killed, seconds)
+        return CrawlResult.read(database, truth, server, killed, seconds)

@@ -43,7 +43,7 @@ def install_faults(path):
         return call
 
     selectors.DefaultSelector.select = select_unless_cut
-    for name in "send", "sendto", "sendmsg", "recvfrom":
+    for name in "send", "sendto", "sendmsg", "recvmsg":
         setattr(socket.socket, name, unless_cut(getattr(socket.socket, name)))
 
 if "FAULTS_FILE" in os.environ:

@@ -10,6 +10,7 @@ from wetware.client.remote import RemoteNode
 from wetware.cluster.core.policy import AccountLimits, LoginDeniedError, Policy
 from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.net.dialer import UnreachableError
+from wetware.cluster.net.liveness import Liveness
 from wetware.host.extension import Extension
 from wetware.host.peering import PeeringServer
 from wetware.leashes.approvals.cluster_questions import ClusterApprovals
@@ -76,6 +77,7 @@ class Member:
         self.denied = set()
         self.limits = AccountLimits()
         self.unreachable = set()
+        self.liveness = Liveness(None, None, None)  # it hears of no connection, so it probes nothing
         self.questions = ClusterApprovals(Policy(), lambda: self)
         self.connections = {}  # connections dialed from here: both vats, and this end
 

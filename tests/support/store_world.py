@@ -14,10 +14,11 @@ import virtual_time
 
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
 from wetware.capnp.rpc.vat import Vat
+from wetware.cluster.core.heartbeat import Reach
 from wetware.errors import BrokenError, OutcomeUnknownError, WetwareError
 from wetware.kv import local_replica, replica_directory
 from wetware.kv.cluster_store import ClusterStore
-from wetware.kv.core.group import REPLICA_META_KEY
+from wetware.kv.core.group import REPLICA_META_KEY, VOTE_META_ENTRIES
 from wetware.kv.core.transaction import Lease, Transaction
 from wetware.raft.node import running
 from wetware.raft.node.store import MemoryLog
@@ -141,6 +142,7 @@ class Host:
         self.disk, self.store, self.starts = Disk(), None, 0
         self.known = {}  # peer -> time and content of its last heartbeat
         self.links = {}
+        self.vote, self.reach, self.silent_seeds = None, Reach.DIRECT, []
         self.frozen = False
 
     @property
@@ -149,11 +151,12 @@ class Host:
 
     def said(self):
         copy = self.store.replica_state
-        return () if copy is None else (f"{REPLICA_META_KEY}={copy}",)
+        vote = () if self.vote is None else (VOTE_META_ENTRIES[self.vote],)
+        return () if copy is None else (f"{REPLICA_META_KEY}={copy}", *vote)
 
     def records(self):
         return [
-            SimpleNamespace(beat=SimpleNamespace(peer=peer, meta=meta))
+            SimpleNamespace(beat=SimpleNamespace(peer=peer, meta=meta, reach=self.world.named[peer].reach))
             for peer, (_, meta) in self.known.items()
         ]
 
@@ -164,7 +167,14 @@ class Host:
         await store.open()
         self.store, self.known = store, {}
         await store.join(
-            self, self.records, self.starts, "sim", lambda: None, lambda peer: peer not in self.world.denied
+            self,
+            self.records,
+            self.starts,
+            "sim",
+            lambda: None,
+            lambda peer: peer not in self.world.denied,
+            self.vote,
+            lambda: self.silent_seeds,
         )
 
     async def crash(self):
@@ -201,6 +211,12 @@ class Host:
             self.links[peer] = Wire(self.world, self, other)
         return self.links[peer]
 
+    async def dial_problem(self, peer):
+        if (self.me, peer) in self.world.undialable:
+            await asyncio.sleep(5)
+            return "timed out"
+        return "" if await self._running_start(peer) else "refused"
+
     @property
     def liveness(self):
         return self
@@ -215,6 +231,9 @@ class Host:
 
     async def is_running(self, peer, start):
         return await self._running_start(peer) == start
+
+    def watch(self, peer):
+        pass
 
     async def has_exited(self, peer, start):
         return await self._running_start(peer) != start
@@ -280,6 +299,7 @@ class World:
         self.hosts = [Host(self, f"node{number}") for number in range(count)]
         self.named = {host.me: host for host in self.hosts}
         self.parted = set()  # pairs of hosts
+        self.undialable = set()  # (caller, callee) pairs whose calls need a relay
         self.history, self.leases, self.watched, self.blobs = [], [], [], {}
         self.tasks = []
         self.denied = set()  # peers that the policy does not admit as nodes

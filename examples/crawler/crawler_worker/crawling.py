@@ -9,6 +9,7 @@ Invariants:
    queue of any worker, the later a report is sent. Meanwhile, results that occupy slots are backed up with
    one other worker, which reports them if this one dies.
 4. A report whose outcome is unknown is retried. Reports are idempotent.
+5. While this worker is offline, a page or a robots.txt loses at most one of its attempts.
 """
 
 import asyncio
@@ -285,13 +286,20 @@ class Crawling:
             answer = await self._fetcher.robots(urljoin(url, "/robots.txt"))
             if not answer.is_retryable:
                 self._rules[name] = Rules(answer)
+            await self._wait_if_offline(answer)
         return self._rules.setdefault(name, Rules(Response(0)))
+
+    async def _wait_if_offline(self, answer: Response) -> None:
+        """After a request without a response, wait for a commit, which shows that the network works."""
+        if not answer.status:
+            await self._commit(Report(self._number))
 
     async def _fetch(self, number: int, url: str, rules: Rules) -> Result | None:
         """Fetch a page and return its result, or None if it should be retried."""
         if not rules.allow(url):
             return Result(number, FORBIDDEN, self._now())
         answer = await self._fetcher.get(url)
+        await self._wait_if_offline(answer)
         self._tried[number] += 1
         if answer.is_retryable and self._tried[number] < self._manners.max_attempts:
             wait = answer.wait if answer.wait >= 0 else _PAGE_RETRY_SECONDS * self._tried[number]

@@ -26,11 +26,13 @@ class Response:
         status: the HTTP status, or 0 if there was no response.
         body: the start of the body.
         headers: the headers, by lower-case name.
+        interrupted: whether the transfer of the body failed.
     """
 
     status: int
     body: bytes = b""
     headers: dict[str, str] | None = None
+    interrupted: bool = False
 
     def header(self, name: str) -> str:
         """Return a header's value, or an empty string if it is missing."""
@@ -39,7 +41,7 @@ class Response:
     @property
     def is_retryable(self) -> bool:
         """Whether a retry might succeed."""
-        return self.status in {0, 429} or self.status >= 500
+        return self.interrupted or self.status in {0, 429} or self.status >= 500
 
     @property
     def wait(self) -> float:
@@ -105,7 +107,7 @@ class Fetcher:
                     break
                 body += piece
         except WetwareError:
-            pass  # the transfer was interrupted: use the partial body
+            return Response(response.status, bytes(body), headers, interrupted=True)
         finally:
             if rest:
                 release(rest)  # this cancels the request

@@ -164,6 +164,12 @@ class Fleet:
     async def _query_node(
         self, row: NodeRow, question: Callable[[RemoteNode], Awaitable[T]], _first: RemoteNode
     ) -> T:
+        if row.peer in self._nodes:
+            try:
+                return await question(await self.node(row))
+            except BrokenError:
+                # The entry node has lost its connection to this node, as it does when a relay fails.
+                self._nodes.pop(row.peer, None)
         return await question(await self.node(row))
 
     async def processes(

@@ -220,6 +220,14 @@ class ClusterHealth:
             0
         ]
 
+    async def silent_seeds(self, rows: Iterable[NodeRow]) -> dict[str, list[str]]:
+        """Return the seeds that each node still waits for. Nodes that cannot report this are omitted."""
+
+        async def ask(monitor: Monitor) -> list[str]:
+            return [str(row["seed"]) for row in await _read_account_report("silent seeds", "", monitor)]
+
+        return (await self.fleet.query_nodes_concurrently(rows, partial(_call_monitor, ask)))[0]
+
     # --- everything
     async def overview(self) -> dict[str, Any]:
         """Return the problems of the key-value store and of jobs, services and functions.

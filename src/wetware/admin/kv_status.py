@@ -19,6 +19,7 @@ class MemberStatus(TypedDict):
     """A node or a missing member of the store. `member` is its Raft id in hexadecimal, or empty.
 
     `refused` is set if the node rejects the one that asked, and `too_old` if it cannot report its size.
+    `vote` is `yes` or `no` if the operator has decided that, and else `undialable` if that applies.
     """
 
     peer: str
@@ -32,6 +33,7 @@ class MemberStatus(TypedDict):
     member: str
     refused: NotRequired[bool]
     too_old: NotRequired[bool]
+    vote: NotRequired[str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +72,8 @@ async def read_status(store: Store) -> Status:
     knows_roles = any(row["role"] in ("leader", "voter") for row in nodes)
     local = []
     for row, node in zip(nodes, answer.nodes, strict=True):
+        if node.vote:
+            row["vote"] = node.vote
         for problem in node.problems:
             if problem == TOO_OLD:  # normal during an upgrade
                 row["too_old"] = True

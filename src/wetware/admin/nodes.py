@@ -59,6 +59,7 @@ class NodeRow:
         addresses: its advertised addresses.
         meta: the `key=value` metadata set by its operator.
         own: the `ww.key=value` metadata that wetware itself publishes.
+        path: "direct" if other nodes can dial it, "relayed" if not, or else "unknown".
     """
 
     peer: str
@@ -67,10 +68,13 @@ class NodeRow:
     addresses: tuple[str, ...] = ()
     meta: tuple[str, ...] = ()
     own: tuple[str, ...] = ()
+    path: str = "unknown"
 
     @classmethod
     def of(cls, record: View_Record) -> NodeRow:
         """Convert a record of the cluster view."""
+        from wetware.cluster.core.heartbeat import Reach
+
         beat = record.heartbeat
         meta = tuple(beat.meta)
         return cls(
@@ -80,6 +84,7 @@ class NodeRow:
             tuple(entry.partition("=")[2] for entry in meta if entry.startswith("ww.addr=")),
             tuple(entry for entry in meta if not entry.startswith(INTERNAL_META_PREFIX)),
             tuple(entry for entry in meta if entry.startswith(INTERNAL_META_PREFIX)),
+            {Reach.DIRECT.value: "direct", Reach.RELAYED.value: "relayed"}.get(beat.reach, "unknown"),
         )
 
     @property
@@ -132,6 +137,7 @@ class NodeRow:
             "version": self.version or None,
             "commit": self.commit or None,
             "addresses": list(self.addresses),
+            "path": self.path,
             "meta": dict(entry.partition("=")[::2] for entry in self.meta),
         }
 

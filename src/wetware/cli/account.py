@@ -14,7 +14,7 @@ from wetware.admin.command_error import CommandError
 from wetware.admin.plurals import pluralize
 from wetware.base.units import format_size
 from wetware.cli.app import LazyGroup, json_option
-from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.connection_options import client_options, cluster_query
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import AbbreviatedCell, Block, Fields, Table, Text
 from wetware.errors import LocalError
@@ -108,7 +108,7 @@ def whoami(*, id_only: bool, data: Path | None, **options: Any) -> Report:
         return Report([Text(me)], {"id": me})
 
     async def query() -> Report:
-        async with cluster_connection(**options) as client:
+        async with cluster_query(**options) as client:
             entry, node = (
                 _account_fields((await require_accounts_capability(client.session).whoami()).account),
                 str(client.node),
@@ -152,11 +152,11 @@ def ls(*, on: str | None, **options: Any) -> Report:
 
     async def query() -> list[dict[str, Any]]:
         if on is None:  # which works without the grants `view` and `exec`
-            async with cluster_connection(**options) as client:
+            async with cluster_query(**options) as client:
                 return [
                     *map(_account_fields, (await require_accounts_capability(client.session).list()).accounts)
                 ]
-        async with fleet(**options) as cluster:
+        async with fleet(**options) as cluster, cluster.client.deadline(cluster.timeout):
             node = await cluster.node(cluster.select_nodes([on], [])[0])
             return [*map(_account_fields, (await require_accounts_capability(node.session).list()).accounts)]
 
@@ -191,7 +191,7 @@ def purge(*, who: str, yes: bool, **options: Any) -> Report:
     async def find() -> str:
         from wetware.cluster.keys.identity import PeerId
 
-        async with cluster_connection(**options) as client:
+        async with cluster_query(**options) as client:
             entries = (await require_accounts_capability(client.session).list()).accounts
         try:
             return next((entry.id for entry in entries if who and entry.name == who), None) or str(

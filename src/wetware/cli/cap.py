@@ -11,7 +11,7 @@ import click
 
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.completing import complete_node
-from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.connection_options import client_options, cluster_connection, cluster_query
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, Fields, Table
@@ -47,17 +47,23 @@ on_option = click.option(
 
 
 @contextlib.asynccontextmanager
-async def _store(on: str | None, options: dict[str, Any]) -> AsyncIterator[Store]:
+async def _store(
+    on: str | None, options: dict[str, Any], *, is_short: bool = True, writes: bool = False
+) -> AsyncIterator[Store]:
     """Yield the capability store of the node named `on`, or of the connected node if `on` is None."""
     from wetware.cli.fleet_connection import fleet
     from wetware.services.capstore.store import store_of
 
     if on is None:
-        async with cluster_connection(**options) as client:
+        async with (
+            cluster_query(writes=writes, **options) if is_short else cluster_connection(**options)
+        ) as client:
             yield store_of(client.session)
     else:
         async with fleet(**options) as cluster:
-            yield (await cluster.node(cluster.select_nodes([on], [])[0])).cap_store
+            limit = cluster.client.deadline(cluster.timeout, writes=writes)
+            async with limit if is_short else contextlib.nullcontext():
+                yield (await cluster.node(cluster.select_nodes([on], [])[0])).cap_store
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,7 +147,7 @@ def get(*, name: str, on: str | None, **options: Any) -> CapabilityStatus:
         from wetware.errors import BrokenError
         from wetware.services.capstore.liveness import is_alive
 
-        async with _store(on, options) as store:
+        async with _store(on, options, is_short=False) as store:  # silence is one of its results
             if not any(entry.name == name for entry in await store.list(name)):
                 return "missing"
             try:
@@ -173,7 +179,7 @@ def rm(*, names: tuple[str, ...], on: str | None, **options: Any) -> DeletedCapa
     """
 
     async def delete() -> list[bool]:
-        async with _store(on, options) as store:
+        async with _store(on, options, writes=True) as store:
             return [await store.delete(name) for name in names]
 
     deleted = dict(zip(names, asyncio.run(delete()), strict=True))

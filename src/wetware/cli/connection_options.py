@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
@@ -11,7 +13,7 @@ from wetware.cli.options import DURATION_TYPE, TextParamType
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import AsyncIterator, Callable
     from contextlib import AbstractAsyncContextManager
 
     from wetware.cluster_client import ClusterClient
@@ -22,6 +24,7 @@ __all__ = [
     "client_options",
     "cluster_connection",
     "cluster_key_option",
+    "cluster_query",
     "find_cluster_key_file",
     "ns_option",
     "where_option",
@@ -88,7 +91,7 @@ _timeout_option = click.option(
     type=DURATION_TYPE,
     default=15.0,
     show_default="15s",
-    help="How long to wait for the cluster.",
+    help="How long to wait for the cluster and for short requests. Runs and transfers have no limit.",
 )
 
 
@@ -134,3 +137,25 @@ def cluster_connection(
     return connect(
         peers, ns=ns, ring=None if path is None else load_ring(path), timeout=timeout, reconnect=reconnect
     )
+
+
+@contextlib.asynccontextmanager
+async def cluster_query(
+    *,
+    peers: tuple[str, ...],
+    ns: str,
+    cluster_key: Path | None,
+    timeout: float,  # noqa: ASYNC109 - an option of the command line
+    reconnect: bool = False,
+    writes: bool = False,
+) -> AsyncIterator[ClusterClient]:
+    """Connect for a short query or write. `timeout` limits connecting and the block together."""
+    connecting = cluster_connection(
+        peers=peers, ns=ns, cluster_key=cluster_key, timeout=timeout, reconnect=reconnect
+    )
+    started = time.monotonic()
+    async with (
+        connecting as client,
+        client.deadline(timeout, elapsed=time.monotonic() - started, writes=writes),
+    ):
+        yield client

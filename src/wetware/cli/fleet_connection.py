@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
+import time
 from typing import TYPE_CHECKING
 
 from wetware.admin.fleet import Fleet
 from wetware.admin.nodes import NodeRow
 from wetware.cli.connection_options import cluster_connection
-from wetware.errors import BrokenError
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -27,15 +26,11 @@ async def fleet(
     timeout: float,  # noqa: ASYNC109 - an option of the command line
 ) -> AsyncIterator[Fleet]:
     """Connect to the cluster that the command-line options select."""
-    async with cluster_connection(
+    connecting = cluster_connection(
         peers=peers, ns=ns, cluster_key=cluster_key, timeout=timeout, reconnect=True
-    ) as client:
-        try:
-            async with asyncio.timeout(timeout):
-                rows = [NodeRow.of(record) for record in await client.nodes()]
-        except TimeoutError:
-            raise BrokenError(
-                f"connected to {client.node} at {client.address}, but it did not list the nodes within "
-                f"{timeout:g} s"
-            ) from None
+    )
+    started = time.monotonic()
+    async with connecting as client:
+        async with client.deadline(timeout, elapsed=time.monotonic() - started):
+            rows = [NodeRow.of(record) for record in await client.nodes()]
         yield Fleet(client, rows, timeout)

@@ -56,6 +56,10 @@ def logs(
     if node:
         show_file(find_log(target), follow=follow, raw=raw_output)
         return LogsResult()
+    if target[:1].isalpha() and "@" not in target:
+        raise click.UsageError(
+            f"invalid process {target!r}: use PID or PID@NODE; for a service, use `ww service logs {target}`"
+        )
     meant: Target = TARGET_TYPE.convert(target, None, ctx)
     from wetware.cli.fleet_connection import fleet
 

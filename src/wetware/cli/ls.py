@@ -11,7 +11,7 @@ import click
 
 from wetware.admin.nodes import NodeRow, matches_conditions, parse_condition, short_names
 from wetware.cli.app import json_option
-from wetware.cli.connection_options import client_options, cluster_connection, where_option
+from wetware.cli.connection_options import client_options, cluster_query, where_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import AbbreviatedCell, Block, Table
 from wetware.errors import RemoteError, WetwareError
@@ -48,10 +48,11 @@ class Nodes:
                 " ".join(row.addresses),
                 " ".join(row.meta),
                 row.version or "older",
+                row.path,
             )
             for row in self.rows
         ]
-        return [Table("nodes", ("peer", "server", "host", "address", "meta", "version"), rows)]
+        return [Table("nodes", ("peer", "server", "host", "address", "meta", "version", "path"), rows)]
 
     def to_json(self) -> dict[str, object]:
         """Return the list of nodes as JSON."""
@@ -67,7 +68,8 @@ def ls(
 ) -> Nodes:
     """List the nodes of the cluster, as seen by the node that this command connects to.
 
-    The version "older" means that the node is too old to report its version.
+    The version "older" means that the node is too old to report its version. The path is "direct" if other
+    nodes can dial the node, "relayed" if they cannot, and "unknown" if it is too old or does not know yet.
     """
     from wetware.cli.render import note
 
@@ -97,7 +99,7 @@ def _warn_if_stores_differ(rows: Sequence[NodeRow]) -> None:
 
 async def _fetch_nodes(**options: Any) -> tuple[list[NodeRow], list[NodeRow]]:
     """Return the members that the policy accepts as nodes, and the others."""
-    async with cluster_connection(reconnect=True, **options) as client:
+    async with cluster_query(reconnect=True, **options) as client:
         accepted, others = await client.nodes(), []
         with contextlib.suppress(RemoteError):  # a leash on the view may allow only `iter`
             others = await client.unaccepted_members()

@@ -184,6 +184,12 @@ class _MetaParamType(TextParamType):
     help="Use this etcd as the key-value store; by default nodes with --data replicate it themselves.",
 )
 @click.option(
+    "--vote/--no-vote",
+    default=None,
+    help="Whether this node may vote in the store; by default, only if other nodes can dial it.",
+)
+@click.option("--bootstrap", is_flag=True, help="Allow creating a store although no --peer has responded.")
+@click.option(
     "--blobs",
     type=click.Path(path_type=Path),
     help="Store blobs in this directory; by default in --data, or in your data directory.",
@@ -279,6 +285,8 @@ async def _serve(
     traefik_token_file: Path | None,
     traefik_domain: str | None,
     store: str,
+    vote: bool | None,
+    bootstrap: bool,
     compile_time: float | None,
     compile_memory: int | None,
     blobs: Path | None,
@@ -337,6 +345,8 @@ async def _serve(
                     http=http,
                     tcp=tcp,
                     serve=serve,
+                    vote=vote,
+                    bootstrap=bootstrap,
                 ) as cluster,
             ):
                 if log.background is not None:

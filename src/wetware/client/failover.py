@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.client.node_trust import warn_if_members_are_unchecked
 from wetware.client.remote import RemoteNode
-from wetware.errors import BrokenError, RemoteError
+from wetware.errors import BrokenError, RemoteError, WetwareError
 from wetware.pool.core.placement import Candidate, NoNodeError, here
 from wetware.pool.failover import ClusterView, FailoverSpawner, list_nodes
 from wetware.process.reasons import NodeLost
@@ -46,7 +46,7 @@ class RemoteCluster(ClusterView["RemoteProcess"]):
         return found
 
     async def at(self, peer: str) -> RemoteNode:
-        """Return a node of the cluster, connecting to it on first use.
+        """Return a node of the cluster, connecting to it on first use and after a lost connection.
 
         Args:
             peer: the node's peer id, or a suffix of it.
@@ -57,10 +57,11 @@ class RemoteCluster(ClusterView["RemoteProcess"]):
         """
         if peer not in self._connected_nodes:
             peer = here(await self.nodes(), peer).peer
-        if peer not in self._connected_nodes:
+        known = self._connected_nodes.get(peer)
+        if known is None or (known is not self._node and not await known.ask(_is_connected(known))):
             dialled = await self._node.dial(peer)
-            self._connected_nodes[peer] = self._node if dialled is None else dialled
-        return self._connected_nodes[peer]
+            known = self._connected_nodes[peer] = self._node if dialled is None else dialled
+        return known
 
     def peer_of(self, process: RemoteProcess) -> str:
         return process.node.peer
@@ -114,6 +115,15 @@ class RemoteCluster(ClusterView["RemoteProcess"]):
         if isinstance(program, str | os.PathLike):
             spec.setdefault("name", Path(program).name or None)
         return FailoverSpawner(self, ProgramSource(await program_bytes(program)), where=where, **spec)
+
+
+async def _is_connected(node: RemoteNode) -> bool:
+    """Return whether a forwarded session works. Only a call shows that the entry node has lost its peer."""
+    try:
+        await node.session.view.lookup()
+    except WetwareError:
+        return False
+    return True
 
 
 class ClientClusterView(RemoteCluster):

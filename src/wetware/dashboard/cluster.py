@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, TypedDict
 from wetware.admin.accounts import Account, named_account, process_owners
 from wetware.admin.nodes import parse_target
 from wetware.admin.plurals import pluralize
-from wetware.admin.processes import compute_cpu_usage, in_tree_order, supervision_json
+from wetware.admin.processes import compute_cpu_usage, in_tree_order, supervision_json, with_waiting_children
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.tokens.client import GatewayReport, TokenAdmin
@@ -59,19 +59,20 @@ class ClusterViews:
         )
         share = {(usage.row.peer, usage.info.pid): usage.share for usage in usages}
         errors = {each.row.peer: each.why for each in unreachable}
+        listed = with_waiting_children({row.peer: found.get(row.peer, ()) for row in rows})
         processes = [
             {
                 "key": f"{info.pid}@{peer}",
-                "pid": info.pid,
+                "pid": info.pid if info.pid > 0 else None,
                 "on": name(peer),
                 "lead": lead,
                 "command": _shorten(" ".join((info.name, *info.args))),
-                "state": info.state,
+                "state": info.state if info.pid > 0 else "restarting",
                 "share": share.get((peer, info.pid), 0.0),
                 "memory": info.memory,
                 **supervision_json(info),
             }
-            for lead, peer, info in in_tree_order({row.peer: found.get(row.peer, ()) for row in rows})
+            for lead, peer, info in in_tree_order(listed)
         ]
         nodes = [
             {
@@ -82,6 +83,7 @@ class ClusterViews:
                 "version": row.version,
                 "commit": row.commit,
                 "addresses": list(row.addresses),
+                "path": row.path,
                 "meta": [_shorten(entry) for entry in row.meta],
                 "processes": len(found.get(row.peer, ())),
                 "share": sum(usage.share for usage in usages if usage.row is row),
@@ -92,7 +94,7 @@ class ClusterViews:
             for row in rows
         ]
         return {
-            "summary": f"{pluralize(len(processes), 'process', 'processes')} on "
+            "summary": f"{pluralize(sum(map(len, found.values())), 'process', 'processes')} on "
             f"{pluralize(len(rows), 'node', 'nodes')}, {sum(share.values()) * 100:.0f} % CPU",
             "problem": "; ".join(f"{name(peer)}: {error}" for peer, error in errors.items()),
             "processes": processes,

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from wetware.capnp.runtime import Server
     from wetware.capnp.wire.message_reader import Sender
     from wetware.cluster.core.policy import Grant, Policy
+    from wetware.cluster.net.relay_links import RelayLinks
     from wetware.cluster.net.view import ViewServer
     from wetware.host.extension import Extension
     from wetware.host.guest_sessions import Guests
@@ -215,7 +216,7 @@ class AccountSessions:
         prepare(made)
         return self._restrict_capability(account, grant, name, made)
 
-    def peering(self, account: PeerId) -> PeeringServer:
+    def peering(self, account: PeerId, links: RelayLinks | None = None) -> PeeringServer:
         """Return the node-to-node `Peering` capability for another node that has logged in.
 
         That node can request sessions on behalf of its accounts. Each such session gets only what this node's
@@ -227,6 +228,7 @@ class AccountSessions:
             lambda who, for_program: self.make(
                 who, self._policy.decide(who), introduced=True, for_program=for_program
             ),
+            links,
         )
 
 

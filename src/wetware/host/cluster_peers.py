@@ -65,6 +65,14 @@ class ClusterPeers:
         """Finds out whether a node that does not respond has exited."""
         return self._peers.liveness
 
+    def is_relayed(self, peer: PeerId) -> bool:
+        """See `Peers.is_relayed`."""
+        return self._peers.is_relayed(peer)
+
+    async def dial_problem(self, peer: PeerId) -> str:
+        """See `Peers.dial_problem`."""
+        return await self._peers.dial_problem(peer)
+
     def peer_ids(self) -> list[PeerId]:
         """Return the ids of the other nodes that the policy accepts."""
         return [peer for peer in self._members() if peer != self.me and self.is_accepted(peer)]

@@ -66,6 +66,9 @@ class ClusterContext:
         heartbeat: returns this node's last heartbeat.
         keys: returns the cluster keys, or None if the cluster has none.
         announce: makes the next heartbeat carry the current `Extension.metadata`.
+        vote: whether this node may vote in the key-value store; None if its reachability decides that.
+        awaited_seeds: describes the seeds of which one must respond before this node may assume that it
+            knows its cluster. The result is empty once that is the case.
     """
 
     policy: Policy
@@ -78,6 +81,8 @@ class ClusterContext:
     heartbeat: Callable[[], Heartbeat]
     keys: Callable[[], KeyRing | None]
     announce: Callable[[], None]
+    vote: bool | None = None
+    awaited_seeds: Callable[[], Sequence[str]] = tuple
 
 
 class Extension:

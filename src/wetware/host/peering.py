@@ -24,11 +24,17 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from wetware.capnp.runtime import Server
+    from wetware.cluster.net.relay_links import RelayLinks
     from wetware.host.executor_capability import ProcessFacade
     from wetware.host.guest_sessions import Guests
     from wetware.schema.core_capnp import Session_Builder
     from wetware.schema.kept_capnp import Sandboxes_Server
-    from wetware.schema.peering_capnp import LinkEnd, Peering_SandboxesResults_Fields
+    from wetware.schema.peering_capnp import (
+        LinkEnd,
+        Peering_RelayLinkResults_Fields,
+        Peering_SandboxesResults_Fields,
+        RelayLink,
+    )
 
 __all__ = ["PeeringServer"]
 
@@ -41,21 +47,30 @@ class PeeringServer(Peering_Server):
         peer: the other node.
         session_for: returns an account's session according to the policy; raises if it may not log in.
             Its second argument says whether the session is for a program.
+        links: this node's relay links.
     """
 
-    __slots__ = ("_guests", "_peer", "_session_for")
+    __slots__ = ("_guests", "_links", "_peer", "_session_for")
 
     def __init__(
         self,
         guests: Guests,
         peer: PeerId,
         session_for: Callable[[PeerId, bool], Session_Builder],
+        links: RelayLinks | None = None,
     ) -> None:
+        self._links = links
         self._guests = guests
         self._peer = peer
         self._session_for = session_for
 
+    def _watch_caller(self) -> None:
+        """Prepare to prove the caller's exit, which ends the leases that its accounts hold here."""
+        if (peers := self._guests.remote_nodes.cluster_peers) is not None:
+            peers.liveness.watch(self._peer)
+
     async def session_for(self, *, account: Any, for_program: bool, context: Any) -> Any:
+        self._watch_caller()
         return {"session": self._session_for(PeerId(bytes(account)), for_program)}
 
     async def bytecode(self, *, context: Any) -> Any:
@@ -90,6 +105,7 @@ class PeeringServer(Peering_Server):
         return {"capability": await self._guests.remote_nodes.offered(bytes(reference))}
 
     async def resume(self, *, connection: Any, held: Sequence[int], context: Any) -> Any:
+        self._watch_caller()
         resumption = self._guests.remote_nodes.resumption
         return {"found": resumption.resume_exports(self._peer, bytes(connection), held)}
 
@@ -109,6 +125,11 @@ class PeeringServer(Peering_Server):
     async def saving(self, *, context: Any) -> Any:
         server = cast("Peering_Server", self._extension_capability("saving", self._peer))
         return await server.saving(context=context)
+
+    async def relay_link(self, *, caller: RelayLink, context: object) -> Peering_RelayLinkResults_Fields:
+        if self._links is None:
+            raise FailedError("this node is not a relay")
+        return {"callee": self._links.accept(self._peer, caller)}
 
     def _extension_capability(self, method: str, account: PeerId) -> Server:
         for extension in self._guests.extensions:

@@ -11,6 +11,7 @@ Invariants:
 5. Only the node that held the capabilities can get them back: they are stored under its key and the
    connection's name.
 6. Retention does not hold back the values of a program's channel: unacknowledged ones are rejected at once.
+7. A lease is retained too, but only for its own duration, and until the other node has it back or has exited.
 
 Tested in `tests/host/test_resumption.py`.
 """
@@ -18,15 +19,18 @@ Tested in `tests/host/test_resumption.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base.backoff import ExponentialBackoff
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import BrokenCap, Cap
+from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.core.remote import ImportCap
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import BrokenError, WetwareError
+from wetware.host.leased_server import LeasedServer
 from wetware.schema.channel_capnp import Delivery
 from wetware.services.capstore.liveness import final_target, is_lost
 
@@ -37,6 +41,7 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.connection import Connection as Tables
     from wetware.capnp.rpc.vat import Connection, Vat
     from wetware.cluster.keys.identity import PeerId
+    from wetware.cluster.net.liveness import Liveness
     from wetware.host.cluster_peers import ClusterPeers
     from wetware.host.guest_sessions import TaskStarter
     from wetware.host.handoffs import NodeHandoffs
@@ -49,6 +54,7 @@ RETENTION_AFTER_RESUME_SECONDS: Final = 30.0
 """How long capabilities are retained after being handed back, in case that response is lost too."""
 SWEEP_INTERVAL_SECONDS: Final = 5.0
 """How often to drop capabilities that are no longer needed."""
+LEASE_CHECK_SECONDS: Final = 0.5
 MAX_LOST_CONNECTIONS: Final = 8
 """The maximum number of lost connections per node for which capabilities are retained."""
 
@@ -78,6 +84,16 @@ def _reject_deliveries(retained: Iterable[Client | None]) -> None:
             Delivery(end).reject()
 
 
+def _exported_leases(exported: dict[int, Cap]) -> dict[int, tuple[Client, float]]:
+    """Select the leases, each with the time at which it expires if its holder stays unreachable."""
+    now = asyncio.get_running_loop().time()
+    return {
+        number: (Client(cap), now + end.server.seconds)
+        for number, cap in exported.items()
+        if isinstance(end := final_target(Client(cap)), LocalCap) and isinstance(end.server, LeasedServer)
+    }
+
+
 class Resumption:
     """Restores capabilities after a lost connection to another node, both as exporter and as importer.
 
@@ -93,6 +109,7 @@ class Resumption:
         self._cluster_peers: ClusterPeers | None = None
         self._open: dict[tuple[PeerId, bytes], Connection] = {}  # by peer and connection name
         self._retained: dict[tuple[PeerId, bytes], _RetainedExports] = {}  # oldest first
+        self._leases: dict[tuple[PeerId, bytes], dict[int, tuple[Client, float]]] = {}  # with their expiry
         self._timer: asyncio.TimerHandle | None = None
 
     def join(self, cluster_peers: ClusterPeers | None) -> None:
@@ -100,6 +117,7 @@ class Resumption:
         self._cluster_peers = cluster_peers
         if cluster_peers is None:
             self._retained.clear()
+            self._leases.clear()
             if self._timer is not None:
                 self._timer.cancel()
                 self._timer = None
@@ -124,6 +142,9 @@ class Resumption:
             self._sweep_later()
             # Deferred until the connection's pending receives are cancelled, or they would take the values.
             asyncio.get_running_loop().call_soon(_reject_deliveries, list(given.values()))
+        if leases := _exported_leases(exported):
+            self._leases[peer, name] = leases
+            self._run(partial(self._expire_leases, peer, name, self._cluster_peers.liveness))
         held = {
             number: cast("weakref.ref[ImportCap]", entry.cap)
             for number, entry in tables.imports.entries.items()
@@ -180,6 +201,19 @@ class Resumption:
             return
 
     # --- the exporting side ---
+    async def _expire_leases(self, peer: PeerId, name: bytes, liveness: Liveness) -> None:
+        """Drop the leases of a lost connection when their time is up, or when the other node has exited."""
+        key, instance, has_exited = (peer, name), liveness.instance(peer), False
+        while self._leases.get(key) and not has_exited:
+            now = asyncio.get_running_loop().time()
+            self._leases[key] = {number: each for number, each in self._leases[key].items() if now < each[1]}
+            await asyncio.sleep(LEASE_CHECK_SECONDS)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(2 * LEASE_CHECK_SECONDS):
+                    has_exited = await liveness.has_exited(peer.text, instance)
+            has_exited = has_exited or 0 != instance != liveness.instance(peer)  # it has restarted
+        self._leases.pop(key, None)
+
     def resume_exports(self, peer: PeerId, name: bytes, numbers: Iterable[int]) -> Sequence[Any]:
         """Return the capabilities that `peer` had imported before its connection was lost.
 
@@ -188,14 +222,18 @@ class Resumption:
         connection = self._open.get((peer, name))
         if connection is not None:  # this end has not noticed the loss yet
             connection.kill("the other node has lost this connection")
+        # From now on, only the new connection holds the leases, so that releasing one ends it at once.
+        leases: dict[int, Client | None] = {
+            number: lease for number, (lease, _) in self._leases.pop((peer, name), {}).items()
+        }
         given = self._retained.get((peer, name))
         if given is None:
-            return [{"unknown": True} for _ in numbers]
+            return [self._resume_result(leases, number) for number in numbers]
         self._sweep()
         wanted = list(numbers)
         given.held = {number: given.held[number] for number in wanted if number in given.held}
         given.until = min(given.until, asyncio.get_running_loop().time() + RETENTION_AFTER_RESUME_SECONDS)
-        return [self._resume_result(given.held, number) for number in wanted]
+        return [self._resume_result(leases if number in leases else given.held, number) for number in wanted]
 
     def _resume_result(self, held: dict[int, Client | None], number: int) -> dict[str, Any]:
         if number not in held:

@@ -15,7 +15,7 @@ import math
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.keyword_arguments import to_seconds
-from wetware.capnp.client import hook_of, release
+from wetware.capnp.client import hook_of, release, resolved
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.core.transaction import Committed, CompactedError, Event, Item, Transaction
 from wetware.schema.store_capnp import Lease as LeaseClient
@@ -147,6 +147,18 @@ class HeldLock(HeldLease):
     async def _check_not_lost(self, full_key: str) -> None:
         if _full_key(self._store, self.key) == full_key and not self._owns(await self._store.get(self.key)):
             raise RemoteError(f"the lock {self.key!r} was lost: acquire it again before you write its key")
+
+
+@contextlib.contextmanager
+def _tolerating_outage(lease: HeldLease, seconds: float) -> Iterator[None]:
+    """Keep a lease's connection open while its node is silent, because closing it would end the lease."""
+    connection = getattr(resolved(hook_of(lease.capability)), "connection", None)
+    outages: list[float] = [] if connection is None else connection.tolerated_outages
+    outages.append(seconds)
+    try:
+        yield
+    finally:
+        outages.remove(seconds)
 
 
 def _full_key(store: Store, key: str) -> str:
@@ -358,7 +370,14 @@ class Store:
             seconds: how long the lease lasts while the holder's node is unreachable, from 1 s to a day. If
                 the holder itself dies, the lease ends immediately. Text such as `"2m"` is accepted too.
         """
-        granted = await self.capability.lease(seconds=lease_seconds(seconds))
+        seconds = lease_seconds(seconds)
+        async with self._granted_lease(seconds) as lease:
+            with _tolerating_outage(lease, seconds):
+                yield lease
+
+    @contextlib.asynccontextmanager
+    async def _granted_lease(self, seconds: float) -> AsyncIterator[HeldLease]:
+        granted = await self.capability.lease(seconds=seconds)
         lease = HeldLease(granted.lease, granted.number)
         try:
             yield lease
@@ -381,12 +400,12 @@ class Store:
         seconds = lease_seconds(seconds)
         while True:
             await _wait_until_unlocked(self, key)
-            async with self.lease(seconds) as lease:
+            async with self._granted_lease(seconds) as lease:
                 if won := await self.commit(expect={key: 0}, put={key: value}, lease=lease):
                     try:
                         # Not the lease's number: leases can be granted in another order than the lock.
                         lock = HeldLock(self, lease, key, won.revision)
-                        with lock._registered():  # noqa: SLF001 - not for users
+                        with lock._registered(), _tolerating_outage(lease, seconds):  # noqa: SLF001 - not for users
                             yield lock
                     finally:
                         with contextlib.suppress(WetwareError):  # the node retries in the background

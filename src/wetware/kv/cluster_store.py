@@ -39,7 +39,7 @@ from wetware.kv.named_blobs import ReferencedBlobs
 from wetware.kv.operations import Operations
 from wetware.kv.remote import RemoteEngine
 from wetware.kv.server import StoreService
-from wetware.kv.store_neighbours import StoreNeighbours
+from wetware.kv.store_neighbours import SilentSeedsError, StoreNeighbours
 from wetware.schema.store_capnp import Member_Server
 
 if TYPE_CHECKING:
@@ -66,6 +66,8 @@ READ_TIMEOUT_SECONDS: Final = 10.0
 """How long a read is retried while no replica is reachable."""
 QUORUM_WAIT_SECONDS: Final = 2.0
 """How long a request waits for the quorum to return, since a voter may just be restarting."""
+SEED_WAIT_SECONDS: Final = 5.0
+"""How long a request waits for silent seeds, which may just be starting."""
 _POLL_INTERVAL_SECONDS: Final = 0.5
 """The interval between checks of the route to the store, and of its quorum."""
 _RETRY_DELAY_SECONDS: Final = 0.05
@@ -108,7 +110,7 @@ class ClusterStore:
         self.service.keep = self.blobs.reference
         self.named: Callable[[int], Client] = _fail_unknown_capability
         self._etcd = EtcdAddress.parse(etcd) if etcd else None
-        self.own = LocalReplica(None if etcd else data)
+        self.own = LocalReplica(None if etcd else data, self.blobs.hand_over)
         self._etcd_engine: EtcdEngine | None = None
         self._neighbours: StoreNeighbours | None = None
         self._remote: tuple[tuple[str, ...], RemoteEngine] | None = None
@@ -136,6 +138,8 @@ class ClusterStore:
         ns: str,
         announce: Callable[[], None],
         admits: Callable[[PeerId], bool],
+        vote: bool | None = None,
+        awaited_seeds: Callable[[], Sequence[str]] = tuple,
     ) -> None:
         """Join the store of a cluster.
 
@@ -146,6 +150,8 @@ class ClusterStore:
             ns: the cluster's namespace.
             announce: called when the state of this node's replica has changed.
             admits: returns whether the policy admits a peer as a node.
+            vote: see `ClusterContext`.
+            awaited_seeds: see `ClusterContext`.
         """
         self._neighbours = StoreNeighbours(
             peers,
@@ -156,6 +162,8 @@ class ClusterStore:
             member=self.member,
             announce=announce,
             admits=admits,
+            vote=vote,
+            awaited_seeds=awaited_seeds,
         )
         self.service.home = f"{peers.me}/{start:x}"
         self.service.operations = Operations(self, self._neighbours)
@@ -206,6 +214,11 @@ class ClusterStore:
         return self.own.state
 
     @property
+    def neighbours(self) -> StoreNeighbours | None:
+        """The other nodes; None outside a cluster."""
+        return self._neighbours
+
+    @property
     def etcd_quota(self) -> EtcdQuota | None:
         """The use of etcd's quota; None unless this node uses an etcd whose address states one."""
         return None if self._etcd_engine is None else self._etcd_engine.quota
@@ -254,7 +267,8 @@ class ClusterStore:
             if (
                 neighbours.uptime > MIN_UPTIME_TO_RECORD_VOTERS_SECONDS + _POLL_INTERVAL_SECONDS
             ):  # pre-upgrade voters are recorded by then
-                neighbours.log_policy_problems()
+                waits = neighbours.uptime > SEED_WAIT_SECONDS and self.own.is_enabled
+                neighbours.log_problems(filter(None, [neighbours.seed_problem()] if waits else []))
 
     async def _monitor_nodes_and_quorum(self) -> None:
         """Periodically detect new nodes, fail calls if the quorum is lost, and reopen a failed replica."""
@@ -320,12 +334,24 @@ class ClusterStore:
                     "cluster whose nodes have one"
                 )
             return await self.own.open_or_create()
+        deadline = neighbours.uptime + SEED_WAIT_SECONDS
         while True:
+            try:
+                return await self._find_replica(neighbours)
+            except SilentSeedsError:
+                if neighbours.uptime >= deadline or self._closing.is_set():
+                    raise
+            await asyncio.sleep(_POLL_INTERVAL_SECONDS)
+
+    async def _find_replica(self, neighbours: StoreNeighbours) -> Engine:
+        while True:
+            if not self.own.known_store_id and (problem := neighbours.seed_problem()):
+                raise SilentSeedsError(problem)
             discovery_settled = neighbours.discovery_settled()
             copies = neighbours.replicas()
             try:
                 self.own.check_known_store_is_reachable(copies)
-                route = choose_route(neighbours.me, copies)
+                route = choose_route(neighbours.me, copies, neighbours.votes())
                 self.own.record_cluster_store_id(copies)
             except BrokenError as error:
                 if discovery_settled and (ignored := neighbours.unadmitted_peers()):
@@ -346,8 +372,10 @@ class ClusterStore:
                         raise
                 if route.kind == "at":
                     return await self._remote_engine(route.peers)
-                if discovery_settled:
+                if discovery_settled and not neighbours.awaits_reach():
                     if route.kind == "ask":
+                        if self.own.abstains:  # until the founder knows that, it sends the request back
+                            await asyncio.sleep(_POLL_INTERVAL_SECONDS)
                         await neighbours.create_store_at(route.peers[0])
                     elif not await neighbours.any_has_store():
                         return await self.own.open_or_create()

@@ -6,6 +6,7 @@ import contextlib
 from functools import cached_property
 from typing import TYPE_CHECKING, cast
 
+from wetware.errors import LocalError
 from wetware.host.extension import Extension
 
 if TYPE_CHECKING:
@@ -80,13 +81,19 @@ class KvExtension(Extension):
         return cast("StoreHandle", capability).narrowed(administer=False)
 
     def peer_capability(self, method: str, account: PeerId) -> Server | None:
-        return self.store.member() if method == "store" else None
+        if method != "store":
+            return None
+        if (peers := self._guests.remote_nodes.cluster_peers) is not None:
+            peers.liveness.watch(account)  # now, because the caller may be killed just after it takes a lease
+        return self.store.member()
 
     def revoke(self, account: PeerId, reason: str) -> None:
         if self._has_created_store:
             self.store.service.revoke(account, reason)
 
     async def open(self, cluster: ClusterContext) -> None:
+        if cluster.vote and (self._data is None or self._etcd):
+            raise LocalError("--vote needs a replica of the embedded store: use --data, and no --store")
         self._cluster = cluster
         await self.store.open()
 
@@ -102,6 +109,8 @@ class KvExtension(Extension):
                 cluster.namespace,
                 cluster.announce,
                 cluster.policy.accepts_node,
+                cluster.vote,
+                cluster.awaited_seeds,
             )
             yield
         finally:
@@ -109,11 +118,21 @@ class KvExtension(Extension):
             self.store.own.is_stopped = self._is_node_stopping  # a node can go on alone with its replica
 
     def metadata(self) -> Sequence[str]:
-        from wetware.kv.core.group import REPLICA_META_KEY, VOTER_META_ENTRY
+        from wetware.kv.core.group import (
+            ABSTAINING_SPARE,
+            REPLICA_META_KEY,
+            VOTE_META_ENTRIES,
+            VOTER_META_ENTRY,
+        )
         from wetware.kv.core.reserve import RESERVE_META_ENTRY
 
         voter, replica = [VOTER_META_ENTRY] if self.store.own.is_voter else [], self.store.replica_state
-        return voter if replica is None else [*voter, RESERVE_META_ENTRY, f"{REPLICA_META_KEY}={replica}"]
+        if replica is None:
+            return voter
+        if (vote := self._cluster.vote) is not None:
+            voter.append(VOTE_META_ENTRIES[vote])
+        abstains = not replica.store and (vote is False or self.store.own.abstains)
+        return [*voter, RESERVE_META_ENTRY, f"{REPLICA_META_KEY}={ABSTAINING_SPARE if abstains else replica}"]
 
     async def metrics(self) -> Sequence[Metric]:
         from wetware.kv.metrics import store_metrics

@@ -3,7 +3,7 @@
 Invariants:
 
 1. A lease ends early only on evidence that the process of its home has ended: the home says that it stops or
-   has restarted, or it has closed its connections and refuses new ones. The failure detector's verdict is not
+   has restarted, or `cluster/net/liveness.py` proves its exit. The failure detector's verdict alone is not
    evidence, since it also removes nodes that are frozen or partitioned.
 2. Otherwise, `core/lease_times.py` decides. A call that hangs delays no timer.
 3. A new leader restarts the timers, because it does not know when its predecessor last reached the home.

@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
     from pathlib import Path
 
+    from wetware.kv.leader import BlobHandover
     from wetware.kv.store_neighbours import StoreNeighbours
     from wetware.schema.raft_capnp import Raft
 
@@ -52,11 +53,13 @@ class LocalReplica:
 
     Args:
         data: the node's data directory; None if this node holds no replica.
+        hand_over: see `ReferencedBlobs.hand_over`.
 
     Attributes:
         engine: the replica's Raft member; None while there is no replica.
         guard: detects whether the replica was rolled back or cloned; None without a replica, or outside a
             cluster.
+        leader: performs the leader's duties; None if `guard` is.
         divergences: the number of replicas that were moved to a backup directory because their history may
             have diverged from the store's history.
         abandoned_revision: the highest revision that such a replica may have issued; see `fencing.py`.
@@ -64,9 +67,11 @@ class LocalReplica:
         is_stopped: whether the replica must stay closed; see `stop`.
     """
 
-    def __init__(self, data: Path | None) -> None:
+    def __init__(self, data: Path | None, hand_over: BlobHandover) -> None:
+        self._hand_over = hand_over
         self.engine: EmbeddedEngine | None = None
         self.guard: ReplicaGuard | None = None
+        self.leader: Leader | None = None
         self.divergences = 0
         self.abandoned_revision = 0
         self.is_stopped = False
@@ -120,7 +125,7 @@ class LocalReplica:
         """Close the replica. The next request opens it again."""
         # While it is reopened, the node still claims its replica: else the leader would replace it.
         self._closed_state = self.state or ReplicaState()
-        engine, self.engine, self.guard = self.engine, None, None
+        engine, self.engine, self.guard, self.leader = self.engine, None, None, None
         leading, self._leader_task = self._leader_task, None
         if leading is not None:
             leading.cancel()
@@ -151,6 +156,11 @@ class LocalReplica:
         return self.engine is not None and self.engine.node.id in self.engine.node.member.conf_state.voters
 
     @property
+    def abstains(self) -> bool:
+        """Whether this node must not become a voter."""
+        return self._neighbours is not None and self._neighbours.me in self._neighbours.abstaining()
+
+    @property
     def replaced_store_ids(self) -> tuple[str, ...]:
         """The ids of the stores that this node's store has replaced."""
         return () if self._identity is None else self._identity.replaced
@@ -167,6 +177,13 @@ class LocalReplica:
         found = [_replica_backup_message(path, reason) for path, reason in aside.items()]
         if self.guard is not None:
             found += map(self.guard.describe, self.guard.conflicts)
+        if self.leader is not None:
+            found += self.leader.paths.warnings()
+        if self.is_voter and self._neighbours is not None and self._neighbours.vote is False:
+            found.append(
+                "this node has --no-vote, but votes until the store is safe without it: if that takes more "
+                "than a minute, start all other voters, or another node with --data"
+            )
         return [self.failure, *found] if self.failure else found
 
     def raft(self, store: str, member: int) -> Any:
@@ -243,8 +260,10 @@ class LocalReplica:
         if self._neighbours is not None and self.engine is not None and self._identity is not None:
             assert self._directory is not None, "a replica has a directory"
             guard = self.guard = ReplicaGuard(self._identity, self.engine, self._directory, self._neighbours)
-            leader = Leader(self._identity.store, self.engine, self._neighbours, lambda: guard.history)
-            self._leader_task = asyncio.create_task(leader.run(), name="duties of the store's leader")
+            self.leader = Leader(
+                self._identity.store, self.engine, self._neighbours, lambda: guard.history, self._hand_over
+            )
+            self._leader_task = asyncio.create_task(self.leader.run(), name="duties of the store's leader")
             self._allow_pre_upgrade_voters_to_connect()
             self._neighbours.announce()
 
@@ -319,10 +338,12 @@ class LocalReplica:
         """Create an empty replica of a store, and return its new member id.
 
         Raises:
-            RemoteError: this node has no data directory, or already has a replica with data.
+            RemoteError: this node has no data directory, abstains, or already has a replica with data.
         """
         if self._directory is None:
             raise RemoteError("this node has no data directory, so it cannot hold a replica")
+        if self.abstains:
+            raise RemoteError("this node has --no-vote or cannot be dialled, so it takes no replica")
         async with self._opening():
             copy = self.state
             # Also for the same store: the caller may be an old copy. `check` decides what is set aside.

@@ -14,6 +14,7 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
     from wetware.kv.cluster_store import ClusterStore
+    from wetware.schema.store_capnp import Member_DialResults_Fields
 
 __all__ = ["MemberServer"]
 
@@ -28,7 +29,13 @@ class MemberServer(Member_Server):
 
     async def copy(self, *, context: Any) -> Any:
         copy = self._store.replica_state or ReplicaState()
-        return {**copy._asdict(), "replaced": self._store.own.replaced_store_ids}
+        problem = "" if self._store.neighbours is None else self._store.neighbours.seed_problem()
+        return {**copy._asdict(), "replaced": self._store.own.replaced_store_ids, "seed_problem": problem}
+
+    async def dial(self, *, peer: str, context: object) -> Member_DialResults_Fields:
+        if (neighbours := self._store.neighbours) is None:
+            raise BrokenError("this node is starting or stopping: try again")
+        return {"problem": await neighbours.dial_problem(neighbours.me, peer)}
 
     async def store(self, *, context: Any) -> Any:
         return {"store": self._store.service.peer_handle()}

@@ -72,6 +72,7 @@ MAX_QUIET_SECONDS: Final = 600.0
 """The maximum time between two comparisons, which also find holds whose value was never written."""
 MAX_CHECKS_PER_SCAN: Final = 5
 """How many of the blobs that a node holds already are looked up on its disk again in one scan."""
+_HANDOVER_BATCH_BLOBS: Final = 32
 _MAX_OFFERED: Final = 10_000
 """Bounds what a node remembers for its first scan, which a node without a replica never makes."""
 
@@ -287,6 +288,29 @@ class ReferencedBlobs:
             await asyncio.sleep(0.05)
         return False
 
+    async def hand_over(self, leaving: str, voters: Sequence[str]) -> None:
+        """Make `voters` fetch all referenced blobs. Their own scans finish the transfers that take long.
+
+        Raises:
+            BrokenError: the voter that is `leaving` has a blob that no majority of them has yet.
+        """
+        if self._neighbours is None:
+            raise BrokenError("this node is starting or stopping: try again")
+        source, *targets = [await self._neighbours.member(peer) for peer in (leaving, *voters)]
+
+        async def depends_on_source(cid: BlobCid, hold: Hold) -> bool:
+            copies = sum(await asyncio.gather(*(_keeps(target, cid, hold) for target in targets)))
+            return copies <= len(targets) // 2 and await _keeps(source, cid, hold)
+
+        references = BlobReferences(self._store)  # a scan may be updating the shared ones
+        await references.update(exact=True)
+        named = [(cid, hold) for cid, holds in references.by_blob().items() for hold in holds]
+        for start in range(0, len(named), _HANDOVER_BATCH_BLOBS):
+            batch = named[start : start + _HANDOVER_BATCH_BLOBS]
+            if any(await asyncio.gather(*(depends_on_source(*each) for each in batch))):
+                raise BrokenError(f"{leaving} keeps its vote until the other voters have its blobs")
+            await source.copy()  # otherwise a lost connection would pass for blobs that it does not have
+
     async def _replicate_periodically(self) -> None:
         while True:
             seconds = max(SCAN_INTERVAL_SECONDS, SCAN_SECONDS_PER_BLOB * len(self._named))
@@ -405,6 +429,15 @@ def _replica_candidates(
         LARGE_CLUSTER_VOTERS if len(candidates) >= LARGE_CLUSTER_MIN_NODES else DEFAULT_VOTER_COUNT,
     )
     return candidates, min(wanted, len(candidates))
+
+
+async def _keeps(member: Member, cid: BlobCid, hold: Hold) -> bool:
+    """Ask a node to hold a blob, and return whether it has the blob shortly afterwards."""
+    with contextlib.suppress(WetwareError, TimeoutError):
+        async with asyncio.timeout(PEER_TIMEOUT_SECONDS):
+            await member.keep(cid=cid.binary, owner=hold.owner, shared=not hold.private)
+            return True
+    return False
 
 
 async def _is_saved_session_blob(store: BlobStore, cid: BlobCid) -> bool:

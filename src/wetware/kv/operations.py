@@ -28,8 +28,6 @@ __all__ = ["Operations"]
 REPORT_TIMEOUT_SECONDS: Final = 2.0
 READY_TIMEOUT_SECONDS: Final = 3.0
 STORE_SWITCH_TIMEOUT_SECONDS: Final = 15.0
-QUORUM_TIMEOUT_SECONDS: Final = 3.0
-"""The timeout for a quorum check. It exceeds an election, which must not be mistaken for quorum loss."""
 
 
 class Operations:
@@ -49,7 +47,8 @@ class Operations:
         problems = [*own.problems(), *self._neighbours.policy_problems()]
         if own.engine is not None and own.engine.node.member.is_leader():  # all replicas have the same size
             problems += space_problems(own.engine.keyspace)
-        return {**sizes, "problems": problems}
+        passed_over = [] if own.leader is None else sorted(own.leader.passed_over)
+        return {**sizes, "problems": problems, "passed_over": passed_over}
 
     async def _query(self, peer: str) -> tuple[dict[str, Any], Any]:
         """Return a node's row in the status report, and its Raft status if it has a replica."""
@@ -89,14 +88,18 @@ class Operations:
         copies, problems = neighbours.replicas(), list[str]()
         try:
             self._store.own.check_known_store_is_reachable(copies)
-            if copies:
-                choose_route(neighbours.me, copies)
+            if problem := neighbours.seed_problem():
+                problems.append(problem)
+            elif copies:
+                choose_route(neighbours.me, copies, neighbours.votes())
         except WetwareError as error:
             problems.append(str(error))
         # Nodes without a replica are listed only if they have a problem.
         everyone = await asyncio.gather(*map(self._query, sorted({*copies, *neighbours.admitted_peers()})))
         answers = [(row, raft) for row, raft in everyone if row["peer"] in copies or row.get("problems")]
-        rows = [row for row, _ in answers]
+        rows, votes = [row for row, _ in answers], neighbours.votes()
+        for row in rows:
+            row["vote"] = votes.get(row["peer"], "")
         ignored = sorted(neighbours.unadmitted_peers())
         rows += [{"peer": peer, "name": neighbours.name(peer), "role": "not admitted"} for peer in ignored]
         if problems:  # nodes of different stores have met: a recovery would only add another one
@@ -179,7 +182,7 @@ class Operations:
         status = None if own.engine is None else own.engine.node.status()
         if status is not None and [*status.voters, *status.learners] == [status.id]:
             return await own.recover()  # the only member has every write
-        if any(await asyncio.gather(*map(self._has_quorum, replicas))):
+        if any(await asyncio.gather(*map(neighbours.has_quorum, replicas))):
             raise LocalError(
                 "the store has a quorum, so recovery is unnecessary and could lose acknowledged writes: "
                 "see `ww kv status`, and use `ww kv remove` for members that are lost"
@@ -191,15 +194,6 @@ class Operations:
             return await own.recover()
         handle = (await (await neighbours.member(newest["peer"])).store()).store
         return (await handle.recover()).store
-
-    async def _has_quorum(self, peer: str) -> bool:
-        with contextlib.suppress(WetwareError, TimeoutError):
-            async with asyncio.timeout(QUORUM_TIMEOUT_SECONDS):
-                await (await self._neighbours.replica_connector(peer).raft()).get(
-                    key=b""
-                )  # a linearizable read
-                return True
-        return False
 
     async def remove(self, member: int) -> None:
         """Remove a member from the group. Raises `LocalError` if the store would lose its quorum."""
@@ -239,6 +233,11 @@ class Operations:
                     return ""
                 revision = (await self._store.get(()))[1]
                 rows = (await self.status())["nodes"]
+                passed_over = self._neighbours.abstaining()
+                for leader in (row["peer"] for row in rows if row["role"] == "leader"):
+                    with contextlib.suppress(UnimplementedError):
+                        report = await (await self._neighbours.member(leader)).report()
+                        passed_over.update(report.passed_over)
         except TimeoutError:
             return "this node's replica of the store has not caught up"
         except WetwareError as error:
@@ -256,7 +255,7 @@ class Operations:
             if own.engine is not None:
                 copies = eligible_replicas(own.engine.keyspace, copies, self._neighbours.supporting_reserve())
             silent = dict.fromkeys(lost, VOTER_LOST_AFTER_SECONDS)
-            change = next_change(store, voters, learners, copies, silent)
+            change = next_change(store, voters, learners, copies, silent, passed_over=passed_over)
             if change is not None and change.goal != "gone":
                 return "this node is joining the store"
         self._ready_member_id = member

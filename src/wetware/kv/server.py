@@ -26,6 +26,7 @@ from wetware.capnp.hooks import LATER
 from wetware.capnp.rpc.large_calls import build_for, read_for
 from wetware.cluster.core.policy import tenant_prefix
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, RemoteError, WetwareError
+from wetware.host.leased_server import LeasedServer
 from wetware.kv.client import lease_seconds
 from wetware.kv.core.transaction import MAX_KEY_BYTES, MAX_PAGE_ITEMS, CompactedError, Lease
 from wetware.kv.embedded import decode_commit_result
@@ -468,7 +469,7 @@ class StoreHandle(Store_Server):
         except BaseException:
             holder.quota.add(_LEASE_QUOTA, -1)
             raise
-        lease = _LeaseHandle(self._service, holder, number)
+        lease = _LeaseHandle(self._service, holder, number, seconds)
         if holder.revoked:
             lease.released()
             raise RemoteError(holder.revoked)
@@ -519,12 +520,15 @@ class StoreHandle(Store_Server):
         return {"store": await self._service.recover()}
 
 
-class _LeaseHandle(Lease_Server):
+class _LeaseHandle(Lease_Server, LeasedServer):
     """The capability that a client holds to keep a lease alive."""
 
-    __slots__ = ("_ended", "_holder", "_number", "_service")
+    __slots__ = ("_ended", "_holder", "_number", "_service", "seconds")
 
-    def __init__(self, service: StoreService[Any], holder: _AccountState, number: int) -> None:
+    def __init__(
+        self, service: StoreService[Any], holder: _AccountState, number: int, seconds: float
+    ) -> None:
+        self.seconds = seconds
         self._service = service
         self._holder = holder
         self._number = number

@@ -8,14 +8,15 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.client import hook_of
+from wetware.cluster.core.heartbeat import Reach
 from wetware.errors import BrokenError, WetwareError
-from wetware.kv.core.group import ReplicaState
+from wetware.kv.core.group import VOTE_META_ENTRIES, ReplicaState, Vote
 from wetware.kv.core.reserve import RESERVE_META_ENTRY
 from wetware.kv.remote import ReplicaConnector
 from wetware.schema.store_capnp import Member
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Iterable, Mapping, Sequence
 
     from wetware.cluster.core.routing_table import Record
     from wetware.cluster.keys.identity import PeerId
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
     from wetware.schema.store_capnp import Member_Server
     from wetware.schema.store_capnp import Store as StoreCapability
 
-__all__ = ["StoreNeighbours"]
+__all__ = ["SilentSeedsError", "StoreNeighbours"]
 
 DISCOVERY_QUIET_SECONDS: Final = 0.8
 """Discovery is complete after this long without a new node. Nodes send four greetings in this time."""
@@ -33,12 +34,22 @@ DISCOVERY_TIMEOUT_SECONDS: Final = 2.0
 MAX_HEARTBEAT_LAG_SECONDS: Final = 15.0
 """The maximum time until a node's heartbeats report a change of its replica."""
 MAX_POLICY_PROBLEMS: Final = 20
+REACH_TIMEOUT_SECONDS: Final = 5.0
+"""How long a node waits to learn whether it can be dialled, before it creates a store."""
+DIAL_TIMEOUT_SECONDS: Final = 6.0
+MAX_PROBLEM_LENGTH: Final = 500
+QUORUM_TIMEOUT_SECONDS: Final = 3.0
+"""The timeout for a quorum check. It exceeds an election, which must not be mistaken for quorum loss."""
 
 log: Final = logging.getLogger("wetware.store")
 
 
+class SilentSeedsError(BrokenError):
+    """No store can be created yet, because a node has not heard from its seeds."""
+
+
 class StoreNeighbours:
-    """The store's view of the other nodes; implements `leader.Neighbours`.
+    """The store's view of the other nodes.
 
     Args:
         peers: the connections to the other nodes.
@@ -49,6 +60,7 @@ class StoreNeighbours:
         member: returns this node's `Member` server.
         announce: called when the state of this node's replica has changed.
         admits: returns whether the policy admits a peer as a node; all other peers are ignored.
+        vote, awaited_seeds: see `ClusterContext`.
 
     Attributes:
         me: this node's peer id.
@@ -64,7 +76,11 @@ class StoreNeighbours:
         member: Callable[[], Member_Server],
         announce: Callable[[], None],
         admits: Callable[[PeerId], bool],
+        vote: bool | None,
+        awaited_seeds: Callable[[], Sequence[str]],
     ) -> None:
+        self.vote = vote
+        self._awaited_seeds = awaited_seeds
         self._own = own
         self._member = member
         self._peers = peers
@@ -77,7 +93,7 @@ class StoreNeighbours:
         self.start = start
         self.ns = ns
         self.announce = announce
-        self._joined = self._changed = asyncio.get_running_loop().time()
+        self._joined = self._changed = self._discovery_start = asyncio.get_running_loop().time()
         self._known_peers: frozenset[str] = frozenset()
         self._reported_states: dict[str, tuple[ReplicaState, float]] = {}
         """Replica states from direct responses, with their time. They override heartbeats, which lag."""
@@ -153,9 +169,9 @@ class StoreNeighbours:
                 )
         return problems
 
-    def log_policy_problems(self) -> None:
-        """Log the policy problems that are new since the last call."""
-        problems = set(self.policy_problems())
+    def log_problems(self, others: Iterable[str]) -> None:
+        """Log the policy problems and `others` that are new since the last call."""
+        problems = {*self.policy_problems(), *others}
         for problem in sorted(problems - self._logged_problems):
             log.warning("%s", problem)
         self._logged_problems = problems
@@ -166,12 +182,74 @@ class StoreNeighbours:
         known = frozenset(record.beat.peer.text for record in self._records())
         if known != self._known_peers:
             self._known_peers, self._changed = known, now
+        if self._awaited_seeds():  # a seed that responds late still has to introduce the other nodes
+            self._discovery_start = now
+        is_quiet = now - self._changed >= DISCOVERY_QUIET_SECONDS
+        return is_quiet or now - self._discovery_start >= DISCOVERY_TIMEOUT_SECONDS
+
+    def seed_problem(self) -> str:
+        """Return why no store may be created, if this node's seeds are silent and could have one; else ""."""
+        seeds = self._awaited_seeds()
+        if not seeds or any(copy.store for copy in self.replicas().values()):
+            return ""
         return (
-            now - self._changed >= DISCOVERY_QUIET_SECONDS or now - self._joined >= DISCOVERY_TIMEOUT_SECONDS
+            f"no store is created until node {self.name(self.me) or self.me} hears from a seed, which may "
+            "already have one: check --peer and the network, or restart that node with --bootstrap to "
+            f"create a new store. It waits for {', '.join(seeds)}"
         )
 
+    def awaits_reach(self) -> bool:
+        """Return whether this node is about to learn if it can be dialled. Earlier versions cannot say."""
+        reach = {record.beat.peer.text: record.beat.reach for record in self._records()}
+        return (
+            self.vote is None
+            and reach.pop(self.me, None) == Reach.CHECKING
+            and any(each != Reach.UNKNOWN for each in reach.values())
+            and asyncio.get_running_loop().time() - self._changed < REACH_TIMEOUT_SECONDS
+        )
+
+    def votes(self) -> dict[str, Vote]:
+        """Return the `Vote` of each node that has one, by peer id."""
+        found: dict[str, Vote] = {}
+        for beat in (record.beat for record in self._all_records()):
+            if VOTE_META_ENTRIES[False] in beat.meta:
+                found[beat.peer.text] = "no"
+            elif VOTE_META_ENTRIES[True] in beat.meta:
+                found[beat.peer.text] = "yes"
+            elif beat.reach == Reach.RELAYED:
+                found[beat.peer.text] = "undialable"
+        return found
+
+    def abstaining(self) -> set[str]:
+        """Return the nodes that must not become voters."""
+        return {peer for peer, vote in self.votes().items() if vote != "yes"}
+
+    async def dial_problem(self, caller: str, callee: str) -> str:
+        """Return why one node cannot open a direct connection to another; "" if no fault is found."""
+        try:
+            async with asyncio.timeout(DIAL_TIMEOUT_SECONDS):
+                if caller != self.me:
+                    return (await (await self.member(caller)).dial(peer=callee)).problem[:MAX_PROBLEM_LENGTH]
+                while True:  # gossip may not have introduced two new nodes to each other yet
+                    for record in self._all_records():
+                        if record.beat.peer.text == callee:
+                            return await self._peers.dial_problem(record.beat.peer)
+                    await asyncio.sleep(0.1)
+        except (BrokenError, TimeoutError) as error:
+            return str(error) or f"no response within {DIAL_TIMEOUT_SECONDS:g} s"
+        except WetwareError:  # an earlier version, or a refusal by policy
+            return ""
+
+    async def has_quorum(self, peer: str) -> bool:
+        """Return whether a node's replica completes a linearizable read."""
+        with contextlib.suppress(WetwareError, TimeoutError):
+            async with asyncio.timeout(QUORUM_TIMEOUT_SECONDS):
+                await (await self.replica_connector(peer).raft()).get(key=b"")
+                return True
+        return False
+
     def replicas(self) -> Mapping[str, ReplicaState]:
-        """See `leader.Neighbours`."""
+        """Return the replicas of all live nodes with a data directory, including this one, by peer id."""
         reported = {
             record.beat.peer.text: ReplicaState.from_meta(record.beat.meta) for record in self._records()
         }
@@ -187,16 +265,16 @@ class StoreNeighbours:
         return found if mine is None else found | {self.me: mine}
 
     def record_replica(self, peer: str, copy: ReplicaState) -> None:
-        """See `leader.Neighbours`."""
+        """Record that a node has a new replica, without waiting for the node's heartbeats to report it."""
         self._reported_states[peer] = copy, asyncio.get_running_loop().time()
 
     def supporting_reserve(self) -> set[str]:
-        """See `leader.Neighbours`."""
+        """Return the live nodes that support the store's reserve."""
         reported = (each.beat.peer.text for each in self._records() if RESERVE_META_ENTRY in each.beat.meta)
         return {self.me, *reported}
 
     def zones(self) -> Mapping[str, str]:
-        """See `leader.Neighbours`."""
+        """Return the zone of each node that has one, by peer id."""
         reported = (
             (record.beat.peer.text, entry) for record in self._records() for entry in record.beat.meta
         )
@@ -207,13 +285,15 @@ class StoreNeighbours:
         return [peer.text for peer in self._peers.peer_ids() if self._admits(peer)]
 
     async def member(self, peer: str) -> Member:
-        """See `leader.Neighbours`."""
+        """See `lease_expiry.Homes`."""
         if peer == self.me:
             return Member(hook_of(self._member()))
         known = next((record.beat.peer for record in self._records() if record.beat.peer.text == peer), None)
         if known is None:
             raise BrokenError(f"{peer} is not in this cluster")
-        return (await (await self._peers.peering(known)).store()).member
+        peering = await self._peers.peering(known)
+        self._peers.liveness.watch(known)  # it may have leases, and this node may become the leader
+        return (await peering.store()).member
 
     async def is_running(self, peer: str, start: int) -> bool:
         """See `lease_expiry.Homes`."""
@@ -224,20 +304,28 @@ class StoreNeighbours:
         return await self._peers.liveness.has_exited(peer, start)
 
     async def any_has_store(self) -> bool:
-        """Return whether any other node has a store. This queries the nodes, because heartbeats can lag."""
+        """Return whether any other node has a store. This queries the nodes, because heartbeats can lag.
+
+        Raises:
+            SilentSeedsError: none has a store, but one waits for seeds that may have one.
+        """
+        waiting: list[str] = []
 
         async def is_store_member(peer: str) -> bool:
             with contextlib.suppress(WetwareError, TimeoutError):
                 async with asyncio.timeout(DISCOVERY_QUIET_SECONDS):
-                    copy, _ = await self.query_replica(peer)
+                    copy = await (await self.member(peer)).copy()
                     if copy.store:
-                        self.record_replica(peer, copy)
+                        self.record_replica(peer, ReplicaState(copy.store, copy.member, copy.empty))
                         return True
+                    if copy.seed_problem:
+                        waiting.append(copy.seed_problem[:MAX_PROBLEM_LENGTH])
             return False
 
-        return any(
-            await asyncio.gather(*(is_store_member(peer) for peer in self.replicas() if peer != self.me))
-        )
+        found = await asyncio.gather(*(is_store_member(peer) for peer in self.replicas() if peer != self.me))
+        if waiting and not any(found):
+            raise SilentSeedsError(min(waiting))
+        return any(found)
 
     async def create_store_at(self, peer: str) -> None:
         """Make another node create the store."""

@@ -478,6 +478,13 @@ class StreamLink(Link):
             tick = min(options.keep_alive, options.patience) / 4
             self._watch = self.runner.loop.call_later(tick, self._check_peer, tick)
 
+    @property
+    def is_outage_tolerated(self) -> bool:
+        """Whether the peer is silent, but not yet for longer than the connection has to outlast."""
+        outages = self.peer.connection.tolerated_outages
+        # The silence starts up to one interval between pings before the outage does.
+        return bool(outages) and 0 < self.silent < max(outages) + 1.5 * self.options.keep_alive
+
     def _check_peer(self, tick: float) -> None:
         """Check whether the peer is still responsive. Time is measured in timer ticks, not with a clock."""
         transport, options, peer = self._transport, self.options, self.peer
@@ -488,6 +495,9 @@ class StreamLink(Link):
         self._write_stall_seconds = (
             self._write_stall_seconds + tick if waiting and gone == self._bytes_written else 0.0
         )
+        if self._received_since_check and peer.partial_message_bytes and self._written == self._bytes_written:
+            # On a slow path, the sender's own ping waits behind its data, so it would give up on this vat.
+            peer.encoder.ping()
         self._bytes_written = gone
         if self._received_since_check or not self._reading or peer.held:
             self.silent = 0.0
@@ -504,7 +514,9 @@ class StreamLink(Link):
             else 0.0
         )
         self._messages_at_last_check = peer.messages_in
-        if self._write_stall_seconds >= options.patience:
+        if self.is_outage_tolerated:
+            self._watch = self.runner.loop.call_later(tick, self._check_peer, tick)
+        elif self._write_stall_seconds >= options.patience:
             self.kill("timed out: the peer is not reading")
         elif self.silent >= options.keep_alive + options.patience:
             self.kill("the peer does not answer")

@@ -122,6 +122,11 @@ class Connection:
         """The seconds since the peer last sent anything; 0 if this connection does not track that."""
         return float(getattr(self.link, "silent", 0.0))
 
+    @property
+    def is_outage_tolerated(self) -> bool:
+        """Whether the peer is silent, but a capability such as a lease needs the connection to stay open."""
+        return bool(getattr(self.link, "is_outage_tolerated", False))
+
     async def closed(self) -> None:
         """Wait until either side has ended the connection."""
         await asyncio.shield(self.link.closed)

@@ -1,4 +1,4 @@
-"""The checks of `ww doctor` on a running cluster: its store, clocks, versions and work."""
+"""The checks of `ww doctor` on a running cluster: its store, network, clocks, versions and work."""
 
 from __future__ import annotations
 
@@ -35,6 +35,17 @@ async def _check_store(health: ClusterHealth) -> Outcome:
 def _require_view_grant(health: ClusterHealth) -> None:
     if not health.fleet.client.session.view:
         raise LocalError("this account needs the grant 'view' to list the nodes")
+
+
+async def _check_connections(health: ClusterHealth) -> Outcome:
+    from wetware.admin.network import network_problems
+
+    _require_view_grant(health)
+    if problems := await network_problems(health):
+        found = "; ".join(problems[:5]) + (f"; and {len(problems) - 5} more" if len(problems) > 5 else "")
+        return "wrong", found, "check --peer and --advertise, and allow the nodes' ports in the firewalls"
+    relayed = sum(row.path == "relayed" for row in health.fleet.rows)
+    return "ok", "every node can be called" + (f", {relayed} of them through relays" if relayed else ""), ""
 
 
 async def _check_clocks(health: ClusterHealth) -> Outcome:
@@ -128,6 +139,7 @@ async def _check_tenant_packages(health: ClusterHealth) -> Outcome:
 
 CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] = {
     "store": _check_store,
+    "node connections": _check_connections,
     "node clocks": _check_clocks,
     "node versions": _check_versions,
     "work": _check_for_stuck_work,

@@ -12,7 +12,7 @@ import click
 from wetware.admin.command_error import CommandError
 from wetware.admin.plurals import pluralize
 from wetware.cli.app import json_option
-from wetware.cli.connection_options import client_options, cluster_connection, cluster_key_option
+from wetware.cli.connection_options import client_options, cluster_key_option, cluster_query
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import Block, Text
 from wetware.errors import WetwareError
@@ -224,7 +224,7 @@ def _check_dropped_keys_unused(dropped: Sequence[ClusterKey], options: dict[str,
         return False
 
     async def count() -> int:
-        async with cluster_connection(**options) as client:
+        async with cluster_query(**options) as client:
             return (
                 await require_accounts_capability(client.session).secrets_needing(
                     keys=[key.id for key in dropped]

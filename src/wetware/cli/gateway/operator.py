@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, Literal, TypedDict, TypeVar
 
 import click
 
-from wetware.cli.connection_options import cluster_connection
+from wetware.cli.connection_options import cluster_query
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -73,12 +73,14 @@ def prefer_embedded_node(options: ClientOptions) -> ClientOptions:
     return options
 
 
-def administer(options: ClientOptions, request: Callable[[TokenAdmin], Awaitable[T]]) -> T:
+def administer(
+    options: ClientOptions, request: Callable[[TokenAdmin], Awaitable[T]], *, writes: bool = True
+) -> T:
     """Send a request to the chosen cluster."""
     from wetware.tokens.client import TokenAdmin
 
     async def send() -> T:
-        async with cluster_connection(**prefer_embedded_node(options)) as client:
+        async with cluster_query(writes=writes, **prefer_embedded_node(options)) as client:
             node = await client.reached()
             return await node.ask(request(TokenAdmin(node)))
 

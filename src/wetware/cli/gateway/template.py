@@ -57,7 +57,7 @@ def set_(*, name: str, file: BinaryIO, **options: Unpack[ClientOptions]) -> Sile
 @json_option
 def ls(**options: Unpack[ClientOptions]) -> Report:
     """List all templates, with their settings."""
-    tables = administer(options, lambda admin: admin.templates())
+    tables = administer(options, lambda admin: admin.templates(), writes=False)
     rows = [
         (name, " ".join(f"{key}={json.dumps(value)}" for key, value in table.items()))
         for name, table in tables.items()

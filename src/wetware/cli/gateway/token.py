@@ -57,7 +57,7 @@ def create(*, name: str, account: str | None, **options: Unpack[ClientOptions]) 
 @json_option
 def ls(**options: Unpack[ClientOptions]) -> Report:
     """List the tokens of all accounts, without their secrets."""
-    tokens = administer(options, lambda admin: admin.tokens())
+    tokens = administer(options, lambda admin: admin.tokens(), writes=False)
     columns = ("id", "name", "account", "created")
     rows = [
         (each.id, each.name, each.account, time.strftime("%Y-%m-%d %H:%M", time.localtime(each.created)))

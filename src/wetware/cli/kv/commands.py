@@ -15,7 +15,7 @@ import click
 
 from wetware.admin.command_error import CommandError
 from wetware.cli.app import JSON_FLAG_KEY, LazyGroup, json_option
-from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.connection_options import client_options, cluster_connection, cluster_query
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, SilentResult, Table, Text
@@ -76,7 +76,7 @@ def kv() -> None:
 async def _store(options: dict[str, Any]) -> AsyncIterator[Store]:
     from wetware.kv import store_of
 
-    async with cluster_connection(**options) as client:
+    async with cluster_query(writes=True, **options) as client:
         yield store_of(client.session)
 
 
@@ -126,8 +126,8 @@ def get(*, key: str, raw: bool, **options: Any) -> Value | SilentResult:
     """Print the value of KEY. Exits with 127 if KEY does not exist."""
 
     async def request() -> Item | None:
-        async with _store(options) as store:
-            return await store.get(key)
+        async with cluster_query(**options) as client:
+            return await client.store.get(key)
 
     item = asyncio.run(request())
     if item is None:
@@ -262,8 +262,9 @@ def ls(*, prefix: str, **options: Any) -> Items:
     """List all keys, or those that start with PREFIX, with their versions and values."""
 
     async def request() -> list[Item]:
-        async with _store(options) as store:
-            return [item async for item in store.items(prefix)]
+        async with cluster_connection(**options) as client:
+            client.request_timeout = options["timeout"]  # for each page
+            return [item async for item in client.store.items(prefix)]
 
     return Items(asyncio.run(request()))
 
@@ -357,8 +358,8 @@ def recover(**options: Any) -> RecoveryResult:
     """
 
     async def request() -> str:
-        async with _store(options) as store:
-            return (await store.capability.recover()).store
+        async with cluster_connection(**options) as client:  # it copies the whole store, so it has no limit
+            return (await (await client.reached()).store.capability.recover()).store
 
     return RecoveryResult(asyncio.run(request()))
 

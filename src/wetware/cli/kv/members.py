@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import click
 
@@ -12,7 +12,7 @@ from wetware.admin.command_error import CommandError
 from wetware.admin.kv_status import MemberStatus, Status, read_status
 from wetware.base.units import format_size
 from wetware.cli.app import json_option
-from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.connection_options import client_options, cluster_query
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import Block, SilentResult, Table, Text
 
@@ -21,6 +21,12 @@ if TYPE_CHECKING:
 
 
 __all__ = ["StatusResult", "remove", "status"]
+
+_VOTE_NOTES: Final = {
+    "yes": "has --vote, so it may vote even if it cannot be dialled",
+    "no": "has --no-vote",
+    "undialable": "cannot be dialled, so it is chosen as a voter only with --vote",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +52,12 @@ class StatusResult(Status):
             warnings.append(Text(f"warning: only {sum(voters)} of {len(voters)} voters are reachable"))
         columns = ("node", "member", "role", "reachable", "lag", "version", "keys", "size")
         table = Table(f"store {self.store}" if self.store else "no store yet", columns, rows)
-        return [table, *warnings]
+        notes = [
+            Text(f"{row['name'] or row['peer']} {note}")
+            for row in self.nodes
+            if (note := _VOTE_NOTES.get(row.get("vote", "")))
+        ]
+        return [table, *notes, *warnings]
 
     def to_json(self) -> dict[str, object]:
         """Return all fields of the status as JSON."""
@@ -75,7 +86,7 @@ def status(**options: Any) -> StatusResult:
     from wetware.kv import store_of
 
     async def request() -> Status:
-        async with cluster_connection(**options) as client:
+        async with cluster_query(**options) as client:
             return await read_status(store_of(client.session))
 
     found = asyncio.run(request())
@@ -110,7 +121,7 @@ def remove(*, node: str, **options: Any) -> SilentResult:
     from wetware.kv import store_of
 
     async def request() -> None:
-        async with cluster_connection(**options) as client:
+        async with cluster_query(writes=True, **options) as client:
             store = store_of(client.session)
             found = await read_status(store)
             # For etcd, the node responds with the right advice.

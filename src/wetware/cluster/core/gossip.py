@@ -187,6 +187,10 @@ class Gossip:
             self._own.renew(now, self.lag)
         return [MembershipUpdates((self._own.current(now),), spread=True), Digest(self._buckets.hashes)]
 
+    def announce(self, now: float) -> None:
+        """Sign a new heartbeat, which the next `advance` spreads, because the metadata has changed."""
+        self._renew_and_gossip_heartbeat(self._clock.read(now))
+
     def leave(self, now: float) -> list[Instruction]:
         """Return the messages that announce this node's departure. No method may be called afterwards."""
         now = self._clock.read(now)

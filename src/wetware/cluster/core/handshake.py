@@ -1,4 +1,4 @@
-"""The handshake that precedes TLS. It ensures that a peer without the cluster key learns nothing.
+"""The handshake that precedes TLS. It hides both identities from peers without the cluster key.
 
     acceptor   -- 24 random bytes -------------------------------------------------->
     connector  <-- sealed: those, 24 of its own, its public key and instance --------
@@ -12,7 +12,8 @@ of the node.
 Invariants:
 
 1. A peer without a cluster key receives only the first 24 random bytes
-   (test_an_unauthenticated_peer_learns_nothing).
+   (test_an_unauthenticated_peer_learns_nothing). An eavesdropper, or a host that is dialled, also sees the id
+   of the cluster key, which precedes each sealed message.
 2. A hello contains the connector's key and the reply contains both, so a relayed hello cannot admit the relay
    (test_attacker_that_relays_the_hello_cannot_authenticate).
 3. The reply is sealed with the same cluster key as the hello, since the connector may have no other

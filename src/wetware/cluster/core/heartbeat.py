@@ -20,6 +20,8 @@ The named tests are in `tests/cluster/test_heartbeat.py`.
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
+from enum import IntEnum
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.wire.framing import frame
@@ -35,21 +37,24 @@ from wetware.cluster.keys.envelope import (
     seal,
     verify_envelope,
 )
+from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.schema.cluster_capnp import Heartbeat as Wire
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from wetware.cluster.keys.identity import NodeKey, PeerId
+    from wetware.cluster.keys.identity import NodeKey
 
 __all__ = [
     "DEFAULT_TTL_MS",
     "MAX_META_ENTRIES",
+    "MAX_RELAYS",
     "MAX_TTL_MS",
     "MIN_TTL_MS",
     "Heartbeat",
     "HeartbeatError",
+    "Reach",
     "UnverifiedHeartbeat",
     "check_metadata",
     "read_heartbeat",
@@ -64,6 +69,7 @@ MAX_META_ENTRIES: Final = 64
 """The maximum number of `meta` entries."""
 MAX_TEXT_LENGTH: Final = 256
 """The maximum length of a host name or a `meta` entry."""
+MAX_RELAYS: Final = 2
 
 HEARTBEAT_PURPOSE: Final = EnvelopePurpose("ww.heartbeat", b"\xde\xeb")
 _DECODE_LIMITS: Final = Limits(
@@ -74,6 +80,18 @@ _MAX_UINT64: Final = (1 << 64) - 1
 
 class HeartbeatError(RemoteError):
     """A heartbeat is malformed or has an invalid signature."""
+
+
+class Reach(IntEnum):
+    """Whether other nodes can dial a node."""
+
+    UNKNOWN = 0  # the node is too old to report it, and neither uses relays nor is one
+    CHECKING = 1
+    DIRECT = 2
+    RELAYED = 3
+
+
+_REACH_BY_NUMBER: Final = {reach.value: reach for reach in Reach}
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +108,8 @@ class Heartbeat:
         meta: metadata, as `key=value` entries.
         lag: the node's overload level. Other nodes multiply their timeouts for this node by `1 + lag`.
         signed: the envelope with the signature.
+        reach: whether other nodes can dial the node.
+        relays: the members through which it can be reached otherwise.
     """
 
     peer: PeerId
@@ -101,6 +121,8 @@ class Heartbeat:
     meta: tuple[str, ...] = ()
     lag: int = 0
     signed: bytes = field(default=b"", repr=False, compare=False)
+    reach: Reach = Reach.UNKNOWN
+    relays: tuple[PeerId, ...] = ()
 
     @property
     def version(self) -> tuple[int, int]:
@@ -151,6 +173,8 @@ def sign_heartbeat(
     host: str = "",
     meta: Iterable[str] = (),
     lag: int = 0,
+    reach: Reach = Reach.UNKNOWN,
+    relays: tuple[PeerId, ...] = (),
 ) -> Heartbeat:
     """Make a heartbeat and sign it.
 
@@ -158,8 +182,14 @@ def sign_heartbeat(
         LocalError: a value is out of its range, or `meta` has an entry without `=`.
         LimitError: the heartbeat is too large.
     """
-    beat = Heartbeat(key.peer, epoch, seq, ttl, server, host, tuple(meta), lag)
-    return replace(beat, signed=seal(key, HEARTBEAT_PURPOSE, _encode(beat)))
+    beat = Heartbeat(key.peer, epoch, seq, ttl, server, host, tuple(meta), lag, reach=reach, relays=relays)
+    try:
+        payload = _encode(beat)
+    except LimitError:
+        # Metadata may fill a heartbeat. Callers then try the usual relays, and the node stays a member.
+        beat = replace(beat, relays=())
+        payload = _encode(beat)
+    return replace(beat, signed=seal(key, HEARTBEAT_PURPOSE, payload))
 
 
 def check_metadata(peer: PeerId, host: str, meta: Iterable[str]) -> None:
@@ -182,7 +212,10 @@ def _encode(beat: Heartbeat) -> bytes:
         epoch=beat.epoch,
         seq=beat.seq,
         lag=beat.lag,
+        reach=beat.reach.value,
     )
+    if beat.relays:
+        wire.relays = [relay.binary for relay in beat.relays]
     payload = pack(frame(wire))
     if len(payload) > MAX_PAYLOAD_BYTES:
         raise LimitError(
@@ -206,6 +239,8 @@ def read_heartbeat(signed: bytes) -> UnverifiedHeartbeat:
         wire = Wire.read(unpack(opened.payload, limits=_DECODE_LIMITS), _DECODE_LIMITS)
         if len(wire.meta) > MAX_META_ENTRIES:
             raise HeartbeatError(f"heartbeat has too many metadata entries (maximum {MAX_META_ENTRIES})")
+        reach = _REACH_BY_NUMBER.get(wire.reach, Reach.UNKNOWN)
+        relays = islice(wire.relays, MAX_RELAYS) if reach is Reach.RELAYED else ()
         beat = Heartbeat(
             opened.peer,
             wire.epoch,
@@ -216,6 +251,8 @@ def read_heartbeat(signed: bytes) -> UnverifiedHeartbeat:
             tuple(wire.meta),
             min(wire.lag, MAX_LAG_LEVEL),
             signed,
+            reach,
+            tuple(PeerId(bytes(relay)) for relay in relays),
         )
     except HeartbeatError:
         raise

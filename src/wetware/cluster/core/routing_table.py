@@ -271,5 +271,5 @@ class Table:
 
 
 def _metadata(beat: Heartbeat) -> tuple[object, ...]:
-    """Return the fields of a heartbeat by which the routing table can be queried."""
-    return beat.server, beat.host, beat.meta
+    """Return the fields of a heartbeat that describe its node."""
+    return beat.server, beat.host, beat.meta, beat.reach, beat.relays

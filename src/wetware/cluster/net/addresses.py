@@ -71,6 +71,16 @@ class Address:
         except ValueError:
             return False
 
+    @property
+    def is_unicast(self) -> bool:
+        """Whether the host can be a single machine, unlike a wildcard, multicast or broadcast address."""
+        if not self.is_numeric:
+            return self.host != ANY_HOST
+        ip = ipaddress.ip_address(self.host)
+        if isinstance(ip, ipaddress.IPv6Address):
+            ip = ip.ipv4_mapped or ip
+        return not (ip.is_unspecified or ip.is_multicast or str(ip) == "255.255.255.255")
+
 
 def address_of(target: tuple[Any, ...]) -> Address:
     """Convert a socket address to an `Address`. A link-local IPv6 address (fe80::…) keeps its interface."""

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import secrets
-from typing import TYPE_CHECKING, Final, cast
+import socket
+from typing import TYPE_CHECKING, Final, TypeVar, cast
 
 from wetware.cluster.core.handshake import (
     CHALLENGE_BYTES,
@@ -15,11 +17,14 @@ from wetware.cluster.core.handshake import (
     seal_hello,
 )
 from wetware.cluster.keys.cluster_key import NONCE_BYTES
+from wetware.cluster.net.happy_eyeballs import race
 from wetware.cluster.net.local_socket import connect_locally
 from wetware.cluster.net.secure_connection import TlsConnection, start_tls
 from wetware.errors import BrokenError, RemoteError, WetwareError
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine, Iterable
+
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import PeerId
     from wetware.cluster.net.addresses import Address
@@ -32,7 +37,12 @@ __all__ = [
     "WrongPeerError",
     "diagnose_silent_address",
     "dial",
+    "first_success",
+    "identify",
+    "present_ticket",
 ]
+
+R = TypeVar("R")
 
 STEP_TIMEOUT_SECONDS: Final = 5.0
 """The timeout in seconds for connecting, and again for the pre-TLS handshake."""
@@ -51,7 +61,15 @@ class WrongPeerError(RemoteError):
 
 
 async def dial(
-    address: Address, tls: Tls, ring: KeyRing, ns: str, *, instance: int = 0, expected: PeerId | None = None
+    address: Address,
+    tls: Tls,
+    ring: KeyRing,
+    ns: str,
+    *,
+    instance: int = 0,
+    expected: PeerId | None = None,
+    stream: socket.socket | None = None,
+    connect_timeout: float | None = None,
 ) -> TlsConnection:
     """Connect to the node at an address.
 
@@ -62,27 +80,14 @@ async def dial(
         ns: the namespace.
         instance: the random id of this run of the node; 0 for a client.
         expected: the expected node; None for any node of the cluster.
+        stream: an open connection to use and own. `address` then appears only in errors.
+        connect_timeout: replaces `STEP_TIMEOUT_SECONDS` for the TCP handshake.
 
     Raises:
         UnreachableError: there is no node at the address, or it rejected the connection.
         WrongPeerError: the node is not the expected one.
     """
-    loop = asyncio.get_running_loop()
-    caller = _HandshakeReader()
-    try:
-        async with asyncio.timeout(STEP_TIMEOUT_SECONDS):
-            local = connect_locally(address)
-            if local is not None:
-                await loop.create_connection(lambda: caller, sock=local)
-            else:
-                await loop.create_connection(lambda: caller, address.host, address.port)
-    except TimeoutError:
-        raise UnreachableError(f"{address} does not answer") from None
-    except OSError as error:
-        kind = RefusedError if isinstance(error, ConnectionRefusedError) else UnreachableError
-        raise kind(f"{address}: {_describe_os_error(error)}") from None
-    transport = caller.transport
-    assert transport is not None, "the connection stands"
+    caller, transport = await _connect(address, stream, connect_timeout)
     try:
         peer, name = await _handshake(caller, address, PeerIdentity(tls.me, instance), ring, ns)
         if expected is not None and peer.peer != expected:
@@ -96,6 +101,87 @@ async def dial(
     except BaseException:
         transport.abort()
         raise
+
+
+async def identify(address: Address, me: PeerId, ring: KeyRing, ns: str) -> PeerIdentity:
+    """Return the identity that the node at an address claims, or raise `UnreachableError`.
+
+    This stops before TLS, so nodes of earlier versions do not count it as a lost connection.
+    """
+    caller, transport = await _connect(address, None, None)
+    try:
+        return (await _handshake(caller, address, PeerIdentity(me, 0), ring, ns))[0]
+    finally:
+        transport.abort()
+
+
+async def _connect(
+    address: Address, stream: socket.socket | None, connect_timeout: float | None
+) -> tuple[_HandshakeReader, asyncio.Transport]:
+    loop = asyncio.get_running_loop()
+    caller = _HandshakeReader()
+    try:
+        async with asyncio.timeout(connect_timeout or STEP_TIMEOUT_SECONDS):
+            local = stream or connect_locally(address)
+            if local is not None:
+                await loop.create_connection(lambda: caller, sock=local)
+            else:
+                await loop.create_connection(lambda: caller, address.host, address.port)
+    except TimeoutError:
+        raise UnreachableError(f"{address} does not answer") from None
+    except OSError as error:
+        kind = RefusedError if isinstance(error, ConnectionRefusedError) else UnreachableError
+        raise kind(f"{address}: {_describe_os_error(error)}") from None
+    transport = caller.transport
+    assert transport is not None, "the connection stands"
+    return caller, transport
+
+
+async def first_success(
+    attempts: Iterable[Callable[[], Coroutine[object, None, R]]],
+    discard: Callable[[R], None],
+    delay: float | None = None,
+) -> R:
+    """Return the result of `race`. Raise a node's denial if there is one, or else `UnreachableError`."""
+    errors: list[WetwareError] = []
+    if (found := await race(attempts, discard=discard, failed=errors.append, delay=delay)) is not None:
+        return found
+    for error in errors:
+        if not isinstance(error, BrokenError | WrongPeerError):
+            raise error
+    raise UnreachableError("; ".join(filter(None, map(str, errors))) or "no known address")
+
+
+async def present_ticket(
+    address: Address, ticket: bytes, me: PeerId, ring: KeyRing, ns: str
+) -> socket.socket:
+    """Connect to a relay, and send a hello that has a ticket as its challenge.
+
+    Raises:
+        UnreachableError: the relay cannot be reached.
+    """
+    loop = asyncio.get_running_loop()
+    try:
+        with contextlib.ExitStack() as on_failure:
+            # Never use the relay's Unix socket: `start_tls` turns encryption off on those.
+            family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
+            sock = on_failure.enter_context(socket.socket(family, proto=socket.IPPROTO_TCP))
+            sock.setblocking(False)
+            async with asyncio.timeout(STEP_TIMEOUT_SECONDS):
+                await loop.sock_connect(sock, (address.host, address.port))
+                challenge = b""
+                while len(challenge) < CHALLENGE_BYTES:
+                    if not (more := await loop.sock_recv(sock, CHALLENGE_BYTES - len(challenge))):
+                        raise ConnectionResetError("the relay closed the connection")
+                    challenge += more
+                hello = seal_hello(
+                    ring, ns, challenge, ticket, PeerIdentity(me, 0), secrets.token_bytes(NONCE_BYTES)
+                )
+                await loop.sock_sendall(sock, hello)
+            on_failure.pop_all()
+    except OSError as error:
+        raise UnreachableError(f"{address}: {_describe_os_error(error)}") from None
+    return sock
 
 
 async def diagnose_silent_address(address: Address, tls: Tls, ring: KeyRing, ns: str) -> str | PeerId:

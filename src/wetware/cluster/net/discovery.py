@@ -11,6 +11,7 @@ Invariants:
 3. An address is greeted at most every `_MIN_RETRY_SECONDS` seconds, however many sources list it.
 4. When this machine's addresses change, all discovery methods are retried immediately.
 5. A static address that stays silent is logged once, with the cause.
+6. A static address that is silent over UDP is dialled, and its node is greeted over that connection.
 
 The tests are in `tests/cluster/test_membership.py`.
 """
@@ -18,25 +19,30 @@ The tests are in `tests/cluster/test_membership.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import random
 import socket
-from typing import TYPE_CHECKING, Any, Final
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 from wetware.base.backoff import ExponentialBackoff
-from wetware.cluster.net.addresses import Address
+from wetware.cluster.net.addresses import Address, address_of
 from wetware.cluster.net.endpoint import own_addresses
 from wetware.cluster.net.multicast import MULTICAST_GROUP_V4, multicast_socket
 from wetware.cluster.net.udp import UdpSocket
+from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
 
+    from wetware.cluster.keys.identity import PeerId
     from wetware.cluster.net.membership import Membership
     from wetware.cluster.net.multicast import Group
     from wetware.cluster.net.runtime_directory import Entry
+    from wetware.cluster.net.udp import SocketAddress
 
-__all__ = ["MULTICAST_GROUP_V4", "Discovery", "multicast_socket"]
+__all__ = ["MULTICAST_GROUP_V4", "Discovery", "SeedState", "multicast_socket"]
 
 _MIN_RETRY_SECONDS: Final = 0.1
 _MAX_RETRY_SECONDS: Final = 10.0
@@ -46,12 +52,25 @@ _LOCAL_NODES_GREETED_PER_SCAN: Final = 4
 """The number of local nodes greeted per scan. Any one of them introduces the rest."""
 _MAX_ADDRESSES_PER_NAME: Final = 8
 """The number of addresses of one name that are greeted per attempt."""
-_NETWORK_CHECK_SECONDS: Final = 3.0
+_NETWORK_CHECK_SECONDS: Final = 1.0
 """Seconds between two checks of this machine's own addresses."""
+_DIAL_AFTER_SECONDS: Final = 1.0
+"""Seconds of silence over UDP after which a static address is dialled."""
 _SILENCE_WARNING_SECONDS: Final = 8.0
 """Seconds before a silent address is reported. Until then, the nodes may still be starting."""
 
 log: Final = logging.getLogger("wetware.cluster")
+
+SeedState = Literal["silent", "heard", "self"]
+"""Whether another member has ever answered at a static address, or all of its IP addresses are this node."""
+
+
+@dataclass(slots=True)
+class _Seed:
+    targets: list[SocketAddress] = field(default_factory=list)
+    dialled: dict[SocketAddress, PeerId] = field(default_factory=dict)
+    """The nodes that have accepted a connection."""
+    state: SeedState = "silent"
 
 
 class Discovery:
@@ -63,6 +82,8 @@ class Discovery:
         local: returns the entries of the run-time directory; None if it is not used.
         groups: the multicast groups in which to search; empty if multicast is disabled.
         explain: returns the reason why an address does not respond, or "" if the address does respond.
+        connect: opens a session at an address, and returns the id of the node there.
+        moved: called when this machine's addresses have changed; None if they do not matter.
     """
 
     def __init__(
@@ -73,9 +94,11 @@ class Discovery:
         local: Callable[[], Iterable[Entry]] | None = None,
         groups: Iterable[Group] = (),
         explain: Callable[[Address], Awaitable[str]] | None = None,
+        connect: Callable[[Address], Awaitable[PeerId]] | None = None,
+        moved: Callable[[], None] | None = None,
     ) -> None:
         self._membership = membership
-        self._static = tuple(static)
+        self._static = {address: _Seed() for address in static}
         self._local = local
         self._random = random.Random()  # noqa: S311 - only for retry jitter
         self._backoffs: dict[Any, ExponentialBackoff] = {}
@@ -84,7 +107,9 @@ class Discovery:
         self._silent_since: dict[Address, float] = {}  # the time since when it is silent
         self._logged_warnings: set[tuple[Address, str]] = set()
         self._diagnosis_tasks: dict[Address, asyncio.Task[None]] = {}
-        self._networks: object = None
+        self._connect = connect
+        self._dials: dict[SocketAddress, asyncio.Task[None]] = {}
+        self._moved = moved
         self._task: asyncio.Task[None] | None = None
         self.resolved: dict[Address, str] = {}
         """A human-readable status for each static address, for use in messages."""
@@ -95,17 +120,51 @@ class Discovery:
             await udp.start()
         self._task = asyncio.get_running_loop().create_task(self._run(), name="discovery")
 
+    @property
+    def seeds(self) -> dict[Address, SeedState]:
+        """The state of each static address."""
+        for seed in self._static.values():
+            if seed.state != "heard":
+                self._find_member(seed)
+        return {address: seed.state for address, seed in self._static.items()}
+
+    def seed_members(self) -> list[PeerId]:
+        """Return the other members that have answered at the static addresses."""
+        return [peer for seed in self._static.values() if (peer := self._find_member(seed))]
+
+    def _find_member(self, seed: _Seed) -> PeerId | None:
+        """Return another member that has answered at one of a seed's addresses, and record that."""
+        core = self._membership.core
+        for target in seed.targets:
+            peer = self._membership.member_at(target) or seed.dialled.get(target)
+            if peer is not None and peer != core.me and peer in core.table:
+                seed.state = "heard"
+                return peer
+        return None
+
     async def _run(self) -> None:
+        """Search, and start again whenever this machine's addresses change."""
+        if self._moved is None:
+            await self._search()
+            return
+        known = _own_addresses_or(frozenset())
+        while True:
+            async with asyncio.TaskGroup() as tasks:
+                search = tasks.create_task(self._search())
+                while (current := _own_addresses_or(known)) == known:  # noqa: ASYNC110 - there is no event
+                    await asyncio.sleep(_NETWORK_CHECK_SECONDS)
+                for task in (search, *self._dials.values()):  # they may be waiting for the old network
+                    task.cancel()
+            known = current
+            self._backoffs.clear()
+            self._moved()
+
+    async def _search(self) -> None:
         loop = asyncio.get_running_loop()
         look = ExponentialBackoff(_MIN_RETRY_SECONDS, _MAX_SCAN_INTERVAL_SECONDS, self._random)
         call = ExponentialBackoff(_MIN_RETRY_SECONDS, 30.0, self._random)
-        seen = float("-inf")
         while True:
             now = loop.time()
-            if self._searches_other_machines and now - seen >= _NETWORK_CHECK_SECONDS:
-                seen = now
-                if self._detect_address_change():
-                    call = ExponentialBackoff(_MIN_RETRY_SECONDS, 30.0, self._random)
             if self._local is not None and look.start_attempt_if_due(now):
                 self._greet_local_nodes(now)
             if self._groups and call.start_attempt_if_due(now):
@@ -117,23 +176,8 @@ class Discovery:
             waits = [self._backoff(address).next for address in self._static]
             waits += [look.next] if self._local is not None else []
             waits += [call.next] if self._groups else []
-            waits += [seen + _NETWORK_CHECK_SECONDS] if self._searches_other_machines else []
             due = min(waits, default=now + _MAX_RETRY_SECONDS)
             await asyncio.sleep(max(due - loop.time(), _MIN_RETRY_SECONDS / 2))
-
-    @property
-    def _searches_other_machines(self) -> bool:
-        """Whether discovery searches for nodes on other machines."""
-        return bool(self._groups or self._static)
-
-    def _detect_address_change(self) -> bool:
-        """Check this machine's own addresses. Return True if they have changed since the last check."""
-        before, self._networks = self._networks, own_addresses()
-        if before == self._networks:
-            return False
-        for address in self._static:
-            self._backoffs.pop(address, None)
-        return True
 
     def _greet_multicast_groups(self) -> None:
         """Send a discovery datagram to each multicast group, including on newly added network interfaces."""
@@ -184,20 +228,44 @@ class Discovery:
             self.resolved[address] = why
             self._warn(address, f"{address} {why}; will retry")
             return
-        members = [self._membership.member_at(target) for target in targets]
-        for target, member in zip(targets, members, strict=True):
-            if member is None:
+        seed, me = self._static[address], self._membership.core.me
+        seed.targets = targets
+        seed.dialled = {target: seed.dialled[target] for target in targets if target in seed.dialled}
+        others = [target for target in targets if not self._membership.listens_at(target)]
+        if seed.state != "heard":
+            seed.state = "self" if all(seed.dialled.get(target) == me for target in others) else "silent"
+        others = self._random.sample(others, min(len(others), _MAX_ADDRESSES_PER_NAME))
+        for target in others:
+            if self._membership.member_at(target) is None:
                 self._membership.greet(target)
-        found = next(filter(None, members), None)
+        found = self._find_member(seed) or (me if seed.state == "self" else None)
         self.resolved[address] = "does not answer" if found is None else f"is {found}"
         now = asyncio.get_running_loop().time()
         if found is not None:
             self._silent_since.pop(address, None)
-        elif (
-            now - self._silent_since.setdefault(address, now) >= _SILENCE_WARNING_SECONDS
-            and address not in self._diagnosis_tasks
-        ):
+            return
+        if seed.state == "heard" and address not in self._silent_since:
+            self._backoffs.pop(
+                address, None
+            )  # the delay has grown to its maximum while the seed was a member
+        silence = now - self._silent_since.setdefault(address, now)
+        if silence >= _DIAL_AFTER_SECONDS or seed.dialled:
+            self._dials = {target: task for target, task in self._dials.items() if not task.done()}
+            for target in set(others).difference(self._dials):
+                self._dials[target] = asyncio.create_task(self._greet_over_tcp(target))
+        if silence >= _SILENCE_WARNING_SECONDS and address not in self._diagnosis_tasks:
             self._diagnosis_tasks[address] = asyncio.create_task(self._log_silence_reason(address))
+
+    async def _greet_over_tcp(self, target: SocketAddress) -> None:
+        if self._connect is None:
+            return
+        with contextlib.suppress(WetwareError):  # `_log_silence_reason` reports the cause
+            peer = await self._connect(address_of(target))
+            for seed in self._static.values():
+                if target in seed.targets:
+                    seed.dialled[target] = peer
+            if peer not in self._membership.core.table:
+                self._membership.greet_through_relay(peer)
 
     async def _resolve(self, address: Address) -> list[Any]:
         """Resolve an address to socket addresses, in the address families that this node listens on.
@@ -214,7 +282,7 @@ class Discovery:
         targets = [target for family, *_, target in found if family in families]
         if not targets:
             raise OSError("this node does not listen on that address family (see --listen)")
-        return self._random.sample(targets, min(len(targets), _MAX_ADDRESSES_PER_NAME))
+        return targets
 
     async def _log_silence_reason(self, address: Address) -> None:
         """Log, once, why a configured address does not respond."""
@@ -230,7 +298,9 @@ class Discovery:
 
     async def close(self) -> None:
         """Stop looking for nodes."""
-        tasks = [task for task in (self._task, *self._diagnosis_tasks.values()) if task is not None]
+        tasks = [
+            task for task in (self._task, *self._diagnosis_tasks.values(), *self._dials.values()) if task
+        ]
         for task in tasks:
             task.cancel()
         if tasks:
@@ -238,3 +308,10 @@ class Discovery:
         self._task = None
         for _, udp in self._groups:
             udp.close()
+
+
+def _own_addresses_or(fallback: frozenset[str]) -> frozenset[str]:
+    try:
+        return own_addresses()
+    except OSError:  # no descriptor is free
+        return fallback

@@ -65,11 +65,30 @@ class Endpoint:
             await self._resolve_own_name("--listen", self.address)
         stream, datagram = await bind_tcp_and_udp(self.address)
         self.address = Address(*stream.getsockname()[:2])
+        self._check_advertised_address()
         beside = await bind_ipv6_tcp_and_udp(self.address.port) if self.dual_stack else None
         self.dual_stack = beside is not None
         if beside is None:
             return [stream], [datagram]
         return [stream, beside[0]], [datagram, beside[1]]
+
+    def _check_advertised_address(self) -> None:
+        """Warn if other machines cannot reach this node at the advertised address."""
+        if (advertised := self._advertise) is None:
+            return
+        if not advertised.is_unicast:
+            self._advertise = None
+            log.warning(
+                "--advertise %s is a wildcard, multicast or broadcast address, so this node publishes its "
+                "own addresses instead; use the address of this machine or of its router",
+                advertised.host,
+            )
+        elif advertised.is_loopback != self.address.is_loopback:
+            log.warning(
+                "other machines cannot reach a node that listens on %s and advertises %s, except through a "
+                "tunnel; use a loopback address for neither --listen nor --advertise",
+                *(self.address.host, advertised.host),
+            )
 
     async def _resolve_own_name(self, option: str, named: Address) -> Address:
         """Resolve a host name of this machine, and warn if other machines cannot reach that address."""

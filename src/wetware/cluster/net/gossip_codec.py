@@ -20,7 +20,7 @@ from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.packing import pack, unpack
 from wetware.capnp.wire.segments import Limits
 from wetware.cluster.core.anti_entropy import BUCKET_COUNT
-from wetware.cluster.core.heartbeat import HeartbeatError, read_heartbeat, sign_heartbeat
+from wetware.cluster.core.heartbeat import HeartbeatError, Reach, read_heartbeat, sign_heartbeat
 from wetware.cluster.core.messages import BucketMembers, Digest, MembershipUpdates, Obituary, Probe
 from wetware.cluster.keys.envelope import (
     EnvelopeError,
@@ -117,13 +117,15 @@ class IncomingGossip:
 class KeyGossipSigner:
     """Signs a node's heartbeats and death notices (obituaries) with its private key."""
 
-    __slots__ = ("_key", "host", "meta", "server")
+    __slots__ = ("_key", "host", "meta", "reach", "relays", "server")
 
     def __init__(self, key: NodeKey, *, server: int, host: str, meta: Iterable[str] = ()) -> None:
         self._key = key
         self.server = server
         self.host = host
         self.meta = tuple(meta)
+        self.reach = Reach.UNKNOWN
+        self.relays: tuple[PeerId, ...] = ()
 
     def sign_heartbeat(self, epoch: int, seq: int, ttl: int, lag: int = 0) -> Heartbeat:
         """Create and sign a heartbeat for this node."""
@@ -136,6 +138,8 @@ class KeyGossipSigner:
             host=self.host,
             meta=self.meta,
             lag=lag,
+            reach=self.reach,
+            relays=self.relays,
         )
 
     def obituary(self, peer: PeerId, epoch: int, seq: int) -> Obituary:

@@ -28,6 +28,7 @@ async def race(
     *,
     discard: Callable[[R], None],
     failed: Callable[[WetwareError], None],
+    delay: float | None = None,
 ) -> R | None:
     """Return the result of the first successful attempt, or None if all fail.
 
@@ -37,6 +38,7 @@ async def race(
         attempts: functions that start one attempt each.
         discard: called with a result that came too late.
         failed: called with the error of an attempt.
+        delay: replaces `NEXT_ATTEMPT_DELAY_SECONDS`.
     """
     loop = asyncio.get_running_loop()
     waiting = deque(attempts)
@@ -47,7 +49,7 @@ async def race(
                 running.add(loop.create_task(waiting.popleft()()))
             done, _ = await asyncio.wait(
                 running,
-                timeout=NEXT_ATTEMPT_DELAY_SECONDS if waiting else None,
+                timeout=(delay or NEXT_ATTEMPT_DELAY_SECONDS) if waiting else None,
                 return_when=asyncio.FIRST_COMPLETED,
             )
             for task in done:

@@ -31,13 +31,14 @@ from wetware.cluster.core.handshake import (
 from wetware.cluster.keys.cluster_key import NONCE_BYTES
 from wetware.cluster.net.local_socket import is_unix_transport, listen_locally, peer_is_same_user
 from wetware.cluster.net.secure_connection import TlsConnection, start_tls
-from wetware.errors import WetwareError
+from wetware.errors import BrokenError, WetwareError
 
 if TYPE_CHECKING:
     import socket
     from collections.abc import Callable
 
     from wetware.cluster.keys.cluster_key import KeyRing
+    from wetware.cluster.keys.identity import PeerId
     from wetware.cluster.net.tls import Tls
 
 __all__ = ["HELLO_TIMEOUT_SECONDS", "Listener"]
@@ -66,6 +67,7 @@ class Listener:
 
     Attributes:
         refused: the number of connections that were closed without being authenticated.
+        redeem: takes over a connection if the challenge in its hello is a relay ticket, and returns True.
     """
 
     def __init__(
@@ -85,6 +87,7 @@ class Listener:
         self.ns = ns
         self.refused = 0
         self.max_unauthenticated = max_unauthenticated
+        self.redeem: Callable[[PeerId, bytes, asyncio.Transport], bool] = lambda *_: False
         self._admit = admit
         self._handshakes = asyncio.Semaphore(max_handshakes)
         self._unauthenticated: dict[_UnauthenticatedPeer, None] = {}  # the oldest first
@@ -97,17 +100,26 @@ class Listener:
         # descriptors. So pass asyncio a small backlog, and set the real one on the socket.
         loop = asyncio.get_running_loop()
         server = await loop.create_server(
-            lambda: _UnauthenticatedPeer(self), sock=sock, backlog=_ACCEPTS_PER_ITERATION
+            lambda: _UnauthenticatedPeer(self, self._admit), sock=sock, backlog=_ACCEPTS_PER_ITERATION
         )
         sock.listen(_BACKLOG)
         self._servers.append(server)
         local = listen_locally(sock)
         if local is not None:
             server = await loop.create_unix_server(
-                lambda: _UnauthenticatedPeer(self), sock=local, backlog=_ACCEPTS_PER_ITERATION
+                lambda: _UnauthenticatedPeer(self, self._admit), sock=local, backlog=_ACCEPTS_PER_ITERATION
             )
             local.listen(_BACKLOG)
             self._servers.append(server)
+
+    async def adopt(self, sock: socket.socket, admit: Callable[[TlsConnection], object]) -> None:
+        """Authenticate the peer of an outgoing socket as if it had connected, and then call `admit`."""
+        if not any(server.is_serving() for server in self._servers):
+            sock.close()
+            raise BrokenError("the node is stopping")
+        await asyncio.get_running_loop().connect_accepted_socket(
+            lambda: _UnauthenticatedPeer(self, admit), sock
+        )
 
     def track_connection(self, connection: _UnauthenticatedPeer) -> None:
         """Register a new connection, closing the oldest unauthenticated one if there are too many."""
@@ -127,6 +139,8 @@ class Listener:
         except HandshakeError:
             connection.refuse()
             return
+        if self.redeem(peer.peer, challenge, transport):
+            return
         if len(self._tasks) >= self.max_unauthenticated:
             connection.refuse()
             return
@@ -136,15 +150,25 @@ class Listener:
                 self.ring.with_only_the_key_that_sealed(hello), self.ns, challenge, self.me, peer.peer, nonce
             )
         )
-        task = asyncio.get_running_loop().create_task(self._secure_and_admit(transport, peer, challenge))
+        task = asyncio.get_running_loop().create_task(
+            self._secure_and_admit(transport, peer, challenge, connection.admit)
+        )
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        # A task that is cancelled before its first step runs none of its handlers.
+        task.add_done_callback(lambda done: transport.abort() if done.cancelled() else None)
 
-    async def _secure_and_admit(self, transport: asyncio.Transport, peer: PeerIdentity, name: bytes) -> None:
+    async def _secure_and_admit(
+        self,
+        transport: asyncio.Transport,
+        peer: PeerIdentity,
+        name: bytes,
+        admit: Callable[[TlsConnection], object],
+    ) -> None:
         try:
             async with self._handshakes:
                 secured = await start_tls(transport, self.tls, peer, name, server=True)
-            self._admit(secured)
+            admit(secured)
         except WetwareError as error:
             log.debug("rejected connection from %s: %s", peer.peer, error)
             transport.abort()
@@ -152,14 +176,23 @@ class Listener:
             transport.abort()
             raise
 
-    def stop_accepting(self) -> None:
+    async def stop_accepting(self) -> None:
         """Accept no more connections."""
-        for server in self._servers:
-            server.close()
+        # asyncio sets up an accepted socket over two iterations, and leaks it if its server closes meanwhile.
+        if isinstance(loop := asyncio.get_running_loop(), asyncio.BaseEventLoop):
+            for server in self._servers:
+                for sock in server.sockets:
+                    loop.remove_reader(sock.fileno())
+        try:
+            await asyncio.sleep(0)
+            await asyncio.sleep(0)
+        finally:
+            for server in self._servers:
+                server.close()
 
     async def close(self) -> None:
         """Stop accepting connections, and close the connections that are still in their handshake."""
-        self.stop_accepting()
+        await self.stop_accepting()
         for connection in list(self._unauthenticated):
             connection.refuse()
         for task in list(self._tasks):
@@ -175,7 +208,8 @@ class _UnauthenticatedPeer(asyncio.BufferedProtocol):
     It reads only the hello, and leaves later bytes for TLS.
     """
 
-    def __init__(self, listener: Listener) -> None:
+    def __init__(self, listener: Listener, admit: Callable[[TlsConnection], object]) -> None:
+        self.admit = admit
         self._listener = listener
         self._transport: asyncio.Transport | None = None
         self._timer: asyncio.TimerHandle | None = None

@@ -2,8 +2,9 @@
 
 The membership removes both kinds, and forgets their addresses. Invariants:
 
-1. A node has exited if it has closed its last connection to this node, and then refuses a new one. A refusal
-   alone is not enough, because firewalls refuse connections too.
+1. Routers and firewalls reset and refuse connections too. So a refusal proves an exit only if the node has
+   closed its last direct connection, the address has accepted a direct connection from this node, and the
+   node's heartbeats ended when the connection did. A later run at its address proves an exit by itself.
 2. Only addresses that the membership knew for a connected node are dialled.
 
 Tests: `tests/kv/test_lease_times.py`.
@@ -12,7 +13,8 @@ Tests: `tests/kv/test_lease_times.py`.
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass
+import contextlib
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from wetware.cluster.net.dialer import RefusedError
@@ -21,6 +23,8 @@ from wetware.errors import WetwareError
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
+    from wetware.cluster.core.gossip import Gossip
+    from wetware.cluster.core.handshake import PeerIdentity
     from wetware.cluster.keys.identity import PeerId
     from wetware.cluster.net.addresses import Address
     from wetware.cluster.net.secure_connection import TlsConnection
@@ -28,6 +32,8 @@ if TYPE_CHECKING:
 __all__ = ["Liveness"]
 
 MAX_REMEMBERED_NODES: Final = 4096
+MAX_LATE_HEARTBEATS: Final = 3
+"""The number of heartbeats that may have been lost or in transit when a watched node's connection closed."""
 
 
 @dataclass(slots=True)
@@ -37,28 +43,73 @@ class _Run:
     peer: PeerId
     instance: int
     addresses: Sequence[Address]
-    has_disconnected: bool = False
+    accepted_at: Address | None = None
+    last_heartbeat: tuple[int, int] | None = None
+    """Once it has disconnected: the highest version that its heartbeats can have if it exited then."""
+    tried: set[Address] = field(default_factory=set)
 
 
 class Liveness:
-    """Probes nodes over new connections, which `dial` opens."""
+    """Probes nodes over new direct connections.
 
-    def __init__(self, dial: Callable[[PeerId, Address], Awaitable[TlsConnection]]) -> None:
+    Args:
+        dial: opens an authenticated connection.
+        identify: returns the node that responds at an address, more cheaply.
+        gossip: the membership's state.
+    """
+
+    def __init__(
+        self,
+        dial: Callable[[PeerId, Address], Awaitable[TlsConnection]],
+        identify: Callable[[Address], Awaitable[PeerIdentity]],
+        gossip: Gossip,
+    ) -> None:
         self._dial = dial
+        self._identify = identify
+        self._gossip = gossip
         self._runs: dict[str, _Run] = {}
+        self.tasks: set[asyncio.Task[None]] = set()
+        """The probes in the background, which the owner cancels when it closes."""
 
     def on_connected(self, peer: PeerId, instance: int, addresses: Sequence[Address]) -> None:
-        """Record a connection to a node, and the node's addresses, the most likely reachable first."""
+        """Record a direct connection to a node, and the node's addresses, the most likely reachable first."""
+        run = self._find(peer.text, instance) or _Run(peer, instance, addresses)
+        if run.last_heartbeat is not None:  # it has outlived a connection, so the network may have changed
+            run = _Run(peer, instance, addresses)
+        run.addresses = addresses
         self._runs.pop(peer.text, None)
-        if addresses:
-            self._runs[peer.text] = _Run(peer, instance, addresses)
+        self._runs[peer.text] = run
         if len(self._runs) > MAX_REMEMBERED_NODES:
             del self._runs[next(iter(self._runs))]
+
+    def on_accepted(self, peer: PeerId, instance: int, address: Address) -> None:
+        """Record that a node has accepted a direct connection at an address."""
+        if run := self._find(peer.text, instance):
+            run.accepted_at = address
+
+    def watch(self, peer: PeerId) -> None:
+        """Prepare for `has_exited`: if the node has only ever called this one, try each of its addresses."""
+        if (run := self._runs.get(peer.text)) and run.accepted_at is None:
+            for address in set(run.addresses) - run.tried:
+                self.tasks.add(task := asyncio.create_task(self._try_address(run, address)))
+                task.add_done_callback(self.tasks.discard)
+            run.tried = set(run.addresses)
+
+    async def _try_address(self, run: _Run, address: Address) -> None:
+        with contextlib.suppress(WetwareError):
+            found = await self._identify(address)
+            if (found.peer, found.instance) == (run.peer, run.instance):
+                run.accepted_at = run.accepted_at or address
 
     def on_disconnected(self, peer: PeerId, instance: int) -> None:
         """Record that a node has closed its last connection, or has announced that it will."""
         if run := self._find(peer.text, instance):
-            run.has_disconnected = True
+            gossip, late = self._gossip, MAX_LATE_HEARTBEATS
+            epoch, seq = gossip.member_list.version(peer) or (0, 0)
+            if peer not in gossip.detector.watched and (record := gossip.table.get(peer)):
+                # Only observers get every heartbeat. This node's copy may be as old as its time to live.
+                late += int(record.beat.ttl / 1000 / gossip.settings.interval)
+            run.last_heartbeat = epoch, seq + late
 
     def _find(self, peer: str, instance: int) -> _Run | None:
         run = self._runs.get(peer)
@@ -89,8 +140,20 @@ class Liveness:
             for task in probes:
                 task.cancel()
 
+    def instance(self, peer: PeerId) -> int:
+        """Return the id of a node's latest run with a direct connection; 0 if there was none."""
+        return run.instance if (run := self._runs.get(peer.text)) else 0
+
     async def has_exited(self, peer: str, instance: int) -> bool:
         """Return whether this run of a node is known to have ended."""
-        if (run := self._find(peer, instance)) is None or not run.has_disconnected:
+        run = self._find(peer, instance)
+        if run is None or run.last_heartbeat is None or not run.addresses:
             return False
-        return await self._instance_at(run.peer, run.addresses[0]) not in (None, instance)
+        found = await self._instance_at(run.peer, run.accepted_at or run.addresses[0])
+        if found != 0:
+            return found not in (None, instance)
+        # The lost connection has made the membership probe the node, also through others. Await its verdict.
+        if run.accepted_at is None or run.peer in self._gossip.table:
+            return False
+        heard = self._gossip.member_list.version(run.peer)
+        return heard is not None and heard <= run.last_heartbeat

@@ -11,6 +11,8 @@ Invariants:
    During activity, and briefly afterwards, it reads them immediately
    (test_idle_node_does_not_wake_up_for_each_incoming_datagram).
 4. A subscriber's exception is logged, and does not stop the protocol.
+5. A datagram is also relayed while its path is in doubt (`core/paths.py`). A relayed datagram passes the same
+   checks as any other, and says nothing about addresses. A reply to a greeting takes the greeting's path.
 
 The tests are in `tests/cluster/test_membership.py`.
 """
@@ -35,7 +37,8 @@ from wetware.cluster.core.datagrams import (
     TokenBucket,
 )
 from wetware.cluster.core.gossip import Gossip
-from wetware.cluster.core.messages import Joined, Left, MembershipUpdates, SendMessage, Updated
+from wetware.cluster.core.messages import Joined, Left, MembershipUpdates, SendMessage, Suspected, Updated
+from wetware.cluster.core.paths import GREETING_RETRY_SECONDS, Paths
 from wetware.cluster.keys.cluster_key import NONCE_BYTES
 from wetware.cluster.net.addresses import ADDRESS_META_KEY, address_of, advertised_addresses
 from wetware.cluster.net.gossip_codec import GossipError, VerifiedHeartbeatCache, read_gossip, write_gossip
@@ -53,6 +56,7 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
     from wetware.cluster.net.addresses import Address
     from wetware.cluster.net.gossip_codec import KeyGossipSigner
+    from wetware.cluster.net.udp import SocketAddress
 
 __all__ = ["ADDRESS_META_KEY", "Event", "Membership", "addresses_of", "events_of", "wait_for_node_count"]
 
@@ -68,8 +72,6 @@ _MAX_SOURCE_ADDRESSES: Final = 16_384
 _PEER_RATE_LIMIT: Final = (4000, 4000)
 """The rate limit for datagrams from one peer's address: per second, and burst."""
 _MAX_INTRODUCTION_ATTEMPTS: Final = 4
-_GREETING_RETRY_SECONDS: Final = 0.3
-"""Seconds before a peer that has not answered a greeting gets another one."""
 _MAX_QUEUED_EVENTS: Final = 4096
 """The maximum number of events queued for a reader. Older ones are dropped."""
 
@@ -101,6 +103,8 @@ class Membership:
         core: the membership core.
         families: the address families that have a socket: IPv4, IPv6, or both.
         ignored: the number of datagrams that were dropped unread, by rate limiting.
+        relay: sends a sealed datagram to a node over an open connection. Returns False if there is no route.
+        moved: called with a member whose address has changed.
     """
 
     def __init__(
@@ -133,6 +137,10 @@ class Membership:
         self._addresses: dict[Any, tuple[PeerId, TokenBucket]] = {}  # the peer at an address, and its budget
         self._nonces = b""
         self._verified_heartbeats = VerifiedHeartbeatCache()
+        self._paths = Paths(me, self.core.settings.interval)
+        self._advertised: dict[PeerId, set[str]] = {}
+        self.relay: Callable[[PeerId, bytes], bool] = lambda *_: False
+        self.moved: Callable[[PeerId], None] = lambda _: None
         self.ignored = 0
         self._low_latency_until = float("-inf")
         self._timer: asyncio.TimerHandle | None = None
@@ -157,7 +165,12 @@ class Membership:
         else:
             for udp in self._sockets.values():
                 udp.pause_reading()
-        self._timer = asyncio.get_running_loop().call_later(tick, self._tick)
+        self._schedule_tick(tick)
+
+    def _schedule_tick(self, delay: float) -> None:
+        if self._timer is not None:  # activity during a tick has already scheduled the next one
+            self._timer.cancel()
+        self._timer = asyncio.get_running_loop().call_later(delay, self._tick)
 
     @property
     def is_low_latency(self) -> bool:
@@ -181,9 +194,7 @@ class Membership:
         self._low_latency_until = self._clock() + _LOW_LATENCY_SECONDS
         if not before and self._timer is not None:
             self._resume_reading_datagrams()
-            self._timer.cancel()
-            tick = self.core.settings.tick / 4
-            self._timer = asyncio.get_running_loop().call_later(tick, self._tick)
+            self._schedule_tick(self.core.settings.tick / 4)
 
     def advance(self) -> None:
         """Read the pending datagrams, and advance the membership core's clock."""
@@ -199,11 +210,8 @@ class Membership:
         ]:
             del self._held_messages[peer]
             self._greeted_at.pop(peer, None)
-        for peer, greeted in self._greeted_at.items():
-            source = self._socket_address(peer)
-            if now - greeted >= _GREETING_RETRY_SECONDS and source is not None:
-                self._greeted_at[peer] = now
-                self.greet(source)
+        for peer in list(self._held_messages):
+            self._request_session(peer, now)
         for peer, (due, left) in list(self._pending_introductions.items()):
             if peer in self.core.table or not left:
                 del self._pending_introductions[peer]
@@ -256,14 +264,40 @@ class Membership:
         found = self._addresses.get(source)
         return found[0] if found is not None and found[0] in self.core.table else None
 
+    def listens_at(self, target: SocketAddress) -> bool:
+        """Return whether this node listens at a socket address, or advertises it."""
+        udp = self._sockets.get(_address_family(target))
+        return bool(udp and udp.is_bound_to(target)) or address_of(target) in self.addresses(self.core.me)
+
+    def is_relayed(self, peer: PeerId) -> bool:
+        """Return whether a node does not answer over UDP, so that datagrams reach it only through a relay."""
+        return self._paths.has_failed(peer)
+
+    def announce(self) -> None:
+        """Spread a new heartbeat now, because this node's metadata has changed."""
+        self.core.announce(self._clock())
+        self._note_activity()
+
+    def retest_paths(self) -> None:
+        """Test the path to each member when it is next used, because this node's address has changed."""
+        for peer in self.core.members:
+            self._paths.retest(peer, self._clock())
+
     def connection_lost(self, peer: PeerId) -> None:
         """Probe a node immediately, because a connection to it has broken."""
+        if self._timer is not None and peer in self.core.table:
+            for udp in self._sockets.values():
+                udp.read()  # a dead node's last heartbeat, if read later, would clear the suspicion
         self._execute_instructions(self.core.connection_lost(peer, self._clock()))
 
     def greet(self, address: Any) -> None:
         """Send a greeting to a socket address, so that a cluster node at that address discovers this node."""
         self._note_activity()
         self._send_datagram(self._datagrams.greeting(self._next_nonce()), address)
+
+    def greet_through_relay(self, peer: PeerId) -> None:
+        """Send a greeting to a node over an open connection."""
+        self.relay(peer, self._datagrams.greeting(self._next_nonce()))
 
     def greet_multicast_group(self, group: Any) -> None:
         """Send a discovery datagram to a multicast group, on every network interface of this machine."""
@@ -283,24 +317,39 @@ class Membership:
         heard = self._datagrams.receive(datagram)
         if heard is None:
             return True
+        if udp := self._sockets.get(_address_family(source)):
+            udp.pin_local_address(source)
         if heard.reply:
             self._note_activity()
             if self._reply_limiter.try_acquire(now):
                 # Reply to the session in the datagram: its sender accepts no other greeting as a response.
                 self._send_datagram(self._datagrams.reply(heard, self._next_nonce()), source)
         else:
-            self._handle_datagram(heard, source, now)
+            self._record_source_address(heard.sender, source)
+            if heard.is_greeting_reply:
+                self._paths.confirm(heard.sender, now)
+            self._handle_datagram(heard, now)
         return True
 
-    def _handle_datagram(self, heard: ReceivedDatagram, source: Any, now: float) -> None:
+    def receive_relayed(self, datagram: bytes) -> None:
+        """Handle a datagram that has arrived over a connection. The caller limits their rate."""
+        if self._timer is None or (heard := self._datagrams.receive(datagram)) is None:
+            return
+        now = self._clock()
+        self._paths.doubt(heard.sender, now)  # the sender may be missing this node's datagrams
+        if heard.reply:
+            self.relay(heard.sender, self._datagrams.reply(heard, self._next_nonce()))
+        else:
+            self._handle_datagram(heard, now)
+
+    def _handle_datagram(self, heard: ReceivedDatagram, now: float) -> None:
         """Handle a decrypted datagram that is addressed to the current incarnation of this node."""
         sender = heard.sender
-        self._record_source_address(sender, source)
         for _, held in self._held_messages.pop(sender, ()):
-            self._seal_and_send(sender, held, source)
+            self._greeted_at.pop(sender, None)
+            self._seal_and_send(sender, held)
         if heard.is_greeting_reply:
             self._note_activity()
-            self._greeted_at.pop(sender, None)
             # Every node answers a multicast greeting. Introduce this node to only a few, which tell the rest.
             if (
                 sender not in self.core.table
@@ -323,7 +372,7 @@ class Membership:
         Until the peer becomes a member, this is retried up to `left` more times.
         """
         self._pending_introductions[peer] = (
-            now + _GREETING_RETRY_SECONDS * (1 + _MAX_INTRODUCTION_ATTEMPTS - left),
+            now + GREETING_RETRY_SECONDS * (1 + _MAX_INTRODUCTION_ATTEMPTS - left),
             left,
         )
         for message in self.core.greeting(now):
@@ -340,12 +389,15 @@ class Membership:
         self._addresses[source] = (peer, TokenBucket(*_PEER_RATE_LIMIT))
         if len(self._sources) > _MAX_SOURCE_ADDRESSES:
             self._addresses.pop(self._sources.popitem(last=False)[1], None)
+        if old is not None and (record := self.record(peer)) and _has_moved(record, old, source):
+            self.moved(peer)
 
     # --- what goes out ---
     def _execute_instructions(self, instructions: Iterable[Instruction]) -> None:
         written: dict[int, list[bytes]] = {}  # one message often goes to several nodes
         for instruction in instructions:
             if isinstance(instruction, SendMessage):
+                self._paths.on_send(instruction, self._clock())
                 message = instruction.message
                 pieces = written.get(id(message))
                 if pieces is None:
@@ -353,9 +405,27 @@ class Membership:
                 for piece in pieces:
                     self._send_packet_to_peer(instruction.to, piece)
             else:
-                if isinstance(instruction, Updated) and instruction.restarted:
-                    self._forget_stale_address(instruction.peer)
+                self._update_path(instruction)
                 self._notify_subscribers(instruction)
+
+    def _update_path(self, event: Instruction) -> None:
+        """Discard the knowledge about a path that an event has made obsolete."""
+        if isinstance(event, Left):
+            self._advertised.pop(event.peer, None)
+        elif isinstance(event, Suspected) and (source := self._sources.get(event.peer)):
+            for udp in self._sockets.values():
+                udp.unpin_local_address(source)  # this machine's routes may have changed
+        elif isinstance(event, Joined | Updated) and (record := self.record(event.peer)):
+            peer = event.peer
+            stated = {entry for entry in record.beat.meta if entry.startswith(f"{ADDRESS_META_KEY}=")}
+            before, self._advertised[peer] = self._advertised.get(peer, stated), stated
+            if isinstance(event, Updated) and event.restarted:
+                self._forget_stale_address(peer)
+            elif before != stated:
+                self._paths.retest(peer, self._clock())
+                self.moved(peer)
+            if self._paths.is_in_doubt(peer) and (isinstance(event, Joined) or event.restarted):
+                self._paths.retest(peer, self._clock())
 
     def _forget_stale_address(self, peer: PeerId) -> None:
         """Forget a restarted node's last source address if its new heartbeat does not advertise it."""
@@ -370,33 +440,52 @@ class Membership:
             self._send_packet_to_peer(to, piece)
 
     def _send_packet_to_peer(self, to: PeerId, piece: bytes) -> None:
-        source = self._socket_address(to)
-        if source is None:
-            return
         if self._datagrams.has_session(to):
-            self._seal_and_send(to, piece, source)
+            self._seal_and_send(to, piece)
+            return
+        if to not in self.core.table:  # no address is known
             return
         now = self._clock()
+        self._note_activity()
         held = self._held_messages.setdefault(to, [])
         held.append((now, piece))
         del held[:-_MAX_PENDING_MESSAGES_PER_PEER]
-        if now - self._greeted_at.get(to, float("-inf")) >= _GREETING_RETRY_SECONDS:
-            self._greeted_at[to] = now
-            self.greet(source)
+        self._request_session(to, now)
 
-    def _socket_address(self, peer: PeerId) -> Any:
-        """Return the source address of a peer's last datagram, or else an address that it advertises."""
-        source = self._sources.get(peer)
-        if source is not None:
-            return source
-        record = self.core.table.get(peer)
-        for address in addresses_of(record) if record is not None else ():
-            if _address_family((address.host,)) in self._sockets:
-                return (address.host, address.port)
-        return None
+    def _request_session(self, peer: PeerId, now: float) -> None:
+        """Greet a node directly, and if it does not reply, also through a relay."""
+        self._paths.doubt(peer, now)
+        self._test_path(peer)
+        if now - self._greeted_at.setdefault(peer, now) >= GREETING_RETRY_SECONDS:
+            self._greeted_at[peer] = now
+            self.greet_through_relay(peer)
 
-    def _seal_and_send(self, to: PeerId, piece: bytes, source: Any) -> None:
-        self._send_datagram(self._datagrams.message(to, piece, self._next_nonce()), source)
+    def _test_path(self, peer: PeerId) -> None:
+        """If a greeting is due, send it to a node's likeliest address, and on a retry, to one more."""
+        attempt = self._paths.start_greeting_if_due(peer, self._clock())
+        if attempt is not None and (targets := self._socket_addresses(peer)):
+            for target in dict.fromkeys([targets[0], targets[attempt % len(targets)]]):
+                self._send_datagram(self._datagrams.greeting(self._next_nonce()), target)
+
+    def _socket_addresses(self, peer: PeerId) -> list[SocketAddress]:
+        """Return the source address of a peer's last datagram, and then the addresses that it advertises."""
+        found: list[SocketAddress] = [(address.host, address.port) for address in self.addresses(peer)]
+        if peer in self._sources:
+            found[0] = self._sources[peer]
+        return [target for target in found if _address_family(target) in self._sockets]
+
+    def _seal_and_send(self, to: PeerId, piece: bytes) -> None:
+        is_relayed = False
+        if self._paths.is_in_doubt(to):
+            self._test_path(to)
+            # Seal each copy separately, or the receiver would drop the second as a replay, and learn nothing
+            # about its path.
+            is_relayed = self.relay(to, self._datagrams.message(to, piece, self._next_nonce()))
+        target = self._sources.get(to)
+        if target is None and not is_relayed:
+            target = next(iter(self._socket_addresses(to)), None)
+        if target is not None:
+            self._send_datagram(self._datagrams.message(to, piece, self._next_nonce()), target)
 
     def _send_datagram(self, datagram: bytes, address: Any) -> None:
         udp = self._sockets.get(_address_family(address))
@@ -422,6 +511,16 @@ class Membership:
 
 def _address_family(address: Any) -> socket.AddressFamily:
     return socket.AF_INET6 if ":" in address[0] else socket.AF_INET
+
+
+def _has_moved(record: Record, old: SocketAddress, new: SocketAddress) -> bool:
+    """Return whether a new source address means a move, and not just another of the node's interfaces."""
+    both = {address_of(old), address_of(new)}
+    return not (
+        _address_family(old) != _address_family(new)
+        or any(address.is_loopback or "%" in address.host for address in both)
+        or both.issubset(addresses_of(record))
+    )
 
 
 def _encode_packets(me: PeerId, message: Message) -> list[bytes]:

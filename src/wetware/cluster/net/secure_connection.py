@@ -45,8 +45,9 @@ async def start_tls(
         BrokenError: the peer has disconnected, or is not the expected one.
     """
     raw = from_asyncio_transport(raw)
-    transport = TlsTransport(raw, tls.context(peer.peer, server=server), server=server)
     try:
+        # Creating a context fails if the process has no free file descriptors.
+        transport = TlsTransport(raw, tls.context(peer.peer, server=server), server=server)
         async with asyncio.timeout(HANDSHAKE_TIMEOUT_SECONDS):
             await transport.handshake()
     except OSError as error:  # ssl.SSLError and TimeoutError are such errors, too

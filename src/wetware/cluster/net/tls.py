@@ -46,6 +46,8 @@ if TYPE_CHECKING:
 __all__ = ["Tls", "channel_of"]
 
 _ALPN_PROTOCOL: Final = "ww/1"
+_NO_CHECK_TIME: Final = 0x200000
+"""OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which `ssl` has no name."""
 
 
 class _PeerCheckingSSLObject(ssl.SSLObject):
@@ -66,6 +68,8 @@ class _PeerCheckingSSLObject(ssl.SSLObject):
             raise ssl.SSLCertVerificationError(
                 1, f"expected to connect to {expected}, but the peer is {peer}"
             )
+        if self.selected_alpn_protocol() != _ALPN_PROTOCOL:  # OpenSSL continues without a common protocol
+            raise ssl.SSLError(1, f"{peer} does not offer the protocol {_ALPN_PROTOCOL}: check its version")
         self.peer = peer
 
 
@@ -97,6 +101,7 @@ class Tls:
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         context.check_hostname = False  # the peer is identified by its key
         context.verify_mode = ssl.CERT_REQUIRED
+        context.verify_flags |= _NO_CHECK_TIME  # a board without a battery starts in 1970
         context.load_verify_locations(cadata=authority_pem())
         context.set_alpn_protocols([_ALPN_PROTOCOL])
         if server:

@@ -175,6 +175,8 @@ def record_fields(record: Record) -> Any:
             "meta": beat.meta,
             "epoch": beat.epoch,
             "seq": beat.seq,
+            "reach": beat.reach.value,
+            "relays": [relay.binary for relay in beat.relays],
         },
     }
 

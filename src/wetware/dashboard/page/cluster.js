@@ -6,7 +6,7 @@ import { problemList } from "./overview.js";
 import { accountName, badge, button, code, facts, heading, link, muted, number, paged, percent, section, size, table } from "./widgets.js";
 
 const storeRole = (node) => (node.votes ? "voter" : node.store ? "replica" : "");
-const stateBadge = ({ state }) => badge(state === "waiting" ? "" : state, state); // unlike for a job, waiting is normal
+const stateBadge = ({ state }) => badge({ waiting: "", restarting: "failing" }[state] ?? state, state); // unlike for a job, waiting is normal
 const nodeLink = (process) => link(process.on, ["node", process.key.split("@")[1]]);
 
 function processButtons(process) {
@@ -21,14 +21,14 @@ function processButtons(process) {
 
 function processTable(route, processes, { tree = true } = {}) {
   return paged(route, processes, (rows) => table(rows, (row) => row.key, {
-    Process: (row) => h("span.nowrap", null, h("span.lead", null, tree && row.lead), link(String(row.pid), ["process", row.key])),
+    Process: (row) => h("span.nowrap", null, h("span.lead", null, tree && row.lead), row.pid ? link(String(row.pid), ["process", row.key]) : "-"),
     Node: nodeLink,
     Program: (row) => h("span.detail", null, row.command),
     ...(processes.some((row) => row.child) && { Child: (row) => row.child, "#Restarts": (row) => row.child && number(row.restarts) }),
     State: stateBadge,
     "#CPU": (row) => percent(row.share),
     "#Memory": (row) => size(row.memory),
-    Actions: (row) => h("div.actions.nowrap", null, processButtons(row)),
+    Actions: (row) => h("div.actions.nowrap", null, row.pid && processButtons(row)),
   }, ["No process is running. Start one with ", code("ww cluster run PROGRAM"), "."]));
 }
 
@@ -54,6 +54,7 @@ export async function nodes(route, { lost = [] }) {
     Node: (row) => (row.gone ? row.name : link(row.name, ["node", row.peer])),
     Host: (row) => row.host,
     Version: (row) => !row.gone && (row.version || "older"),
+    Path: (row) => !row.gone && row.path,
     Commit: (row) => !row.gone && row.commit,
     Metadata: (row) => row.meta.join(" "),
     "#Processes": (row) => (row.why ? badge("unreachable") : number(row.processes)),
@@ -76,7 +77,7 @@ export async function node(route) {
   return [
     heading([link("Nodes", ["nodes"])], found.name),
     found.why && h("p.banner.error", null, found.why),
-    facts({ Host: found.host, Version: found.version || "older", Commit: found.commit, Addresses: found.addresses.join(" "), Store: storeRole(found), Metadata: found.meta.join(" "), "Peer id": found.peer }),
+    facts({ Host: found.host, Version: found.version || "older", Commit: found.commit, Addresses: found.addresses.join(" "), Path: found.path, Store: storeRole(found), Metadata: found.meta.join(" "), "Peer id": found.peer }),
     section("Processes", processTable(route, state.processes.filter((row) => row.key.endsWith(`@${found.peer}`)), { tree: false })),
   ];
 }

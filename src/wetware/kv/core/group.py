@@ -5,39 +5,46 @@ from these descriptions and from the members of the Raft group.
 
 Invariants:
 
-1. If no node has a store, the node with the smallest peer id among those with a data directory creates one,
-   so all nodes choose the same founder.
+1. If no node has a store, the node with the smallest peer id among those that may vote creates one, so all
+   nodes choose the same founder. As a last resort, that is a node that cannot be dialled.
 2. An empty store yields to one with data; of two empty stores, the one with the larger id yields. A store
    that `recover` has replaced yields to its successor. Two stores with data both stay, and neither accepts
    writes.
 3. Two nodes are one voter and one learner: with two voters, the loss of either would stop the store. Three or
    more nodes have three voters. Seven or more have five, until fewer than five nodes are left.
 4. A voter is replaced once it has been silent for `VOTER_LOST_AFTER_SECONDS` and a replacement has all data.
-   A live voter is never removed. So four voters remain if one returns during its replacement, or if one of
-   five is lost. A fifth is added as soon as there is a node for it.
+   A live voter stays, unless it abstains. So four voters remain if one returns during its replacement, or if
+   one of five is lost. A fifth is added as soon as there is a node for it.
 5. The leader makes one change at a time, and then calls `next_change` again.
+6. A node *abstains* if its operator says so, or by default if it cannot be dialled. It is not counted, and
+   gets no replica. If it is a voter, it goes once it is replaced, or if the others are not a majority.
 
 No I/O. Tests: `tests/kv/test_group.py`.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from wetware.errors import BrokenError, LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
 __all__ = ["ETCD_STORE_ID", "REPLICA_META_KEY", "VOTER_LOST_AFTER_SECONDS", "VOTER_META_ENTRY"]
 __all__ += [
+    "ABSTAINING_SPARE",
+    "VOTE_META_ENTRIES",
     "Change",
     "ReplicaRoute",
     "ReplicaState",
     "TwoStoresError",
+    "Vote",
     "choose_route",
     "must_drop_replica",
     "next_change",
+    "unfit_candidates",
 ]
 
 ETCD_STORE_ID: Final = "etcd"
@@ -46,12 +53,19 @@ REPLICA_META_KEY: Final = "ww.store"
 """The heartbeat metadata key that describes a node's replica."""
 VOTER_META_ENTRY: Final = "ww.voter=1"
 """The heartbeat metadata of a voter. It is for display only: decisions use the Raft log."""
+VOTE_META_ENTRIES: Final = {True: "ww.vote=yes", False: "ww.vote=no"}
+"""The heartbeat metadata of a node whose operator has decided whether it may vote."""
+ABSTAINING_SPARE: Final = "abstains"
+"""Replaces "none" under `REPLICA_META_KEY`. Earlier versions cannot parse it, and so never pick the node."""
 DEFAULT_VOTER_COUNT: Final = 3
 LARGE_CLUSTER_VOTERS: Final = 5
 LARGE_CLUSTER_MIN_NODES: Final = 7
 """The cluster size that gets more voters. A cluster this large often has two nodes down."""
 VOTER_LOST_AFTER_SECONDS: Final = 600.0
 """Seconds of silence after which a voter counts as permanently lost."""
+
+Vote = Literal["yes", "no", "undialable"]
+"""An operator's decision on a node's vote; without one, the finding that the node cannot be dialled."""
 
 
 class TwoStoresError(LocalError):
@@ -83,7 +97,7 @@ class ReplicaState(NamedTuple):
         for entry in meta:
             key, _, value = entry.partition("=")
             if key == REPLICA_META_KEY:
-                if value == "none":
+                if value in ("none", ABSTAINING_SPARE):
                     return cls()
                 try:
                     store, member, state = value.split(".")
@@ -107,17 +121,20 @@ class ReplicaRoute(NamedTuple):
     peers: tuple[str, ...] = ()
 
 
-def choose_route(me: str, copies: Mapping[str, ReplicaState]) -> ReplicaRoute:
+def choose_route(
+    me: str, copies: Mapping[str, ReplicaState], votes: Mapping[str, Vote] | None = None
+) -> ReplicaRoute:
     """Choose the replica of the key-value store to which this node sends a request.
 
     Args:
         me: this node's peer id.
         copies: the replicas of all nodes with a data directory, including this one, by peer id.
+        votes: the `Vote` of each node that has one.
 
     Raises:
         TwoStoresError: there are two stores with data.
         LocalError: the other nodes use etcd.
-        BrokenError: no node has a data directory.
+        BrokenError: there is no store, and no node that may create one.
     """
     if any(copy.store == ETCD_STORE_ID for copy in copies.values()):
         raise LocalError(
@@ -144,7 +161,14 @@ def choose_route(me: str, copies: Mapping[str, ReplicaState]) -> ReplicaRoute:
             "this cluster has no store: none of its nodes was started with a data directory "
             "(`ww start --data DIR`)"
         )
-    founder = min(copies)
+    votes = votes or {}
+    willing = (peer for peer in copies if votes.get(peer) != "no")
+    founder = min(willing, key=lambda peer: (votes.get(peer) == "undialable", peer), default=None)
+    if founder is None:
+        raise BrokenError(
+            "this cluster has no store: each node with a data directory has --no-vote; "
+            "start another node with --data, or restart one of these without --no-vote"
+        )
     return ReplicaRoute("found") if founder == me else ReplicaRoute("ask", (founder,))
 
 
@@ -177,6 +201,23 @@ class Change(NamedTuple):
     member: int
 
 
+def unfit_candidates(
+    broken: Collection[tuple[str, str]], leader: str, voters: Collection[str], learners: Collection[str]
+) -> set[str]:
+    """Return the nodes to pass over, so that no new voter has a `broken` (caller, callee) path to another."""
+    conflicts: defaultdict[str, set[str]] = defaultdict(set)
+    for caller, callee in broken:
+        conflicts[caller].add(callee)
+        conflicts[callee].add(caller)
+    # A voter that the leader cannot dial either would otherwise block every candidate.
+    chosen = {leader, *(peer for peer in voters if (leader, peer) not in broken)}
+    candidates = conflicts.keys() - {*voters}
+    for peer in sorted(candidates, key=lambda peer: (len(conflicts[peer]), peer not in learners, peer)):
+        if conflicts[peer].isdisjoint(chosen):
+            chosen.add(peer)
+    return candidates - chosen
+
+
 def next_change(
     store: str,
     voters: Sequence[int],
@@ -184,6 +225,9 @@ def next_change(
     copies: Mapping[str, ReplicaState],
     silent: Mapping[int, float],
     zones: Mapping[str, str] | None = None,
+    *,
+    passed_over: Collection[str] = (),
+    abstaining: Collection[str] = (),
 ) -> Change | None:
     """Return the next membership change for the leader to make; None if none is needed.
 
@@ -194,6 +238,8 @@ def next_change(
         copies: the replicas of all live nodes, by peer id.
         silent: for each member without a live node, the seconds for which it has been unreachable.
         zones: the zone of each node that has one, by peer id. Voters are spread over zones.
+        passed_over: the nodes that must not become learners or voters.
+        abstaining: those of them that should also give up a vote that they have.
     """
     zones = zones or {}
     group = {*voters, *learners}
@@ -201,16 +247,19 @@ def next_change(
         copy.member: peer for peer, copy in copies.items() if copy.store == store and copy.member in group
     }
     free = [peer for peer, copy in copies.items() if peer not in peers.values() and copy.store in ("", store)]
+    free = [peer for peer in free if peer not in passed_over]
+    leaving = [member for member in voters if member in peers and peers[member] in abstaining]
     lost = [member for member in (*learners, *voters) if silent.get(member, 0.0) >= VOTER_LOST_AFTER_SECONDS]
-    kept = [member for member in voters if member not in lost]
-    followers = [member for member in learners if member in peers]
+    kept = [member for member in voters if member not in lost and member not in leaving]
+    live_learners = [member for member in learners if member in peers]
+    followers = [member for member in live_learners if peers[member] not in passed_over]
     nodes = len(kept) + len(followers) + len(free)
     wanted = (
         LARGE_CLUSTER_VOTERS
         if nodes >= (LARGE_CLUSTER_MIN_NODES if len(kept) <= DEFAULT_VOTER_COUNT else LARGE_CLUSTER_VOTERS)
         else DEFAULT_VOTER_COUNT
     )
-    missing = max(wanted - len(kept), 0) if nodes >= DEFAULT_VOTER_COUNT else 0
+    missing = max(wanted - len(kept), 0) if nodes >= DEFAULT_VOTER_COUNT else int(not kept)
     if len(followers) < (missing or int(len(kept) == 1)) and free:
         taken = {zones.get(peers[member]) for member in (*kept, *followers) if member in peers}
         return Change("learner", min(free, key=lambda peer: (zones.get(peer) in taken, peer)), 0)
@@ -218,8 +267,11 @@ def next_change(
         missing and len(followers) >= missing
     ):  # promote only when all are ready: two voters are no safer than one
         return Change("voter", peers[followers[0]], followers[0])
-    if lost and (lost[0] in learners or len(kept) >= wanted):
+    may_shrink = len(kept) >= wanted or (bool(leaving) and 0 < len(kept) <= len(voters) // 2)
+    if lost and (lost[0] in learners or may_shrink):
         return Change("gone", "", lost[0])
-    if followers and len(kept) >= wanted:
-        return Change("gone", peers[followers[0]], followers[0])
+    if leaving and may_shrink:
+        return Change("gone", peers[leaving[0]], leaving[0])
+    if live_learners and len(kept) >= wanted:
+        return Change("gone", peers[live_learners[0]], live_learners[0])
     return None

@@ -289,7 +289,8 @@ class MemberRuntime:
         member = self.member
         try:
             again = not self._paused and self._do_pending_work()
-            if member.leadership is not self._leadership:
+            # Not `is`: a compiled class returns a new tuple each time, and the waiters would spin.
+            if member.leadership != self._leadership:
                 self._leadership = member.leadership
                 self._wake_leader_waiters()
             self.before_responses()

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.errors import WetwareError
 from wetware.services.blobs.batched_thread import BatchedThreadRunner
-from wetware.services.blobs.core.download import Download
+from wetware.services.blobs.core.download import Download, RequestWindow
 from wetware.services.blobs.incoming import WrongPieceError
 
 if TYPE_CHECKING:
@@ -119,7 +119,7 @@ class Transfer:
         self._download = Download(sizes, destination.present_pieces, start)
         missing = sum(size for size, here in zip(sizes, destination.present_pieces, strict=True) if not here)
         self._initial_bytes, self._size = manifest.size - missing, manifest.size
-        self._holders: dict[BlobProvider, int] = {}  # holder -> number of in-flight requests
+        self._holders: dict[BlobProvider, RequestWindow] = {}
         self._requests: set[asyncio.Task[None]] = set()
         self._writes = BatchedThreadRunner()
         self.wakeup = asyncio.Event()
@@ -127,7 +127,7 @@ class Transfer:
 
     def add_peer(self, holder: BlobProvider, pieces: bytes | None = None) -> None:
         """Add a peer to download from, or update the bitmap of its pieces (None if it has all pieces)."""
-        self._holders.setdefault(holder, 0)
+        self._holders.setdefault(holder, RequestWindow())
         self._download.add_peer(holder, pieces)
         self.wakeup.set()
 
@@ -173,34 +173,38 @@ class Transfer:
             self._on_progress(self._initial_bytes + self._download.received, self._size)
 
     def _send_requests(self) -> None:
-        """Send requests to the peers round-robin, until each has its maximum number of requests in flight."""
+        """Send requests to the peers round-robin, until the window of each is full."""
         loop = asyncio.get_running_loop()
         asked = True
         while asked:
             asked = False
-            for holder, in_flight in self._holders.items():
-                if in_flight >= MAX_REQUESTS_PER_HOLDER or len(self._requests) >= MAX_REQUESTS_PER_BLOB:
+            for holder, window in self._holders.items():
+                is_full = window.requests >= MAX_REQUESTS_PER_HOLDER or not window.free_bytes
+                if is_full or len(self._requests) >= MAX_REQUESTS_PER_BLOB:
                     continue
-                ask = self._download.next_request(holder, loop.time())
+                ask = self._download.next_request(holder, loop.time(), max_bytes=window.free_bytes)
                 if ask is not None:
-                    self._holders[holder] += 1
-                    task = loop.create_task(self._request(holder, ask))
+                    window.requests += 1
+                    window.used_bytes += self._download.size_of(ask)
+                    task = loop.create_task(self._request(holder, ask, window.used_bytes))
                     task.add_done_callback(lambda _: self.wakeup.set())
                     self._requests.add(task)
                     asked = True
 
-    async def _request(self, holder: BlobProvider, ask: PieceRequest) -> None:
-        download = self._download
+    async def _request(self, holder: BlobProvider, ask: PieceRequest, queued_bytes: int) -> None:
+        download, window = self._download, self._holders[holder]
         try:
             async with asyncio.timeout(REQUEST_TIMEOUT_SECONDS):
                 source = await holder.source()
                 answer = await source.pieces(cid=self._cid.binary, first=ask.first, count=ask.count)
         except TimeoutError:
+            window.record_response(0, REQUEST_TIMEOUT_SECONDS)
             download.on_request_failed(ask, f"did not send a chunk within {REQUEST_TIMEOUT_SECONDS:g} s")
         except WetwareError as error:
             holder.reset_connection()
             download.on_request_failed(ask, f"failed ({error})")
         else:
+            window.record_response(queued_bytes, asyncio.get_running_loop().time() - ask.at)
             try:
                 if download.is_request_needed(ask):
                     await self._writes.run(
@@ -211,4 +215,5 @@ class Transfer:
             else:
                 download.on_received(ask)
         finally:
-            self._holders[holder] -= 1
+            window.requests -= 1
+            window.used_bytes -= download.size_of(ask)

@@ -55,6 +55,7 @@ class Connection:
         exceeded: the limit that the peer exceeded, if the connection was ended for that reason.
         handoff: the three-party handoff state of this connection; None if the connection supports only level
             1 of the RPC protocol.
+        tolerated_outages: durations in seconds. The connection outlasts a silence of the longest one.
     """
 
     __slots__ = (
@@ -73,6 +74,7 @@ class Connection:
         "limits",
         "questions",
         "tail_calls",
+        "tolerated_outages",
         "wire",
     )
 
@@ -88,6 +90,7 @@ class Connection:
         self.agenda = agenda
         self.wire = wire
         self.limits = limits or Limits()
+        self.tolerated_outages: list[float] = []
         self.tail_calls = tail_calls
         self.ending: Callable[[Connection], None] | None = None
         self.error: BaseException | None = None

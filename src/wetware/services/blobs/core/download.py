@@ -14,6 +14,7 @@ Invariants:
    holder is also dropped after `MAX_CONSECUTIVE_FAILURES` failures in a row.
 3. Each transfer starts at a random piece, so that nodes fetching the same blob soon have pieces to exchange.
 4. Small pieces are requested together, up to `MAX_BATCH_BYTES`.
+5. A `RequestWindow` keeps about `MAX_QUEUE_SECONDS` of a holder's bandwidth in flight.
 
 Tested in `tests/services/test_blob_download.py`.
 """
@@ -23,18 +24,19 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES
+from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Sequence
 
-__all__ = ["MAX_BATCH_BYTES", "Download", "PieceRequest"]
+__all__ = ["MAX_BATCH_BYTES", "Download", "PieceRequest", "RequestWindow"]
 
 MAX_PIECES_PER_REQUEST: Final = 1024
 """The maximum number of pieces in one request."""
 MAX_CONSECUTIVE_FAILURES: Final = 3
 HEDGE_DELAY_SECONDS: Final = 2.0
 """The delay after which a pending request is also sent to a second holder."""
+MAX_QUEUE_SECONDS: Final = 1.0
 
 _MISSING, _REQUESTED, _PRESENT = 0, 2, 1
 
@@ -47,6 +49,26 @@ class PieceRequest:
     first: int
     count: int
     at: float
+
+
+@dataclass(slots=True)
+class RequestWindow:
+    """Adapts the bytes in flight from one holder to its speed. Other calls to it wait behind those bytes."""
+
+    requests: int = 0
+    used_bytes: int = 0
+    max_bytes: int = PIECE_BYTES
+
+    @property
+    def free_bytes(self) -> int:
+        """The maximum size of the next request, or 0 if a piece might not fit."""
+        free = self.max_bytes - self.used_bytes
+        return min(free, MAX_BATCH_BYTES) if free >= PIECE_BYTES else 0
+
+    def record_response(self, queued_bytes: int, seconds: float) -> None:
+        """Record the duration of a request. `queued_bytes` counts it and the requests ahead of it."""
+        fitting = int(queued_bytes * MAX_QUEUE_SECONDS / max(seconds, 0.001))
+        self.max_bytes = max(fitting, self.max_bytes if seconds < MAX_QUEUE_SECONDS else PIECE_BYTES)
 
 
 class _PeerState:
@@ -118,13 +140,16 @@ class Download:
         return {name: holder.why for name, holder in self._holders.items() if holder.why}
 
     # --- requests ---
-    def next_request(self, name: Hashable, now: float, *, peek: bool = False) -> PieceRequest | None:
+    def next_request(
+        self, name: Hashable, now: float, *, peek: bool = False, max_bytes: int = MAX_BATCH_BYTES
+    ) -> PieceRequest | None:
         """Return the next request to send to a peer, or None if there is none for now.
 
         Args:
             name: the peer.
             now: the time in seconds, from any monotonic clock.
             peek: if true, return the request without recording it as sent.
+            max_bytes: the size up to which further pieces are added to the first one.
         """
         holder = self._holders[name]
         if holder.why:
@@ -138,7 +163,7 @@ class Download:
             last < len(self._states)
             and last - first < MAX_PIECES_PER_REQUEST
             and self._states[last] == _MISSING
-            and size + self._sizes[last] <= MAX_BATCH_BYTES
+            and size + self._sizes[last] <= max_bytes
             and holder.has_piece(last)
         ):
             size += self._sizes[last]
@@ -148,6 +173,10 @@ class Download:
             self._states[first:last] = bytes((_REQUESTED,)) * (last - first)
             self._requests[request] = None
         return request
+
+    def size_of(self, request: PieceRequest) -> int:
+        """Return the number of requested bytes."""
+        return sum(self._sizes[request.first : request.first + request.count])
 
     def _next_missing_piece(self, holder: _PeerState) -> int:
         """Return the index of the next missing piece that a peer has, or -1."""
