@@ -42,7 +42,7 @@ def test_help_lists_every_command_without_importing_heavy_modules(python):
     )
     *text, modules = printed.splitlines()
     for name in COMMANDS:
-        assert any(line.split()[:1] == [name] for line in text)
+        assert any(line.split()[:1] == [name] for line in text) == (name != "work")
     heavy = {
         "asyncio",
         "rich",
@@ -297,3 +297,8 @@ def test_python_m_wetware_runs_the_cli():
         check=True,
     )
     assert shown.stdout == f"ww {describe_build(__version__, current_commit())}\n"
+
+
+def test_logs_of_a_name_suggests_the_command_for_services(capsys):
+    assert run_command_line(["logs", "web"]) == 2
+    assert "ww service logs web" in capsys.readouterr().err

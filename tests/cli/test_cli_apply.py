@@ -4,9 +4,11 @@ import base64
 import json
 import os
 import re
+import socket
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -16,8 +18,11 @@ import wetware
 from wetware.admin.command_error import CommandError
 from wetware.cli.apply.application_file import ApplicationFile
 from wetware.cli.apply.deployment import Deployment
+from wetware.client.remote import RemoteNode
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import RemoteError
 from wetware.kv.client import Store
+from wetware.work.secrets import Secrets
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.timeout(8 * WAIT_SECONDS)]
 
@@ -113,11 +118,15 @@ async def client(cluster, tmp_path, monkeypatch):
 
 @pytest.fixture
 def apply(client, write):
-    async def apply(text, *, dry_run=False, prune=False, delete_jobs=False):
+    async def apply(text, *, dry_run=False, prune=False, delete_jobs=False, wait=False):
         deployment = Deployment(client, ApplicationFile(write(text)))
         await deployment.plan()
         if not dry_run:
             await deployment.write()
+        if wait:
+            await deployment.wait_for_services()
+            if errors := "".join(each.error for each in deployment.changes.values()):
+                raise CommandError(errors)
         await deployment.handle_leftovers(prune=prune, delete_jobs=delete_jobs, dry_run=dry_run)
         return {part.name: [each.action, *each.details] for part, each in deployment.changes.items()}
 
@@ -259,13 +268,176 @@ async def test_capability_for_a_missing_queue_gets_a_warning(apply):
 
 
 @pytest.mark.slow
-async def test_folders_and_webassembly_are_programs_and_syntax_errors_warn(apply, tmp_path, capsys):
-    (tmp_path / "shop/data/__main__.py").write_text("pass")
-    (tmp_path / "shop/a.wat").write_text('(module (func (export "_start")))')
-    (tmp_path / "shop/web.py").write_text("def (")
-    text = EMPTY + "service.a.program = 'data'\nqueue.b.program = 'a.wat'\nservice.c.program = 'web.py'"
+async def test_folders_and_webassembly_are_programs_and_must_compile(apply, tmp_path):
+    folder = tmp_path / "shop"
+    (folder / "data/lib").mkdir()
+    (folder / "data/__main__.py").write_text("import lib.a\ntry: import old\nexcept SyntaxError: pass")
+    (folder / "data/old.py").write_text("print 'unused'")
+    (folder / "data/lib/a.py").write_text("from . import b")
+    (folder / "a.wat").write_text('(module (func (export "_start")))')
+    text = EMPTY + "service.a.program = 'data'\nqueue.b.program = 'a.wat'\nqueue.c.program = 'data'"
     assert await apply(text, dry_run=True) == {name: ["create"] for name in "abc"}
-    assert "web.py may not run: invalid syntax (line 1)" in capsys.readouterr().err
+    (folder / "data/lib/b.py").write_text("\nreturn")
+    (folder / "a.wat").write_text('(module (func (export "_start") i32.add))')
+    with pytest.raises(CommandError, match=r"(?s)service.a.*lib/b.py, line 2.*queue.b.*queue.c.*lib/b.py"):
+        await apply(text)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("node_is_full", [False, True])
+async def test_python_of_the_guests_decides_what_compiles(apply, tmp_path, monkeypatch, node_is_full):
+    async def refuse(*_arguments, **_named):
+        raise RemoteError("full")
+
+    if node_is_full:
+        monkeypatch.setattr(RemoteNode, "run", refuse)
+    (tmp_path / "shop/send.py").write_text("%time 1\nawait f(t'{item}')")  # the string needs Python 3.14
+    assert await apply(QUEUE) == {"mails": ["create"]}
+    (tmp_path / "shop/send.py").write_text("break" if node_is_full else "x: (y := 1)")  # valid before 3.14
+    with pytest.raises(CommandError, match=r"does not compile: send\.py, line 1"):
+        await apply(QUEUE)
+
+
+@pytest.mark.slow
+async def test_function_can_use_the_syntax_of_the_guests(client, apply, tmp_path):
+    source = "def a(): pass\nasync def b():\n    def c(): pass\n    return t'x'.strings[0]\n'''\ndef d():'''"
+    (tmp_path / "shop/refund.py").write_text(source)
+    await apply(EMPTY + "function.refund.program = 'refund.py'")
+    await client.functions.start("refund", name="one")
+    assert (await client.functions.wait("one")).value == "x"
+
+
+@pytest.mark.slow
+async def test_damaged_component_is_refused(apply, tmp_path):
+    (tmp_path / "shop/a.wasm").write_bytes(b"\0asm\x0d\0\1\0\1\x7f")
+    with pytest.raises(CommandError, match=r"queue\.a"):
+        await apply(EMPTY + "queue.a.program = 'a.wasm'")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["job use q", "function register", "service run s --replicas 0"])
+def test_commands_replace_nothing_with_a_program_that_does_not_compile(cluster, tmp_path, command):
+    (program := tmp_path / "a.py").write_text("def f(): pass")
+    cluster.ww(*command.split(), str(program), code=0)
+    program.write_text("def f(): break")
+    refused = cluster.ww(*command.split(), str(program))
+    assert (refused.returncode != 0, b"does not compile: a.py, line 1" in refused.stderr) == (True, True)
+
+
+SERVICE = EMPTY + "[service.web]\nprogram = 'web.py'\nserve = '127.0.0.1:0'\n"
+
+
+@pytest.mark.slow
+async def test_only_a_new_value_of_a_secret_replaces_replicas(client, apply, tmp_path, monkeypatch):
+    (tmp_path / "shop/web.py").write_text(f"import os\nassert os.environ['KEY'] != 'bad'\n{WEB}")
+    (tmp_path / "shop/send.py").write_text("import os\nos.environ['KEY']")
+    text = SERVICE + "secrets.KEY = 'key'\nmax_surge = 1\n[queue.q]\nprogram = 'send.py'\nsecrets.KEY = 'key'"
+    web, jobs = await client.service("web"), await client.jobs("q")
+
+    async def deploy(value):
+        await client.secrets.set("key", value)
+        changes = await apply(text, wait=True)
+        await jobs.add([value])
+        assert all([each.value == each.item async for each in jobs.results()])
+        return changes["web"], (await web.state()).version
+
+    assert await deploy("first") == (["create"], 1)
+    assert await deploy("first") == (["unchanged"], 1)
+    assert await deploy("second") == (["update", "secret key changed"], 2)
+    assert await deploy("second") == (["unchanged"], 2)
+    with monkeypatch.context() as patch:
+        patch.setattr(Secrets, "revisions", AsyncMock(return_value={"key": 0}))  # as from an older node
+        (action, reason), version = await deploy("third")
+        assert (action, "too old" in reason, version) == ("update", True, 3)
+    for _ in range(2):  # the replica that survives the rollback still has the old value
+        with pytest.raises(CommandError, match=r"rolled back.*AssertionError"):
+            await deploy("bad")
+    await web.remove()
+
+
+@pytest.mark.slow
+async def test_good_file_ends_the_report_of_a_rollback(client, apply):
+    await apply(SHOP)
+    await apply(SHOP.replace("large.py", "web.py"))
+    await (web := await client.service("web")).rollback()
+    await apply(SHOP, dry_run=True)
+    assert (await web.state()).trouble
+    assert await apply(SHOP, wait=True) == all_parts("unchanged")
+    assert str(await web.state()) == "ready"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("existed", [False, True])
+async def test_overtaken_release_fails(client, apply, write, existed):
+    if existed:
+        await apply(SHOP)
+    first = Deployment(client, ApplicationFile(write(SHOP)))
+    await first.plan()
+    await first.write()
+    await (await client.jobs("mails")).pause()
+    await apply(SHOP.replace("large.py", "web.py").replace("100MiB", "200MiB"))
+    await first.wait_for_services()
+    errors = {part.name: each.error for part, each in first.changes.items() if each.error}
+    assert "overtaken by version 2" in errors.pop("web")
+    assert "memory: 100 MiB -> 200 MiB" in errors.pop("refund")
+    assert errors == {}
+
+
+@pytest.mark.slow
+async def test_error_names_the_service_that_holds_the_port_and_its_remedy_works(client, apply):
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        text = SERVICE.replace(":0", f":{free.getsockname()[1]}")
+    await apply(text.replace("service.web", "service.old"), wait=True)
+    with pytest.raises(CommandError, match=r"'old' holds port .*ww service rm old"):
+        await apply(text, prune=True, wait=True)
+    await (await client.service("old")).remove()
+    await apply(text, prune=True, wait=True)
+    await apply(EMPTY, prune=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "history", ["recreated", "interrupted", "interrupted and repeated", "after the plan"]
+)
+async def test_prune_spares_a_queue_that_was_made_by_hand(client, apply, write, monkeypatch, history):
+    async def interrupt(*_arguments, **_named):
+        raise InterruptedError
+
+    mails, deployment = await client.jobs("mails"), Deployment(client, ApplicationFile(write(QUEUE)))
+    await deployment.plan()
+    (step,) = deployment._steps
+    if history == "recreated":
+        await deployment.write()
+        await mails.clear()
+        await mails.use(**step.call.arguments)
+    elif history == "after the plan":
+        await mails.use("1")
+        await deployment.write()
+    else:
+        with monkeypatch.context() as patch:
+            patch.setattr(type(step.call), "send", interrupt)
+            with pytest.raises(InterruptedError):
+                await deployment.write()
+        await mails.use(**step.call.arguments)
+        if "repeated" in history:
+            await apply(QUEUE)
+    await apply(EMPTY, prune=True, delete_jobs=True)
+    assert await mails.has_program()
+
+
+@pytest.mark.slow
+async def test_part_that_a_concurrent_deployment_has_created_is_pruned(client, apply, write, monkeypatch):
+    second = Deployment(client, ApplicationFile(write(QUEUE)))
+
+    async def plan_after_the_first(call):
+        await apply(QUEUE)
+        await Deployment._plan_call(second, call)
+
+    monkeypatch.setattr(second, "_plan_call", plan_after_the_first)
+    await second.plan()
+    await second.write()
+    await apply(EMPTY, prune=True)
+    assert not await (await client.jobs("mails")).has_program()
 
 
 def documented(page, language):
@@ -301,10 +473,12 @@ def test_documented_ci_script_deploys_and_a_broken_release_prunes_nothing(fleet,
 
 
 @pytest.mark.slow
-def test_rollback_command_names_the_version(cluster, write):
+def test_commands_roll_back_restart_and_list_an_application(cluster, write):
     for program in ("web.py", "send.py"):
         cluster.ww("apply", write(f"{EMPTY}[service.web]\nprogram = '{program}'\nreplicas = 0"), code=0)
     assert b"of version 1" in cluster.ww("service", "rollback", "web", code=0).stderr
+    assert json.loads(cluster.ww("service", "restart", "web", "--json", code=0).stdout)["version"] == 3
+    assert cluster.ww("apps", code=0).stdout.split()[-3:] == [b"shop", b"service", b"web"]
 
 
 @pytest.mark.slow

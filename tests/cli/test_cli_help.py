@@ -40,7 +40,9 @@ def test_every_help_text_has_a_valid_example(path):
 
 
 def test_every_command_is_listed_under_one_topic():
-    assert sorted(name for names in HELP_SECTIONS.values() for name in names) == sorted(COMMANDS)
+    assert sorted(name for names in HELP_SECTIONS.values() for name in names) == sorted(
+        COMMANDS.keys() - {"work"}
+    )
     assert re.search(r"\nData:\n  kv +\w", ALL["ww"].get_help())
 
 

@@ -26,6 +26,7 @@ from wetware.leashes.approvals.control_sockets import ControlConnections
 from wetware.process.reasons import Exited
 from wetware.schema.host_object_capnp import HostObject
 from wetware.spawn.lineage import starting_child
+from wetware.spawn.tree_status import WaitingChild
 from wetware.work.core.functions import Function, FunctionOutcome
 from wetware.work.results import pack
 
@@ -84,6 +85,18 @@ async def test_page_can_show_pause_resume_and_kill_a_process(page, node):
     assert await act(page, "kill", shown["key"]) == (200, {})
     assert str(await process.monitor()) == "killed"
     assert (await ask(page, "/state"))[1]["processes"] == []
+
+
+async def test_child_that_waits_for_its_restart_has_a_row_but_is_no_process(page, node, monkeypatch):
+    waiting = (WaitingChild("worker", 7, SCRIPT),)
+    monkeypatch.setattr("wetware.spawn.process_info.read_waiting", lambda _: waiting)
+    await node.spawn(SPIN)
+    _, state = await ask(page, "/state")
+    root, child = state["processes"]
+    shown = [child[key] for key in ("pid", "lead", "child", "restarts", "state", "command")]
+    assert shown == [None, "└─", "worker", 7, "restarting", SCRIPT]
+    assert child["key"] != root["key"]
+    assert state["summary"].startswith("1 process on")
 
 
 async def test_blobs_are_shown(page, node):

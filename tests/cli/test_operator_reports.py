@@ -18,7 +18,7 @@ from wetware.kv.operations import Operations
 
 
 async def status_of(*rows):
-    empty = {"peer": "p", "name": "anna", "problems": []}
+    empty = {"peer": "p", "name": "anna", "problems": [], "vote": ""}
     empty |= dict.fromkeys(("lag", "revision", "keys", "bytes", "member"), 0)
     answer = SimpleNamespace(store="s", problems=[], nodes=[SimpleNamespace(**empty | row) for row in rows])
     return await read_status(Mock(capability=Mock(status=AsyncMock(return_value=answer))))

@@ -42,6 +42,7 @@ def test_each_item_is_processed_while_nodes_are_killed(monkeypatch, tmp_path, co
 @pytest.mark.parametrize(
     ("language", "file", "indent"),
     [
+        ("toml", "app.toml", 0),
         ("capnp", "collatz.capnp", 0),
         ("rust", "rust-worker/src/main.rs", 4),
         ("python", "supervisor/__main__.py", 8),

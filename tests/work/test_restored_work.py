@@ -71,6 +71,7 @@ async def test_secrets_and_suspended_functions_survive_a_restore(tmp_path):
 
     async with started("old", b"o") as (node, backups):
         await node.secrets.set("mail", "password")
+        revisions = await node.secrets.revisions()
         await node.functions.start("async def f(n): return n * await expect('factor')", 2, name="f")
         while not [state async for state in node.functions.states() if state.asks]:  # noqa: ASYNC110
             await asyncio.sleep(0.05)
@@ -80,6 +81,8 @@ async def test_secrets_and_suspended_functions_survive_a_restore(tmp_path):
         assert "1 of the restored secrets cannot be decrypted" in warning
     async with started("same key", b"o") as (node, backups):
         assert await restore(backups) == []
+        assert await node.secrets.revisions() == revisions
+        assert await node.store.revision() > revisions["mail"]  # so new replicas count as current
         jobs = await node.jobs("q")
         await jobs.use("__import__('os').environ['TOKEN']", secrets={"TOKEN": "mail"})
         await jobs.add(["a"])

@@ -14,20 +14,27 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError, RemoteError
 from wetware.serving.core.server_errors import ServerErrors
 from wetware.serving.probe import probe
-from wetware.work.core.health import CheckHistory, HealthCheck
+from wetware.work.core.health import CheckHistory, HealthCheck, Readiness
 from wetware.work.core.replicas import Health, Replica, Service, obsolete_versions, records_after_exit
 from wetware.work.monitor.index import WorkIndex
 from wetware.work.monitor.problems import find_problems
+from wetware.work.monitor.reports import _service_row
 from wetware.work.services import CopyState, ServiceState, _last_output_suffix
 
 APP = """
-import asyncio, sys
+import asyncio, os, sys, time
 mode = sys.argv[1]
+if mode in ("picky", "slow"):
+    time.sleep(1.5 if mode == "picky" else 3600)
 async def app(scope, receive, send):
     global mode
     if scope["type"] == "http":
         if mode == "broken" or scope["path"] == "/error":
             raise KeyError("database")
+        if mode == "picky" and (b"host", b"shop.test") not in scope["headers"]:
+            raise KeyError("host")
+        if mode == "dies":
+            asyncio.get_running_loop().call_later(0.1, os._exit, 3)
         if mode == "hang":
             await asyncio.sleep(3600)
         mode = scope["query_string"].decode() or mode
@@ -81,6 +88,9 @@ async def test_invalid_health_options_are_refused(web):
         "unhealthy_after": [0, 1.5],
         "drain": [-1, float("inf")],
         "serve": [None],
+        "start_timeout": [0, "soon"],
+        "ready_after": [-1, float("nan")],
+        "health_host": ["", "a\r\nx: y", 5],
     }.items():
         for value in values:
             with pytest.raises(LocalError, match=name):
@@ -136,6 +146,8 @@ def test_problem_is_reported_only_for_the_current_run_and_is_bounded():
     assert find_problems(index, None, 0) == []
     index.apply("work/ada/web/worker_health/0/7", Health("\x1b" + "x" * 9999).content(), 2, 0)
     (problem,) = find_problems(index, None, 0)
+    (row,) = (_service_row(index, group, 0) for group in index.groups(None))
+    assert (row["failing"], row["detail"][:12]) == (True, "replica 0: x")
     assert (problem.kind, problem.detail.isprintable(), len(problem.detail) < 400) == (
         "unhealthy",
         True,
@@ -161,6 +173,67 @@ def test_repeated_traceback_is_reported_once():
 def test_failed_and_superseded_updates_do_not_become_the_previous_version():
     assert obsolete_versions(Service(version=2, latest=3), [1, 2, 3]) == [3]
     assert obsolete_versions(Service(version=4, before=2), [1, 2, 3, 4]) == [1, 3]
+
+
+async def test_readiness_option_that_would_have_no_effect_is_refused(web):
+    for options in ({"start_timeout": 90}, {**SERVED, "health_host": "shop.test"}):
+        with pytest.raises(LocalError, match="needs"):
+            await web.run(SLEEP, **options)
+
+
+def test_time_to_start_follows_the_health_check_unless_it_is_set():
+    check = HealthCheck.parse({"health_path": "/", "unhealthy_after": 60})
+    assert [Readiness().seconds_to_start(each) for each in (None, check)] == [60, 300]
+    assert Readiness(start_timeout=90).seconds_to_start(check) == 90
+
+
+async def test_exit_before_ready_after_rolls_an_update_back(cluster, web):
+    await web.run(SLEEP)
+    await web.ready()
+    await web.update(SLEEP, args=["new"], ready_after="1h")
+    await until(web, lambda _: any(each.args for each in cluster.node.ps()))
+    await asyncio.sleep(0.2)  # far beyond the fixture's default
+    cluster.node.find(cluster.node.ps()[0].pid).kill()
+    await until(web, lambda state: state.trouble or state.replicas[0].ends)
+    assert (await web.state()).version == 1
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_start_timeout_and_health_host_replace_the_defaults(web, app, monkeypatch):
+    for module in ("work.core.health", "serving.site"):
+        monkeypatch.setattr(f"wetware.{module}.START_TIMEOUT_SECONDS", 0.1)
+    await web.run(app, args=["picky"], start_timeout="10m", health_host="shop.test", **CHECKED)
+    assert await get((await web.ready()).replicas[0].address) == 500
+    await web.update(app, args=["slow"], start_timeout=0.2, **SERVED)
+    with pytest.raises(RemoteError, match=r"not ready after 0\.2 s"):
+        await web.ready()
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_first_version_of_a_web_application_must_also_survive_ready_after(web, app):
+    await web.run(app, args=["dies"], ready_after="1h", unhealthy_after=1000, **CHECKED)
+    state = await until(web, lambda state: state.replicas[0].ends or "3 times" in state.replicas[0].health)
+    assert "its application has ended" in state.replicas[0].why
+
+
+@pytest.mark.parametrize("before", [None, 1])
+async def test_large_program_can_get_the_maximum_number_of_replicas(web, monkeypatch, before):
+    monkeypatch.setattr("wetware.work.services.MAX_INLINE_PROGRAM_BYTES", 0)
+    monkeypatch.setattr("wetware.work.node.rollout.PLACEMENT_TIMEOUT_SECONDS", 3600)
+    if before:
+        await web.run(SLEEP, replicas=before, where=["a=b"])
+    await web.run(SLEEP, replicas=100, where=["a=c"])
+    assert len((await web.state()).replicas) == 100
+    if before:
+        await web.rollback()
+        assert len((await web.state()).replicas) == before
+
+
+async def test_replica_that_never_uses_its_executor_becomes_ready(web):
+    await web.run(SLEEP, executor=True, start_timeout=0.1)
+    assert str(await web.ready()) == "ready"
 
 
 async def test_rollback_returns_to_the_previous_version_or_says_that_there_is_none(cluster, web):

@@ -13,9 +13,11 @@ from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.errors import LimitError, LocalError, RemoteError
+from wetware.kv.client import Store
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.node import secret_store
 from wetware.work.node.secret_store import Envelope
+from wetware.work.secrets import Secrets
 
 CAP = 120
 VALUE = "correct horse battery staple"
@@ -82,6 +84,54 @@ async def test_key_rotation_deletes_the_blob_encrypted_with_the_old_key(tmp_path
         assert await secrets.value(ME, "mail") == VALUE
         await node.secrets.remove("mail")
         assert store.cids() == []
+
+
+async def test_only_a_new_value_changes_the_revision(tmp_path):
+    async with started(tmp_path, OLD) as (node, cluster, secrets):
+
+        async def set_like_an_older_node(value):
+            envelope = await secrets._encrypt(str(ME), "mail", value)
+            await secrets.records(ME).put("mail", envelope.content(), blobs=[envelope.blob])
+            return (await node.secrets.revisions())["mail"]
+
+        first = await set_like_an_older_node(b"first")
+        store = (await node.guests.blobs.ensure_open()).store
+        for key in (NEW, OLD):
+            await node.secrets.set("mail", "first")
+            (blob,) = store.cids()
+            cluster.use_ring(KeyRing([key]))
+            await until(lambda blob=blob: blob not in store.cids())
+            assert await node.secrets.revisions() == {"mail": first}
+        assert await Secrets.at(secrets.for_account("eve")).revisions() == {}
+        second = await set_like_an_older_node(b"second")
+        await node.secrets.set("mail", "third")
+        assert first < second < (await node.secrets.revisions())["mail"]
+        for blob in store.cids():
+            store.remove(blob)
+        await node.secrets.set("mail", "third")
+        assert await secrets.value(ME, "mail") == "third"
+
+
+async def test_revision_is_right_after_each_write_of_competing_key_rotations(tmp_path, monkeypatch):
+    """A node can crash, and `ww apply` can run, between any two of them."""
+    async with started(tmp_path, OLD) as (node, _, secrets):
+        await node.secrets.set("mail", VALUE)
+        expected, seen, send = await node.secrets.revisions(), [], Store._send_commit
+
+        async def commit(*arguments):
+            outcome = await send(*arguments)
+            seen.append(await node.secrets.revisions())
+            return outcome
+
+        monkeypatch.setattr(Store, "_send_commit", commit)
+        for keys in ([NEW, OLD], [OLD, NEW]):
+            secrets._ring = KeyRing(keys)
+            await asyncio.gather(*(secrets._reencrypt_outdated_secrets() for _ in range(3)))
+            assert await secrets.count_secrets_using_keys([keys[0].id]) == 1
+        assert seen == [expected] * len(seen)
+        await node.secrets.remove("mail")
+        await node.secrets.set("mail", VALUE)
+        assert seen[-1]["mail"] > expected["mail"]
 
 
 async def test_invalid_secrets_and_invalid_references_to_them_are_rejected(tmp_path, monkeypatch):

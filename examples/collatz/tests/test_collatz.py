@@ -2,6 +2,10 @@
 
 import asyncio
 import os
+import re
+import shutil
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -49,18 +53,30 @@ async def saved(store, at_least=0):
     return {int(item.key): int(item.value) for item in found}
 
 
-async def test_no_number_is_lost_when_nodes_are_killed(ww_cluster):
+async def deploy(cluster, folder, *options, first=1, ready_after="5s"):
+    """Run `ww apply` on a copy of the application that counts from `first` to `COUNT`."""
+    shutil.copy(EXAMPLE / "supervisor.pyz", folder)
+    text = (EXAMPLE / "app.toml").read_text()
+    text = re.sub(r"ready_after = .*", f'ready_after = "{ready_after}"', text)
+    (folder / "app.toml").write_text(re.sub(r"args = .*", f'args = ["{first}", "{COUNT}"]', text))
+    command = [sys.executable, "-m", "wetware", "apply", *options, folder / "app.toml"]
+    return await asyncio.to_thread(
+        subprocess.run, command, env=cluster.environment, capture_output=True, text=True
+    )
+
+
+async def test_no_number_is_lost_when_nodes_are_killed_and_a_broken_release_fails(ww_cluster, tmp_path):
     store = ww_cluster.client.store.narrowed("collatz/")
     service = await ww_cluster.client.service("collatz")
-    await service.run(
-        EXAMPLE / "supervisor.pyz", args=["1", str(COUNT)], executor="cluster", capabilities={"steps": store}
-    )
+    # Detached, or the work could be done before the first kill.
+    started = await deploy(ww_cluster, tmp_path, "--detach")
+    assert started.returncode == 0, started.stderr
     done = 0
     for kill in range(MAX_KILLS):
         done = len(await saved(store, at_least=done + 1))
-        (root,) = (await service.ready()).replicas
+        running = {name: await (await ww_cluster.at(name)).ps() for name in ww_cluster.nodes}
         # The supervisor's node comes first, then the other two.
-        names = sorted(ww_cluster.nodes, key=lambda name: ww_cluster.nodes[name].peer not in root.process)
+        names = sorted(running, key=lambda name: all(each.name != "supervisor.pyz" for each in running[name]))
         await ww_cluster.kill(names[kill % 3])
         done = len(await saved(store))
         print(f"killed {names[kill % 3]} at {done} results; the supervisor was on {names[0]}")
@@ -68,3 +84,12 @@ async def test_no_number_is_lost_when_nodes_are_killed(ww_cluster):
         if done == COUNT:
             break
     assert await saved(store, at_least=COUNT) == {number: steps(number) for number in range(1, COUNT + 1)}
+
+    assert (await deploy(ww_cluster, tmp_path)).returncode == 0
+    # The workers crash only when they get their first item, which can take long on a busy machine.
+    broken = await deploy(ww_cluster, tmp_path, first=0, ready_after="5m")
+    print(output := broken.stdout + broken.stderr)
+    assert broken.returncode == 1
+    assert "version 2 was rolled back" in output
+    assert "0 never reaches 1" in output
+    assert (await service.ready()).version == 1

@@ -164,7 +164,8 @@ class AccountsServer(Accounts_Server):
         if self._store.exists:  # first, or nodes would restart the services that are ended below
             await self._revoke_tokens(account)
             service = self._store.service
-            for records in (*KEY_PREFIXES, WORK_PREFIX, secret_store.RECORD_PREFIX, _USAGE_RECORD_PREFIX):
+            secrets = secret_store.RECORD_PREFIX, secret_store.REVISION_PREFIX
+            for records in (*KEY_PREFIXES, WORK_PREFIX, *secrets, _USAGE_RECORD_PREFIX):
                 await _delete_all_keys(Store(service.internal_handle(f"{records}{account}/")))
             await _delete_all_keys(Store(service.handle().narrowed(tenant_prefix(account))))
         guests.end_processes(account, "the account was purged")

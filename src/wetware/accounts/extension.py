@@ -40,6 +40,7 @@ class AccountsExtension(Extension):
 
     async def open(self, cluster: ClusterContext) -> None:
         self._policy = cluster.policy
+        self._awaited_seeds = cluster.awaited_seeds
 
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
         from wetware.accounts.admin import AccountsServer
@@ -48,7 +49,13 @@ class AccountsExtension(Extension):
             from wetware.accounts.monitor import MonitorServer
 
             return MonitorServer(
-                self._guests, self._kv.store, self._work, self._policy, account, introduced=introduced
+                self._guests,
+                self._kv.store,
+                self._work,
+                self._policy,
+                account,
+                introduced=introduced,
+                awaited_seeds=self._awaited_seeds,
             )
 
         # Every account gets it for `whoami`. The other methods check the grant at each call.

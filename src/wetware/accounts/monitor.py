@@ -23,7 +23,7 @@ from wetware.work.core.records import JOBS_GRANT, WORK_PREFIX
 from wetware.work.monitor.reports import Query, list_page, overview
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from wetware.cluster.core.policy import Policy
     from wetware.cluster.keys.identity import PeerId
@@ -49,9 +49,10 @@ class MonitorServer(Monitor_Server):
         account: the account that has logged in.
         introduced: True if the session was opened through another node rather than by a direct login, so that
             a program may have requested it. Such a session never has operator rights.
+        awaited_seeds: see `ClusterContext`.
     """
 
-    __slots__ = ("_account", "_guests", "_introduced", "_policy", "_store", "_work")
+    __slots__ = ("_account", "_awaited_seeds", "_guests", "_introduced", "_policy", "_store", "_work")
 
     def __init__(
         self,
@@ -62,7 +63,9 @@ class MonitorServer(Monitor_Server):
         account: PeerId,
         *,
         introduced: bool,
+        awaited_seeds: Callable[[], Sequence[str]],
     ) -> None:
+        self._awaited_seeds = awaited_seeds
         self._guests = guests
         self._store = store
         self._work = work
@@ -124,6 +127,11 @@ class MonitorServer(Monitor_Server):
     ) -> Any:
         if kind in _OPERATOR_REPORTS:
             return self._reply({"rows": await self._operator_report(kind)})
+        if kind == "silent seeds":
+            grant = self._policy.decide(self._account)
+            if "view" not in grant or "view" in grant.leashes:  # which shows the nodes' addresses too
+                raise RemoteError(f"the account {self._account} needs the grant 'view', with no leash")
+            return {"json": json.dumps({"rows": [{"seed": seed} for seed in self._awaited_seeds()]})}
         if kind == "account":  # only its name
             return self._reply(
                 {"rows": [{"account": self._account_to_report(account or str(self._account))}]}

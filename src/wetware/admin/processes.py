@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
+
+from wetware.spawn.lineage import Lineage
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -11,7 +13,7 @@ if TYPE_CHECKING:
     from wetware.admin.nodes import NodeRow
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["Usage", "compute_cpu_usage", "in_tree_order", "supervision_json"]
+__all__ = ["Usage", "compute_cpu_usage", "in_tree_order", "supervision_json", "with_waiting_children"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,6 +77,28 @@ def in_tree_order(found: Mapping[str, Sequence[ProcessInfo]]) -> list[tuple[str,
     # A faulty node could report a cycle of parents, which has no root. Show those processes too.
     out += [("", *by_address[address]) for left in children.values() for address in left]
     return out
+
+
+def with_waiting_children(found: Mapping[str, Sequence[ProcessInfo]]) -> dict[str, list[ProcessInfo]]:
+    """Add a row for each supervised child that has no process, because it waits for its restart.
+
+    Such a row has a negative pid, and the child's last exit as its name.
+    """
+    running = {
+        (info.lineage.parent or f"{info.ppid}@{peer}", info.lineage.child)
+        for peer, infos in found.items()
+        for info in infos
+        if info.lineage and info.state != "exited"
+    }
+    rows = {peer: list(infos) for peer, infos in found.items()}
+    for peer, infos in found.items():
+        for info, child in ((parent, each) for parent in infos for each in parent.waiting):
+            if (f"{info.pid}@{peer}", child.name) not in running:
+                row = replace(
+                    info, pid=-len(rows[peer]), ppid=info.pid, name=child.last_exit, args=(), memory=0
+                )
+                rows[peer].append(replace(row, lineage=Lineage(child.name, child.restarts)))
+    return rows
 
 
 def supervision_json(info: ProcessInfo) -> dict[str, object]:

@@ -42,7 +42,7 @@ JSON_FLAG_KEY = "wetware.json"  # key in `Context.meta`: whether to print the re
 
 # command name -> (module, variable in that module, summary for `ww --help`)
 COMMANDS = {
-    "run": ("wetware.cli.run", "run", "Run a WebAssembly program as a process."),
+    "run": ("wetware.cli.run", "run", "Run a Python or WebAssembly program as a process."),
     "new": ("wetware.cli.new", "new", "Create a small project that is ready to build and run."),
     "build": ("wetware.cli.build", "build", "Build a program for ww run from its sources."),
     "inspect": ("wetware.cli.inspect", "inspect", "Show a program's type, imports and exports."),
@@ -65,6 +65,7 @@ COMMANDS = {
     "cap": ("wetware.cli.cap", "cap", "Inspect and manage a node's capability store."),
     "kv": ("wetware.cli.kv.commands", "kv", "Use the cluster's key-value store."),
     "apply": ("wetware.cli.apply.command", "apply", "Deploy an application from a file."),
+    "apps": ("wetware.cli.apply.command", "apps", "List the deployed applications."),
     "service": ("wetware.cli.work.service", "service", "Keep replicas of a program running on the cluster."),
     "job": ("wetware.cli.work.job", "job", "Run durable jobs: queues, results and schedules."),
     "function": ("wetware.cli.work.function", "function", "Start and manage durable functions."),
@@ -90,13 +91,13 @@ HELP_SECTIONS = {
     "Programs": ("run", "new", "build", "inspect", "session", "mcp"),
     "Nodes and clusters": ("start", "stop", "ls", "cluster", "ui", "doctor", "bench"),
     "Processes": ("ps", "top", "logs", "kill", "pause", "resume", "wait"),
-    "Durable work": ("apply", "job", "service", "function", "approve", "work"),
+    "Durable work": ("apply", "apps", "job", "service", "function", "approve"),
     "Data": ("kv", "blob", "cap", "secret"),
     "HTTP gateway": ("gateway", "token", "template", "sandbox"),
     "Accounts": ("whoami", "account"),
     "Help": ("help", "completion"),
 }
-"""The sections of `ww --help`, with their commands."""
+"""The sections of `ww --help`, with their commands. `work` is omitted, since `job` includes it."""
 
 
 class LazyGroup(click.Group):
@@ -193,9 +194,10 @@ def _print_version(ctx: click.Context, _option: click.Parameter, wanted: bool) -
     allow_from_autoenv=False,
 )
 def app() -> None:
-    """Run WebAssembly programs as isolated processes that can use only the capabilities you grant them.
+    """Run Python and WebAssembly as isolated processes that can use only the capabilities you grant them.
 
     Every option can be set in the environment: WW_RUN_DEADLINE=10s is the same as `ww run --deadline 10s`.
+    Paths such as docs/jobs.md refer to the manual in wetware's source tree.
     """
 
 

@@ -28,6 +28,7 @@ __all__ = ["PROCESS_KEYS", "Filter", "Template", "node_matches_name"]
 PROCESS_KEYS: Final = (
     *("process", "node", "server", "host", "pid", "ppid", "state", "created", "cid", "name", "args"),
     *("cpu", "memory", "output", "reason", "exit_code", "remote_parent", "child", "restarts"),
+    "waiting_children",
 )
 """The keys of a process, in JSON order."""
 

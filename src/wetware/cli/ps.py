@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.admin.processes import in_tree_order, supervision_json
+from wetware.admin.processes import in_tree_order, supervision_json, with_waiting_children
 from wetware.cli.account_options import account_options, selects_accounts
 from wetware.cli.app import json_option
 from wetware.cli.completing import complete_node
@@ -74,23 +74,22 @@ class ProcessListing:
             lines = [self.line(row, info) for row in self.rows for info in self.found.get(row.peer, ())]
             return [Text("\n".join(lines), clean=True)] if lines else []
         found = {row.peer: self.found.get(row.peer, ()) for row in self.rows}
+        if self.tree:
+            found |= with_waiting_children(found)
         listed = [("", peer, info) for peer, infos in found.items() for info in infos]
         supervised = self.tree and any(info.lineage and info.lineage.child for _, _, info in listed)
         rows = [
             (
                 *(() if self.owners is None else (str(self.owners.get((peer, info.pid), "-")),)),
                 self._node_name(peer),
-                f"{lead}{info.pid}",
+                f"{lead}{info.pid if info.pid > 0 else '-'}",
                 self._parent(info),
                 *(
                     "" if each is None else str(each)
                     for each in supervision_json(info).values()
                     if supervised
                 ),
-                info.state if info.state != EXITED or not info.reason else str(info.reason),
-                format_timestamp(info.created),
-                short_cid(str(info.cid)),
-                f"{info.name} [{' '.join(info.args)}]",
+                *_state_and_program(info),
             )
             for lead, peer, info in (in_tree_order(found) if self.tree else listed)
         ]
@@ -121,6 +120,14 @@ class ProcessListing:
             ],
             "unreachable": [{"peer": item.row.peer, "why": item.why} for item in self.silent],
         }
+
+
+def _state_and_program(info: ProcessInfo) -> tuple[str, ...]:
+    if info.pid < 0:
+        return "restarting", "", "", info.name
+    state = info.state if info.state != EXITED or not info.reason else str(info.reason)
+    command = f"{info.name} [{' '.join(info.args)}]"
+    return state, format_timestamp(info.created), short_cid(str(info.cid)), command
 
 
 def short_cid(cid: str) -> AbbreviatedCell:
@@ -155,6 +162,7 @@ def process_json(row: NodeRow, info: ProcessInfo) -> dict[str, object]:
         "exit_code": info.reason and info.reason.exit_status,
         "remote_parent": (info.lineage and info.lineage.parent) or None,
         **supervision_json(info),
+        "waiting_children": [each.fields() for each in info.waiting],
     }
 
 

@@ -36,17 +36,21 @@ _OPTIONS = (
     click.option(
         "--fresh", is_flag=True, help="Handle each request in a new process; by default 8 at a time."
     ),
-    click.option("--tls-cert", type=_FILE_TYPE, help="Serve HTTPS with the certificate in this PEM file."),
-    click.option("--tls-key", type=_FILE_TYPE, help="The certificate's private key file."),
     click.option("--request-size", type=SIZE_TYPE, help="Maximum request body size; by default 64MiB."),
     click.option("--answer-time", type=DURATION_TYPE, help="Response timeout; by default 1m."),
 )
+_TLS_HELP = {
+    "--tls-key": "The certificate's private key file.",
+    "--tls-cert": "Serve HTTPS with the certificate in this PEM file.",
+}
 DEFAULT_SINGLE_USE_PROCESS_COUNT = 8
 """The default number of processes kept ready with `--fresh`, where each request gets a new process."""
 
 
-def serving_options(command: F) -> F:
+def serving_options(command: F, *, tls: bool = True) -> F:
     """Add `--serve` and its related options to a command. `pop_serving_options` reads their values."""
+    for flag, text in _TLS_HELP.items():  # without `tls`, they are parsed only to explain their refusal
+        command = click.option(flag, type=_FILE_TYPE, help=text, hidden=not tls)(command)
     for option in reversed(_OPTIONS):
         command = option(command)
     return command

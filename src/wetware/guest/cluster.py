@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Unpack
 
 from wetware.guest.process import Process
 from wetware.pool.failover import ClusterView, list_nodes
+from wetware.spawn.lineage import printable
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -36,10 +37,13 @@ class GuestCluster(ClusterView[Process]):
         super().__init__()
         self._view = view
         self._spawn = spawn
+        self.names: dict[str, str] = {}  # by peer id, as of the last listing
 
     async def nodes(self) -> list[Candidate]:
         """Return all nodes of the cluster, each with its `peer`, `host` and `meta`."""
-        return await list_nodes(self._view)
+        nodes = await list_nodes(self._view)
+        self.names = {node.peer: printable(name) for node in nodes for name in node.values("name")}
+        return nodes
 
     async def at(self, peer: str) -> _Node:
         return _Node(peer, self._spawn)

@@ -63,11 +63,12 @@ class Process(ProcessHandle):
     Attributes:
         pid: The pid of a child; 0 for other processes.
         peer: The peer id of its node if it was spawned on a named node or by placement; otherwise empty.
+        node_name: That node's `name` metadata, if it has any.
         reason: How it ended, once `monitor` has returned; None until then.
     """
 
     pid = 0
-    peer = ""
+    peer = node_name = ""
     reason: Ended | None = None
 
     capability = ProcessHandle.bootstrap
@@ -92,7 +93,7 @@ class Process(ProcessHandle):
             return _NODE_LOST_CODE
 
     def __repr__(self) -> str:
-        return f"<process {self.pid or '?'}{self.peer and '@'}{self.peer}>"
+        return f"<process {self.pid or '?'}{self.peer and '@'}{self.node_name or self.peer}>"
 
     async def info(self) -> Info:
         """Return a snapshot of the process's status."""

@@ -21,6 +21,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from functools import cached_property
 from pathlib import Path
@@ -44,6 +45,7 @@ from wetware.services.blobs.client import Blobs
 from wetware.services.capstore.store import Store
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.spec import VOLUME_PREFIX, SpawnSpec
+from wetware.spawn.tree_status import REPORT_SENDERS, TreeStatus
 from wetware.spawn.wire import new_spawn_request
 
 if TYPE_CHECKING:
@@ -212,6 +214,8 @@ class Host:
         results = await await_or_undo(spawned, spawned.process.kill)
         child = Process(results.process)
         child.pid, child.peer = results.started.pid, peer
+        if peer:
+            child.node_name = self.cluster.names.get(peer, "")
         return child
 
     def volume(self, name: str) -> Volume:
@@ -313,6 +317,15 @@ def granted(name: str) -> GrantedObject:
         name: The name under which it was granted.
     """
     return GrantedObject(name, _find_granted_object)
+
+
+async def _report_tree(status: TreeStatus) -> None:
+    if _host and _host[0].connection.link.runner.loop is asyncio.get_running_loop():
+        with contextlib.suppress(WetwareError):  # an older host, or a closed connection
+            await _host[0]._init.report_tree(status=status.fields())  # noqa: SLF001 - of this file
+
+
+REPORT_SENDERS.extend([_report_tree] if sys.platform == "wasi" else [])
 
 
 def uses_host() -> bool:

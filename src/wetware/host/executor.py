@@ -55,8 +55,10 @@ from wetware.process.stimuli import (
     Stopped,
 )
 from wetware.process.table import ProcessTable
+from wetware.process.views import subtree
 from wetware.services.outbound.grants import guest_network_for
 from wetware.spawn.process_info import ProcessInfo
+from wetware.spawn.tree_status import TreeStatus, combine
 from wetware.spawn.waiting import deadline_excluding_approval_waits
 from wetware.wasm.engine import Engine
 from wetware.wasm.fiber import Fiber
@@ -536,6 +538,7 @@ class Executor:
         # In a listing, which has no `usage`, subprocesses have their own rows.
         own = process.cpu_and_memory(subprocesses=usage is not None)
         cpu, memory = own if whole is None else (whole.cpu, whole.memory)
+        tree = process.connection.trees.get(None) if process.connection and entry.live else None
         return ProcessInfo(
             pid=entry.pid,
             ppid=entry.ppid,
@@ -550,6 +553,7 @@ class Executor:
             reason=entry.reason or entry.cause,
             usage=usage,
             lineage=process.lineage,
+            waiting=tree.waiting if tree else (),
         )
 
     def info(self, process: Process) -> ProcessInfo:
@@ -577,6 +581,11 @@ class Executor:
             (row.depth, row.last, self._build_process_info(_process_of(row.row.what), row.row.state))
             for row in self.table.tree(self._activity_of)
         ]
+
+    def tree_status(self, root: Process) -> TreeStatus:
+        """Combine what the supervisors in a process and in its descendants on all nodes have reported."""
+        guests = (_process_of_entry(entry).connection for entry, _, _ in subtree(root.entry) if entry.live)
+        return combine([each for guest in guests if guest for each in guest.trees.values()], waiting=False)
 
     def find(self, pid: int) -> Process | None:
         """Return the live process with this pid, or None."""

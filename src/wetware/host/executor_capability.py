@@ -344,7 +344,7 @@ class ExecutorFacade(Executor_Server):
 
     async def _listing(self, call: object, results: object, rows: Sequence[ProcessInfo]) -> object:
         fields = {"procs": [info_fields(row, self.remote_nodes.name) for row in rows]}
-        count = sum(len(row.args) for row in rows)
+        count = sum(len(row.args) + len(row.waiting) for row in rows)
         return fields if count < BRIEF_VALUES else await build_for(call, results, fields, count)
 
     async def bytecode_cache(self, *, context: Any) -> Any:

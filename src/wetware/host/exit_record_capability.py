@@ -71,4 +71,4 @@ class ExitRecordFacade(Process_Server):
 
     kill = unlink = unlink_local = close_stdin = _ignore
     pause = suspend = resume = link = link_local = address = _refuse
-    write_stdin = read_stdout = read_stderr = _refuse
+    write_stdin = read_stdout = read_stderr = tree_status = _refuse

@@ -41,6 +41,7 @@ from wetware.schema.core_capnp import (
 )
 from wetware.schema.http_capnp import Requester
 from wetware.schema.tcp_capnp import ByteSource
+from wetware.spawn.tree_status import TreeStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping
@@ -53,6 +54,7 @@ if TYPE_CHECKING:
     from wetware.schema.cluster_capnp import Signer
     from wetware.schema.core_capnp import Session_Builder
     from wetware.schema.process_capnp import Events, Process_Server
+    from wetware.schema.process_capnp import TreeStatus as WireTreeStatus
     from wetware.wasm.streams.channel import Channel
 
 __all__ = ["GUEST_CONNECTION_OPTIONS", "GuestConnection"]
@@ -91,6 +93,7 @@ SEND_MARGIN_BYTES = 1 << 20
 
 # The memory of the host's objects, apart from the messages that they refer to.
 _RUNNING_CALL_BYTES: Final = 6 << 10
+_TREE_ENTRY_BYTES: Final = 2560
 _TABLE_ENTRY_BYTES: Final = 1 << 10
 _QUEUED_MESSAGE_BYTES: Final = 320
 
@@ -128,6 +131,7 @@ class GuestConnection:
         "itself",
         "process",
         "session",
+        "trees",
     )
 
     def __init__(
@@ -141,6 +145,8 @@ class GuestConnection:
         trace: Callable[[str], None] | None = None,
     ) -> None:
         self.process = process
+        # The guest's own report under None, and one for each of its children on other nodes.
+        self.trees: dict[object, TreeStatus] = {}
         self.session = session
         self.extra: Mapping[str, Client | Server] = {}
         self.events: Events | None = None
@@ -195,7 +201,9 @@ class GuestConnection:
 
     def _held_bytes(self) -> int:
         """Estimate the memory that the connection keeps alive."""
-        unread = self._channel.unread_byte_count
+        own = self.trees.get(None)
+        reported = len(self.trees) + (len(own.waiting) if own else 0)
+        unread = self._channel.unread_byte_count + reported * _TREE_ENTRY_BYTES
         if self._pipe is None or self._closed:
             return unread
         peer = self._pipe.peer
@@ -404,6 +412,9 @@ class Bootstrap(Terminal_Server, ProcessInit_Server):
 
     async def provide(self, *, capability: Client, context: Any) -> Any:
         self._guest.provide(capability)
+
+    async def report_tree(self, *, status: WireTreeStatus, context: object) -> None:
+        self._guest.trees[None] = TreeStatus.read(status)
 
     async def process(self, *, context: Any) -> Any:
         return {"process": self._guest.itself()}

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from wetware.host.executor_capability import ExecutorFacade
     from wetware.host.process import Process
     from wetware.schema.process_capnp import Process as ProcessClient
+    from wetware.schema.process_capnp import Process_TreeStatusResults_Fields
 
 __all__ = ["ProcessFacade", "local_process_of"]
 
@@ -116,6 +117,10 @@ class ProcessFacade(Process_Server):
         if (count := len(self.process.args)) < BRIEF_VALUES:
             return fields
         return await build_for(context, Process_InfoResults.new(), fields, count)
+
+    async def tree_status(self, *, context: object) -> Process_TreeStatusResults_Fields:
+        self._check_access()
+        return {"status": self.process.executor.tree_status(self.process).fields()}
 
     async def write_stdin(self, *, content: Any, context: Any) -> Any:
         self._check_access()

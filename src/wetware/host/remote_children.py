@@ -17,6 +17,7 @@ Tests: `tests/host/test_remote_children.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.limit_table import non_default
@@ -28,6 +29,7 @@ from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
 from wetware.schema.core_capnp import SpawnRequest
 from wetware.spawn.lineage import Lineage
+from wetware.spawn.tree_status import TreeStatus, combine
 from wetware.spawn.wire import REMOTE_CHILDREN_REVISION
 from wetware.spawn.wire_limits import encode_limits
 
@@ -47,6 +49,7 @@ if TYPE_CHECKING:
 
 __all__ = ["RemoteChildren"]
 
+TREE_POLL_INTERVAL_SECONDS: Final = 1.0
 _FORWARDED_FIELDS: Final = (
     *("name", "stdin", "stdin_content", "stdout", "stderr"),
     *("retain_stdout", "retain_stderr", "monitor", "channel", "numbered", "source"),
@@ -80,11 +83,16 @@ class RemoteChildren:
         except BaseException:
             _release_child(parent, holder)
             raise
-        self._hold(parent, holder, spawned.process)
+        hold = self._hold(parent, holder, spawned.process)
+        if guest := parent.connection:  # or a replica without a supervisor would seem to have no child yet
+            guest.trees.setdefault(None, TreeStatus())
+        if guest and request.session.exec:  # without an executor, it has no children
+            following = self._run(lambda: _follow_tree(spawned.process, guest.trees))
+            hold.add_done_callback(lambda _: following.cancel())
         return {"process": spawned.process, "isolated": spawned.isolated, "started": spawned.started}
 
-    def _hold(self, parent: Process, holder: Executor, child: ProcessClient) -> None:
-        """Keep `holder` until the parent or the child has ended."""
+    def _hold(self, parent: Process, holder: Executor, child: ProcessClient) -> asyncio.Task[None]:
+        """Keep `holder` until the parent or the child has ended. Return a task that ends then."""
         if parent not in self._holds:
             self._holds[parent] = set()
             self._run(lambda: self._release_at_exit(parent))
@@ -92,6 +100,7 @@ class RemoteChildren:
         holds.add(task)
         task.add_done_callback(holds.discard)
         task.add_done_callback(lambda _: _release_child(parent, holder))
+        return task
 
     async def _release_at_exit(self, parent: Process) -> None:
         try:
@@ -108,6 +117,20 @@ async def _wait_for_exit(child: ProcessClient) -> None:
         return
     except WetwareError:  # a leash in the other node's policy hides the exit, so the child may still run
         await asyncio.Event().wait()
+
+
+async def _follow_tree(child: ProcessClient, trees: dict[object, TreeStatus]) -> None:
+    """Keep the status of a remote child's own tree among its parent's `trees`."""
+    key = object()
+    try:
+        while True:
+            await asyncio.sleep(TREE_POLL_INTERVAL_SECONDS)
+            with contextlib.suppress(LimitError):  # its node is busy
+                trees[key] = combine([TreeStatus.read((await child.tree_status()).status)], waiting=False)
+    except WetwareError:  # its node is lost or too old, or a leash hides the status
+        return
+    finally:
+        trees.pop(key, None)
 
 
 def _checked_parent(view: ExecutorFacade, request: SpawnRequest) -> Process:

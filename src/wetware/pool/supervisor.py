@@ -40,6 +40,7 @@ from wetware.pool.core.supervision import (
     Supervision,
     SupervisionFinished,
 )
+from wetware.pool.tree_reports import reporting
 from wetware.process.reasons import Exited
 from wetware.spawn.last_lines import last_stderr_lines
 from wetware.spawn.lineage import starting_child
@@ -96,7 +97,9 @@ class Supervisor:
         strategy: which other children to restart when one exits (see `supervision.py`).
         intensity: the maximum number of exits tolerated within `period`.
         period: the window in seconds over which exits are counted.
-        backoff: the delays between restarts.
+        backoff: the delays between restarts. They can keep the exits below `intensity` forever.
+        max_failures: give up if one child fails more often than this in a row, whatever the delays. A normal
+            exit, or a run of `backoff.steady` seconds (at least two), resets the count.
         on_event: called with a description of each event.
 
     Attributes:
@@ -112,6 +115,7 @@ class Supervisor:
         intensity: int = 3,
         period: float = 5.0,
         backoff: Backoff | None = None,
+        max_failures: int | None = None,
         on_event: Callable[[str], None] | None = None,
     ) -> None:
         self._children = {child.name: child for child in children}
@@ -123,6 +127,7 @@ class Supervisor:
             intensity=intensity,
             period=period,
             backoff=backoff,
+            max_failures=max_failures,
         )
         self._on_event = on_event or (lambda text: log.info("%s", text))
         self._child_runs: dict[str, _ChildRun] = {}
@@ -197,12 +202,13 @@ class Supervisor:
     async def _run(self) -> None:
         loop = asyncio.get_running_loop()
         try:
-            async with asyncio.TaskGroup() as tasks:
+            async with reporting(self._core) as report, asyncio.TaskGroup() as tasks:
                 self._events.put_nowait(self._core.begin)
                 while self._outcome is None:
                     happened = await self._next_event(loop)
                     for instruction in happened(loop.time()):
                         self._execute_instruction(instruction, tasks)
+                    report()
                     self._complete = self._core.all_running and self._events.empty()
                     if self._complete:
                         self._unexpected_error = None

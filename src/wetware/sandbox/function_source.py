@@ -12,7 +12,11 @@ import __future__
 
 import ast
 import builtins
+import contextlib
 import inspect
+import io
+import tokenize
+from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError
@@ -21,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection
     from types import CodeType
 
-__all__ = ["ITEM_VARIABLE", "last_function_name", "source_of", "source_with_call"]
+__all__ = ["ITEM_VARIABLE", "CheckedSource", "last_function_name", "source_of", "source_with_call"]
 
 ITEM_VARIABLE: Final = "item"
 """The variable that holds the current item when the same source is run over many items."""
@@ -86,15 +90,35 @@ def source_of(function: Callable[..., Any], given: Collection[str] = ()) -> str:
     return source
 
 
+class CheckedSource(str):
+    """Source that a guest has compiled. It may use syntax that this Python lacks."""
+
+    __slots__ = ()
+
+
+def _last_function_in_tokens(source: str) -> str:
+    """Return the name of the last top-level function, or "", without parsing the source."""
+    with contextlib.suppress(SyntaxError, tokenize.TokenError):
+        name, depth = "", 0
+        for token, following in pairwise(tokenize.generate_tokens(io.StringIO(source).readline)):
+            depth += (token.type == tokenize.INDENT) - (token.type == tokenize.DEDENT)
+            if (token.type, token.string, depth) == (tokenize.NAME, "def", 0):
+                name = following.string
+        return name
+    return ""
+
+
 def last_function_name(source: str) -> str:
     """Return the name of the last function in `source`. Raises `LocalError` if there is none."""
     try:
         defined = [
             node.name
-            for node in ast.parse(source).body
+            for node in ast.parse(source.removeprefix("\ufeff")).body
             if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
         ]
     except SyntaxError as error:
+        if isinstance(source, CheckedSource) and (name := _last_function_in_tokens(source)):
+            return name
         raise LocalError(f"the source has an error in line {error.lineno}: {error.msg}") from None
     if not defined:
         raise LocalError("the source defines no function: write one with `def` or `async def`")

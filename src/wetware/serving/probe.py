@@ -14,11 +14,11 @@ __all__ = ["probe"]
 MAX_RESPONSE_BYTES: Final = 64 * 1024
 
 
-async def probe(site: Site, path: str, seconds: float) -> str:
-    """Request a validated path, with a timeout. Return why the check failed, or "" if it passed."""
+async def probe(site: Site, path: str, seconds: float, host: str = "") -> str:
+    """Request a validated path and host name. Return why the check failed, or "" if it passed."""
     try:
         async with asyncio.timeout(seconds):
-            status = await _request_status(site, path)
+            status = await _request_status(site, path, host)
     except TimeoutError:
         return f"GET {path} timed out after {seconds:g} s"
     except (OSError, EOFError, ValueError):
@@ -26,14 +26,14 @@ async def probe(site: Site, path: str, seconds: float) -> str:
     return "" if 200 <= status < 400 else f"GET {path} returned {status}"
 
 
-async def _request_status(site: Site, path: str) -> int:
+async def _request_status(site: Site, path: str, authority: str) -> int:
     host, port = site.host_and_port
     host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)  # noqa: S104 - it binds nothing
     reader, writer = await asyncio.open_connection(host, port)
     try:
         if site.errors is not None:
             site.errors.ignored_client = writer.get_extra_info("sockname")[:2]
-        authority = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+        authority = authority or (f"[{host}]:{port}" if ":" in host else f"{host}:{port}")
         headers = f"host: {authority}\r\nuser-agent: wetware-health-check\r\nconnection: close\r\n"
         writer.write(f"GET {path} HTTP/1.1\r\n{headers}\r\n".encode())
         start = await reader.readexactly(len(b"HTTP/1.1 200"))  # the node writes it, not the application

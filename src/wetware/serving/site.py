@@ -111,6 +111,8 @@ class Site:
         self.draining = False
         self.responses = [0] * 6  # by the first digit of the status
         self.errors: ServerErrors | None = None  # set for the replicas of services
+        self.on_crash: Callable[[ExitReason], None] = lambda _reason: None  # likewise
+        self.start_timeout = START_TIMEOUT_SECONDS  # a service can raise it
         self.finished: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._sockets = sockets
         self._tls = tls
@@ -185,7 +187,7 @@ class Site:
             connection.check_deadlines(now)
         self._buffers.on_tick()
         for worker in list(self.workers):
-            timeout = self.settings.answer if worker.ready else START_TIMEOUT_SECONDS
+            timeout = self.settings.answer if worker.ready else self.start_timeout
             if worker.busy and now - worker.busy_since > timeout:
                 log.warning(
                     "a process of %s has not read requests for %g s; replacing it", self.address, timeout
@@ -320,6 +322,9 @@ class Site:
             self._failures += 1
         if self._has_served and not (self.draining or self.settings.fresh):
             log.warning("a process of %s has ended: %s", self.address, reason)
+        is_retired = worker.used and (self.settings.fresh or reason.exit_status == 0)
+        if self._has_served and not (self.draining or is_retired):
+            self.on_crash(reason)
         return reason
 
     # --- called by workers

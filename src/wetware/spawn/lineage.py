@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from wetware.schema.process_capnp import Lineage as WireLineage
     from wetware.schema.process_capnp import Lineage_Fields
 
-__all__ = ["Lineage", "current_lineage", "starting_child"]
+__all__ = ["Lineage", "current_lineage", "printable", "starting_child"]
 
 MAX_NAME_LENGTH: Final = 100
 MAX_RESTARTS: Final = (1 << 32) - 1
@@ -39,7 +39,7 @@ class Lineage:
     @classmethod
     def read(cls, wire: WireLineage) -> Lineage:
         """Decode a peer's message."""
-        return cls(_printable(wire.child), wire.restarts, _printable(wire.parent), wire.parent_time)
+        return cls(printable(wire.child), wire.restarts, printable(wire.parent), wire.parent_time)
 
     def fields(self) -> Lineage_Fields:
         """Return the fields of a `process.capnp:Lineage`."""
@@ -51,8 +51,10 @@ class Lineage:
         }
 
 
-def _printable(text: str) -> str:
-    return "".join(each if each.isprintable() else " " for each in text[:MAX_NAME_LENGTH])
+def printable(text: str, length: int = MAX_NAME_LENGTH) -> str:
+    """Truncate untrusted text, and replace its unprintable characters."""
+    text = text[:length]
+    return text if text.isprintable() else "".join(each if each.isprintable() else " " for each in text)
 
 
 _starting: Final[ContextVar[list[Lineage]]] = ContextVar("starting_child")
@@ -61,7 +63,7 @@ _starting: Final[ContextVar[list[Lineage]]] = ContextVar("starting_child")
 @contextlib.contextmanager
 def starting_child(name: str, restarts: int) -> Iterator[None]:
     """Label the processes that are spawned in this block, by whichever `spawn` a start function calls."""
-    label = [Lineage(_printable(str(name)), max(0, min(restarts, MAX_RESTARTS)))]
+    label = [Lineage(printable(str(name)), max(0, min(restarts, MAX_RESTARTS)))]
     token = _starting.set(label)
     try:
         yield

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Final, get_args
 from wetware.base.records import record
 from wetware.process.reasons import Exited, Killed, Limit, Linked, NodeLost, Shutdown, Trapped
 from wetware.process.states import DisplayState
-from wetware.spawn.lineage import Lineage
+from wetware.spawn.lineage import Lineage, printable
+from wetware.spawn.tree_status import WaitingChild, read_waiting
 from wetware.spawn.usage import UsageTotals
 from wetware.wasm.loading.cid import Cid
 
@@ -58,6 +59,7 @@ class ProcessInfo:
             and `memory` of a web application cover all of the application's processes. A listing shows those
             processes separately.
         lineage: Its name and restart count under a supervisor, and its parent on another node; or None.
+        waiting: The children of its supervisors that wait for their restart, or have only just had it.
     """
 
     pid: int
@@ -74,6 +76,7 @@ class ProcessInfo:
     node: str = ""
     usage: UsageTotals | None = None
     lineage: Lineage | None = None
+    waiting: tuple[WaitingChild, ...] = ()
 
 
 def is_crash(reason: ExitReason | None) -> bool:
@@ -142,8 +145,7 @@ def _qualified_name(received: str, node: str) -> str:
 
 def _sanitize_text(received: str) -> str:
     """Truncate a peer's text to `MAX_TEXT_LENGTH`, and replace unprintable characters."""
-    text = received[:MAX_TEXT_LENGTH]
-    return text if text.isprintable() else "".join(c if c.isprintable() else " " for c in text)
+    return printable(received, MAX_TEXT_LENGTH)
 
 
 def process_info_from_wire(wire: WireInfo) -> ProcessInfo:
@@ -164,6 +166,7 @@ def process_info_from_wire(wire: WireInfo) -> ProcessInfo:
         node=node,
         usage=_usage_from_wire(wire.usage) if wire.has_usage else None,
         lineage=Lineage.read(wire.lineage) if wire.has_lineage else None,
+        waiting=read_waiting(wire.waiting),
     )
 
 
@@ -204,4 +207,6 @@ def info_fields(info: ProcessInfo, node: str = "") -> Info_Fields:
         fields["usage"] = _usage_fields(usage)
     if info.lineage is not None:
         fields["lineage"] = info.lineage.fields()
+    if info.waiting:
+        fields["waiting"] = [each.fields() for each in info.waiting]
     return fields

@@ -36,7 +36,7 @@ __all__ = [
     "session_arguments",
 ]
 
-PROTOCOL_REVISION: Final = 5
+PROTOCOL_REVISION: Final = 6
 """The protocol revision offered to clients and guests (`core.capnp:Session.local`)."""
 REMOTE_CHILDREN_REVISION: Final = 3
 

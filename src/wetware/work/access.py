@@ -15,6 +15,7 @@ from wetware.errors import LocalError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.services.blobs.client import Blobs, blobs_of
+from wetware.work.core.health import READINESS_OPTIONS
 from wetware.work.core.records import WORK_PREFIX
 from wetware.work.core.replicas import RUN_PREFIX, SERVICE_KEY
 
@@ -42,6 +43,7 @@ OWNER_PREFIX: Final = "~owner/"
 NEWER_FEATURE: Final = "newer_feature"
 """An extra argument for `refusal_reason`: the feature for which nodes of format 6 silently skip the work."""
 _REVISION_OF_FORMAT_6: Final = 3
+_REVISION_OF_FORMAT_8: Final = 5
 _POLICY_CHECKED_ARGUMENTS: Final = (
     "limits",
     "network",
@@ -89,9 +91,12 @@ class ClientAccess:
         checked = plain_data.encode({name: spec[name] for name in _POLICY_CHECKED_ARGUMENTS if name in spec})
         zeros = (f"{name}=0" for name, limit in (spec.get("limits") or {}).items() if limit == STORED_ZERO)
         feature = spec.get(NEWER_FEATURE) or ", ".join(zeros)
+        too_old = _REVISION_OF_FORMAT_6
+        if readiness := ", ".join(name for name in READINESS_OPTIONS if spec.get(name)):
+            feature, too_old = readiness, _REVISION_OF_FORMAT_8
 
         async def call_node(node: NodeSession) -> str:
-            if feature and node.session.local.revision <= _REVISION_OF_FORMAT_6:
+            if feature and node.session.local.revision <= too_old:
                 return f"the connected node is too old for {feature}: upgrade it"
             if not node.session.accounts:  # nodes of format 4 cannot check in advance
                 return ""

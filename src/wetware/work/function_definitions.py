@@ -70,7 +70,7 @@ def build_definition(
     if isinstance(function, str):
         source = function.removeprefix("\ufeff")
         reject_file_name(source, accepts_path=False)
-        called, offset = last_function_name(source), 0
+        called, offset = last_function_name(function), 0
     else:
         source, called = source_of(function, variables), function.__name__
         filename = filename or function.__code__.co_filename

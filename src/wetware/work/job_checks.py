@@ -15,7 +15,7 @@ from wetware.base.host_paths import open_host_path
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError, WetwareError
-from wetware.sandbox.function_source import ITEM_VARIABLE, source_with_call
+from wetware.sandbox.function_source import ITEM_VARIABLE, CheckedSource, source_with_call
 from wetware.sandbox.run import converting_files
 from wetware.sandbox.source_text import reject_file_name
 from wetware.spawn.arguments import check_values
@@ -184,7 +184,9 @@ async def source_of(program: object, stored: Mapping[str, Any], *, fetch: bool) 
         return source, ""
     if isinstance(program, str) and not _is_program_path(program):
         reject_file_name(program)
-        _warn_about_source(source := program.removeprefix("\ufeff"))
+        _warn_about_source(
+            source := program.removeprefix("\ufeff"), compiles=isinstance(program, CheckedSource)
+        )
         return source, ""
     if not isinstance(program, str | Path | bytes):
         raise LocalError("invalid program: pass a function, Python source, or a program's path or bytes")
@@ -207,12 +209,13 @@ async def source_of(program: object, stored: Mapping[str, Any], *, fetch: bool) 
     return content, ".pyz" if is_bundle(content) else ".wasm"
 
 
-def _warn_about_source(source: str) -> None:
+def _warn_about_source(source: str, *, compiles: bool) -> None:
     """Log likely mistakes. A syntax error is only a warning, since guests may run a newer Python."""
     try:
         last = ast.parse(source).body[-1:]
     except SyntaxError as error:
-        _log.warning("the program has a syntax error in line %s: %s", error.lineno, error.msg)
+        if not compiles:
+            _log.warning("the program has a syntax error in line %s: %s", error.lineno, error.msg)
     except (ValueError, RecursionError, MemoryError):  # the job reports it
         pass
     else:

@@ -83,6 +83,7 @@ from wetware.work.job_records import (
     read_retention,
 )
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
+from wetware.work.ownership import Part, owner_key
 from wetware.work.pausable_queue import PausableQueue, is_paused
 from wetware.work.programs import check_packages_and_imports, packages_with_header
 from wetware.work.results import pack
@@ -584,6 +585,8 @@ class Jobs(PausableQueue, JobOutputs):
         for kinds in ([SCHEDULE_PREFIX], _JOB_RECORD_KINDS[:1], [*_JOB_RECORD_KINDS[1:], GROUP_CLAIM_PREFIX]):
             listings = await asyncio.gather(*map(self._list_records, kinds))
             await self._delete([item.key for items in listings for item in items])
+        # Or a new queue with the same name and settings would belong to this one's application.
+        await self._access.call_with_record_store(partial(_delete, [owner_key(Part("queue", self.name))]))
 
     async def _delete(self, keys: list[str]) -> None:
         # keeps the records of one job in one transaction

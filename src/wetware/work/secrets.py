@@ -44,6 +44,8 @@ class Secrets:
     async def set(self, name: str, value: str) -> None:
         """Create or replace a secret. Work that starts from now on gets the new value.
 
+        Setting the current value again changes nothing.
+
         Raises:
             LocalError: the name is invalid, or the value is not text.
             LimitError: the value is too large, or the account has too many secrets.
@@ -58,6 +60,11 @@ class Secrets:
     async def names(self) -> list[str]:
         """Return the names of the secrets, sorted."""
         return list((await self._ask(lambda secrets: secrets.list())).names)
+
+    async def revisions(self) -> dict[str, int]:
+        """Return a number for each secret that only a new value increases; 0 if the node is too old."""
+        listed = await self._ask(lambda secrets: secrets.list())
+        return dict.fromkeys(listed.names, 0) | dict(zip(listed.names, listed.revisions, strict=False))
 
     async def remove(self, name: str) -> None:
         """Remove a secret if it exists. Work that is already running keeps the value that it received."""

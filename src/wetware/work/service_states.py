@@ -48,7 +48,7 @@ class CopyState:
         why: the reason for the last exit; empty if it has never exited.
         said: its last output before that exit.
         detail: why it is stopping, what its start is waiting for, or else `health`.
-        health: its failed health check, or its many 5xx responses; empty if it has neither problem.
+        health: its failing child, its failed health check, or its many 5xx responses; otherwise empty.
     """
 
     number: int

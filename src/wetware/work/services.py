@@ -25,14 +25,21 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
 from wetware.base.renamed import renamed_keywords
-from wetware.errors import LocalError, RemoteError, WetwareError
+from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.client import Store
 from wetware.pool.core.placement import Condition
 from wetware.spawn.arguments import is_text
 from wetware.spawn.host_objects import exported
 from wetware.work.access import list_queues_and_services
 from wetware.work.answers import delete_keys_with_prefix
-from wetware.work.core.health import HEALTH_OPTIONS, HealthCheck, drain_seconds
+from wetware.work.core.health import (
+    FAILURE_PREFIXES,
+    HEALTH_OPTIONS,
+    READINESS_OPTIONS,
+    HealthCheck,
+    Readiness,
+    drain_seconds,
+)
 from wetware.work.core.records import PROGRAM_KEY, QUEUE_CONFIG_KEY, needs_newer_node
 from wetware.work.core.replicas import (
     PLACEMENT_KEY,
@@ -43,10 +50,10 @@ from wetware.work.core.replicas import (
     Version,
     fallback_version,
     previous_version,
-    replica_of,
     with_previous_version,
 )
 from wetware.work.core.replicas import Service as DesiredState
+from wetware.work.core.scaling import MAX_REPLICAS, SCALING_KEY, Scaling, service_writes
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.guest_objects import ServiceObject
 from wetware.work.programs import read_program, warn_about_packages
@@ -72,11 +79,9 @@ if TYPE_CHECKING:
 __all__ = ["CopyState", "Service", "ServiceOptions", "ServiceSpec", "ServiceState", "services"]
 
 T = TypeVar("T")
-_Change = tuple[DesiredState, dict[str, bytes], list[str]]
-"""The desired state, further records to write, and keys to delete."""
+_Change = tuple[DesiredState, dict[str, bytes]]
+"""The desired state, and further records to write."""
 
-MAX_REPLICAS: Final = 100
-"""The maximum number of replicas. One transaction has to write all of them."""
 MAX_INLINE_PROGRAM_BYTES: Final = 64 * 1024
 """The maximum size of a program in the version's record. A larger program is stored as a blob."""
 MAX_NAME_LENGTH: Final = 200
@@ -85,6 +90,8 @@ WAIT_AFTER_REFUSAL_SECONDS: Final = 5.0
 MAX_CONSECUTIVE_EXITS: Final = 3
 """The number of consecutive exits after which `ready` reports a replica as failing."""
 
+_TRANSACTION_LIMIT: Final = "keys of a transaction"
+"""Keys count twice in a transaction that names blobs, so many replicas may not fit beside a new version."""
 _log: Final = logging.getLogger("wetware.jobs")
 
 
@@ -116,6 +123,10 @@ class ServiceOptions(ServiceSpec, total=False):
         healthy_after: the number of consecutive passes that make a new replica ready; 1 by default.
         unhealthy_after: the number of consecutive failures that restart a replica; 3 by default.
         drain: how long a replica keeps serving after it has stopped counting as ready; 0 by default.
+        health_host: the `Host` header of the check; by default the replica's address.
+        start_timeout: the time in which a replica must start, pass its check, and start its children.
+        ready_after: how long a replica and each of its supervised children must run before it is ready;
+            2 seconds by default, but 0 for a process that serves HTTP.
     """
 
     health_path: str | None
@@ -124,6 +135,9 @@ class ServiceOptions(ServiceSpec, total=False):
     healthy_after: int | None
     unhealthy_after: int | None
     drain: float | str | None
+    health_host: str | None
+    start_timeout: float | str | None
+    ready_after: float | str | None
 
 
 class Service:
@@ -138,7 +152,7 @@ class Service:
         if type(name) is not str or not name or "/" in name:
             raise LocalError(f"invalid service name {name!r}: use non-empty text without a slash")
         self.name = name
-        self._updated_to = 0  # the version of this object's last update, until `ready` has reported it
+        self._updated_to = 0  # the version that this object has deployed, until `ready` has reported it
         self._access = access
 
     @property
@@ -164,7 +178,7 @@ class Service:
 
         This does not wait for the replicas to start: call `ready` for that.
 
-        Repeating the same call changes nothing.
+        Repeating the same call restarts nothing. It ends the report of an update that was rolled back.
 
         Args:
             program: a program's file, directory or bytes.
@@ -194,17 +208,26 @@ class Service:
                 **{f"{REPLICA_PREFIX}{number}": Replica().content() for number in range(count)},
             }
             absent = {SERVICE_KEY: 0, QUEUE_CONFIG_KEY: 0, PROGRAM_KEY: 0}
-            if await self._with_service_records(partial(Store.commit, expect=absent, put=put, blobs=blobs)):
-                self._updated_to = 0
+            write = partial(Store.commit, expect=absent, put=put, blobs=blobs)
+            try:
+                is_created = await self._with_service_records(write)
+            except LimitError as error:
+                if error.limit != _TRANSACTION_LIMIT or count <= 1:
+                    raise
+                count = 0  # the replicas follow in a transaction of their own
+                continue
+            if is_created:
+                self._updated_to = 1
+                if replicas and not count:
+                    await self.scale(replicas)
                 return
-        await self._update_to_version(version, blobs, keep_surge=max_surge is None, restart=False)
-        if replicas is not None:
-            await self.scale(replicas)
+        await self._update_to_version(version, blobs, replicas, keep_surge=max_surge is None, restart=False)
 
     async def update(
         self,
         program: str | Path | bytes,
         *,
+        replicas: int | None = None,
         where: Sequence[str] = (),
         max_surge: int | None = None,
         fetch_packages: bool = True,
@@ -216,6 +239,7 @@ class Service:
 
         Args:
             program: as for `run`.
+            replicas: as for `run`.
             where: as for `run`.
             max_surge: as for `run`.
             fetch_packages: as for `run`.
@@ -225,27 +249,59 @@ class Service:
             LocalError: there is no such service, an argument is invalid, or the program cannot be read.
         """
         version, blobs = await self._build_version(program, where, max_surge, spec, fetch=fetch_packages)
-        await self._update_to_version(version, blobs, keep_surge=max_surge is None, restart=True)
+        await self._update_to_version(version, blobs, replicas, keep_surge=max_surge is None, restart=True)
 
     async def _update_to_version(
-        self, version: Version, blobs: list[str], *, keep_surge: bool, restart: bool
+        self, version: Version, blobs: list[str], replicas: int | None, *, keep_surge: bool, restart: bool
     ) -> None:
-        def change(wished: DesiredState, found: Records) -> _Change | None:
+        if replicas is not None:
+            _check_replicas(replicas)
+
+        def change(wished: DesiredState, found: Records) -> _Change:
             current = None
             with contextlib.suppress(LocalError, KeyError):  # an update must be able to replace a damaged one
                 current = Version.read(found[f"{VERSION_PREFIX}{wished.version}"][0])
             new = replace(version, max_surge=current.max_surge) if keep_surge and current else version
+            count = wished.copies if replicas is None else replicas
             if not restart and Version.read(new.content()) == current:
-                return None
-            return self._start_update(wished, found, new)
+                self._updated_to = wished.version
+                return replace(wished, copies=count, trouble=""), {}
+            return self._start_update(wished, found, new, count)
 
-        self._updated_to = 0
         await self._commit_change(change, blobs)
 
-    def _start_update(self, wished: DesiredState, found: Records, new: Version) -> _Change:
+    def _start_update(self, wished: DesiredState, found: Records, new: Version, replicas: int) -> _Change:
         number = self._updated_to = wished.latest + 1
-        then = replace(wished, version=number, latest=number, before=_fallback(wished, found), trouble="")
-        return then, {f"{VERSION_PREFIX}{number}": new.content()}, []
+        fallback, put = _fallback(wished, found), {f"{VERSION_PREFIX}{number}": new.content()}
+        # If this update overtakes another, a rollback undoes both.
+        overtakes = wished.copies and fallback != wished.version
+        before = _scaling(found).replicas_before(wished) if overtakes else wished.copies
+        if before != replicas:
+            put[SCALING_KEY] = Scaling(number, before, replicas).content()
+        return DesiredState(replicas, version=number, latest=number, before=fallback), put
+
+    def _redeploy(self, wished: DesiredState, found: Records, content: bytes, blobs: list[str]) -> _Change:
+        """Start an update to a stored version, and put the blobs that it needs into `blobs`."""
+        version = Version.read(content)
+        blobs[:] = filter(None, [version.blob, *referenced_blobs(version.spec)])
+        return self._start_update(wished, found, version, wished.copies)
+
+    async def restart(self) -> None:
+        """Start a rolling update with the same program and settings. `ready` waits for the outcome.
+
+        The new replicas get the current values of their secrets.
+
+        Raises:
+            LocalError: there is no such service.
+        """
+        blobs: list[str] = []
+
+        def change(wished: DesiredState, found: Records) -> _Change:
+            if (record := found.get(f"{VERSION_PREFIX}{wished.version}")) is None:
+                raise LocalError(f"the service {self.name!r} has lost its program: use `ww service update`")
+            return self._redeploy(wished, found, record[0], blobs)
+
+        await self._commit_change(change, blobs)
 
     async def rollback(self) -> None:
         """Return to the previous version's program and settings. `ready` waits for the outcome.
@@ -258,7 +314,7 @@ class Service:
         blobs: list[str] = []
         seen: set[int] = set()
 
-        def change(wished: DesiredState, found: Records) -> _Change | None:
+        def change(wished: DesiredState, found: Records) -> _Change:
             seen.add(wished.version)
             if len(seen) > 1:  # another attempt could undo a rollback whose response was lost
                 raise LocalError(f"the version of {self.name!r} has just changed: check `ww service ls`")
@@ -269,10 +325,8 @@ class Service:
                 )
             if _fallback(wished, found) == number:
                 self._updated_to = 0
-                return with_previous_version(wished, "the update was cancelled"), {}, []
-            version = Version.read(record[0])
-            blobs[:] = filter(None, [version.blob, *referenced_blobs(version.spec)])
-            return self._start_update(wished, found, version)
+                return _scaling(found).restored(with_previous_version(wished, "the update was cancelled")), {}
+            return self._redeploy(wished, found, record[0], blobs)
 
         await self._commit_change(change, blobs)
 
@@ -280,20 +334,7 @@ class Service:
     async def scale(self, replicas: int) -> None:
         """Change the number of replicas. Raises `LocalError` if there is no such service."""
         _check_replicas(replicas)
-
-        def change(wished: DesiredState, found: Records) -> _Change | None:
-            if wished.copies == replicas:
-                return None
-            new = {
-                f"{REPLICA_PREFIX}{number}": Replica(version=wished.version).content()
-                for number in range(wished.copies, replicas)
-            }
-            gone = [
-                f"{REPLICA_PREFIX}{slot}" for slot in replicas_by_slot(found) if replica_of(slot) >= replicas
-            ]
-            return replace(wished, copies=replicas), new, gone
-
-        await self._commit_change(change)
+        await self._commit_change(lambda wished, _: (replace(wished, copies=replicas), {}))
 
     async def remove(self) -> None:
         """Stop all replicas and delete the service. Raises `LocalError` if it does not exist."""
@@ -336,25 +377,41 @@ class Service:
             str(current.health.get("health_path", "")),
         )
 
-    async def ready(self) -> ServiceState:
+    async def ready(self, *, version: int = 0) -> ServiceState:
         """Wait until all replicas are ready with the desired version, and return the state.
 
+        Args:
+            version: the version that must become ready. By default it is the one that this handle has
+                deployed since the last call, if any.
+
         Raises:
-            RemoteError: the update was rolled back, a replica keeps failing, or no node starts a replica. The
-                message says why. The service stays declared, and nodes keep trying.
+            RemoteError: the update was rolled back or overtaken by another, a replica keeps failing, or no
+                node starts a replica. The message says why. The service stays declared, and nodes retry.
             LocalError: there is no such service.
         """
         # The rollback may have happened before this call.
-        wished = self._updated_to or (await self.state()).version
+        wished = version or self._updated_to or (await self.state()).version
         try:
             async with asyncio.timeout(None) as held, contextlib.aclosing(self.states()) as states:
                 async for state in states:
-                    if state.trouble and state.version < wished:
+                    if state.version < wished:
                         self._updated_to = 0
-                        raise RemoteError(f"{self.name}: {state.trouble}{_last_output_suffix(state)}")
+                        with contextlib.suppress(WetwareError):  # or a node restores the number of replicas
+                            await self._commit_change(lambda restored, _: (restored, {}))
+                        trouble = state.trouble or f"version {wished} was rolled back"
+                        raise RemoteError(f"{self.name}: {trouble}{_last_output_suffix(state)}")
+                    if 0 < (own := version or self._updated_to) < state.version:
+                        self._updated_to = 0
+                        raise RemoteError(
+                            f"{self.name}: version {own} was overtaken by version {state.version}: "
+                            "run one deployment at a time"
+                        )
                     if any(copy.ends >= MAX_CONSECUTIVE_EXITS for copy in failing_replicas(state)):
                         raise RemoteError(f"{self.name}: {state}{_last_output_suffix(state)}")
                     if state.settled:
+                        if any(copy.health.startswith(FAILURE_PREFIXES) for copy in state.copies):
+                            raise RemoteError(f"{self.name}: {state}")
+                        self._updated_to = 0
                         return state
                     deadline = held.when() or asyncio.get_running_loop().time() + WAIT_AFTER_REFUSAL_SECONDS
                     held.reschedule(deadline if is_replica_blocked(state) else None)
@@ -387,23 +444,39 @@ class Service:
         return await self._with_service_records(listed)
 
     async def _commit_change(
-        self, change: Callable[[DesiredState, Records], _Change | None], blobs: Sequence[str] = ()
+        self, change: Callable[[DesiredState, Records], _Change], blobs: Sequence[str] = ()
     ) -> None:
         """Update the service's records with the result of `change`, retrying on concurrent updates.
 
-        Do nothing if `change` returns None.
+        Add and remove replicas to match it. Write nothing if the desired state stays the same.
         """
+        in_two_steps = False
         while True:
             if SERVICE_KEY not in (found := await self._records()):
                 raise self._not_found_error()
             content, revision = found[SERVICE_KEY]
-            if (changed := change(DesiredState.read(content), found)) is None:
+            stored, scaling = DesiredState.read(content), _scaling(found)
+            wished, further = change(scaling.restored(stored), found)
+            if wished == stored == scaling.restored(stored):
                 return
-            wished, put, delete = changed
-            put = {SERVICE_KEY: wished.content(), **put}
+            first = replace(wished, copies=stored.copies) if in_two_steps else wished
+            put, delete = service_writes(stored, first, replicas_by_slot(found))
+            put, delete = put | further, [key for key in delete if key not in further]
             write = partial(Store.commit, expect={SERVICE_KEY: revision}, put=put, delete=delete, blobs=blobs)
-            if await self._with_service_records(write):
-                return
+            try:
+                if await self._with_service_records(write):
+                    break
+            except LimitError as error:
+                if error.limit != _TRANSACTION_LIMIT or in_two_steps or not blobs:
+                    raise
+                in_two_steps = True
+
+        def scale(now: DesiredState, _found: Records) -> _Change:
+            kept = {key: further[key] for key in further.keys() & {SCALING_KEY}}
+            return replace(now, copies=wished.copies) if now.version == wished.version else now, kept
+
+        if in_two_steps:
+            await self._commit_change(scale)
 
     def _not_found_error(self) -> LocalError:
         return LocalError(f"there is no service {self.name!r}; `ww service ls` lists the services")
@@ -430,7 +503,12 @@ class Service:
             raise LocalError(
                 f"{'health_path' if check else 'drain'} needs a service that serves HTTP: set serve (--serve)"
             )
-        for_spawn = {key: value for key, value in spec.items() if key not in (*HEALTH_OPTIONS, "drain")}
+        readiness = Readiness.parse(spec)
+        for_spawn = {
+            key: value
+            for key, value in spec.items()
+            if key not in (*HEALTH_OPTIONS, *READINESS_OPTIONS, "drain")
+        }
         stored = stored_spec(for_spawn, ServiceOptions, "run")
         try:
             source = await read_program(program, fetch=fetch)
@@ -440,16 +518,22 @@ class Service:
             # A folder may list packages only for the host, such as a web server, and need no index.
             source = await read_program(program, fetch=False)
             warn_about_packages(f"the service {self.name!r}", error)
-        if refusal := await self._access.refusal_reason(stored):
+        if refusal := await self._access.refusal_reason({**stored, **asdict(readiness)}):
             _log.warning("the service %r has to wait or run elsewhere: %s", self.name, refusal)
         name = "program" if isinstance(program, bytes) else Path(program).name
         version = Version(b"", "", name, list(where), stored, named=needs_newer_node(stored, "capabilities"))
         version = replace(version, max_surge=max_surge or 0, grants="grants" in stored)
-        version = replace(version, health=asdict(check) if check else {}, drain=drain)
+        version = replace(version, health=asdict(check) if check else {}, drain=drain, **asdict(readiness))
         if len(source) <= MAX_INLINE_PROGRAM_BYTES:
             return replace(version, source=source), referenced_blobs(stored)
         cid = str(await self._access.blobs(lambda blobs: blobs.put(source, pin=False, name=name)))
         return replace(version, blob=cid), [cid, *referenced_blobs(stored)]
+
+
+def _scaling(found: Records) -> Scaling:
+    with contextlib.suppress(KeyError, LocalError):
+        return Scaling.read(found[SCALING_KEY][0])
+    return Scaling()
 
 
 def _fallback(wished: DesiredState, found: Records) -> int:

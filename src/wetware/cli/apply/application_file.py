@@ -118,7 +118,8 @@ class ApplicationFile:
         if not isinstance(self.name, str) or not _NAME_PATTERN.fullmatch(self.name):
             self.report(
                 ("name",),
-                'start the file with a line such as name = "shop": use 1 to 100 letters, digits, _, - or .',
+                'start the file with a line such as name = "shop": '
+                "use 1 to 100 letters, digits, dots, hyphens or underscores",
             )
         with contextlib.chdir(self.folder):  # the options' types open paths
             self._read_document(document)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import contextlib
 import inspect
 from dataclasses import dataclass
@@ -11,14 +10,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from wetware.base.text import decode_text
-from wetware.cli.render import note
+from wetware.cli.apply.compilation import check_program, check_snippet
 from wetware.cli.work.options import read_input, source_spec
 from wetware.cli.work.service import build_service_spec
 from wetware.errors import LocalError
 from wetware.services.blobs.client import Blobs
-from wetware.wasm.loading.loader import program_bytes
-from wetware.wasm.loading.module import ModuleKind, kind_of
-from wetware.wasm.python.bundle import is_bundle
 from wetware.work.functions import Functions
 from wetware.work.jobs import Jobs
 from wetware.work.ownership import Part
@@ -66,7 +62,7 @@ class Call:
             if isinstance(each, Jobs | Service)
         ]
 
-    async def send(self, access: Access) -> Service | None:
+    async def send(self, access: Access, *, restart: bool = False) -> Service | None:
         """Make the call. For a service, return the handle whose `ready` reports the outcome."""
         (kind, name, queue), arguments = self.part, dict(self.arguments)
         for guest, host in self.uploads.items():
@@ -74,7 +70,7 @@ class Call:
             arguments["dirs"] = {**(arguments.get("dirs") or {}), guest: cid}
         if kind == "service":
             service = Service(access, name)
-            await service.run(**arguments)
+            await (service.update if restart else service.run)(**arguments)
             return service
         if kind == "queue":
             await Jobs(access, name).use(**arguments)
@@ -93,9 +89,11 @@ async def prepare_call(client: ClusterClient, declared: Declaration, folder: Pat
     directories, given["directories"] = given["directories"], ()
     if any(each.writable for each in directories):
         raise LocalError("an uploaded dir is read-only: remove :rw")
-    path = folder / declared.program
-    if kind != "function":  # `register` parses its source
-        await _check_program(path)
+    path, source = folder / declared.program, ""
+    if kind == "function" or (kind == "queue" and _is_script(path)):
+        source = await check_snippet(client, _read_source(path), path.name)
+    else:
+        await check_program(client, path, given.get("app") or "")
     with contextlib.chdir(folder):
         if kind == "service":
             given["arguments"] = declared.words.get("args", [])
@@ -112,9 +110,9 @@ async def prepare_call(client: ClusterClient, declared: Declaration, folder: Pat
     uploads = {each.guest: folder / each.host for each in directories}
     _merged("dirs", arguments.get("dirs"), uploads)
     if kind == "function":
-        arguments |= {"function": _read_source(path), "filename": declared.program}
+        arguments |= {"function": source, "filename": declared.program}
     elif kind == "queue":
-        arguments["program"] = _read_source(path) if _is_script(path) else path
+        arguments["program"] = source if _is_script(path) else path
     return Call(declared.part, arguments, uploads)
 
 
@@ -127,17 +125,6 @@ def _merged(name: str, from_options: object, given: object) -> object:
     if isinstance(from_options, list) and isinstance(given := given or [], list):
         return from_options + given
     return given
-
-
-async def _check_program(path: Path) -> None:
-    """Find the faults that `run` and `use` leave to the node, which would be too late."""
-    if _is_script(path):
-        try:
-            ast.parse(_read_source(path))
-        except (SyntaxError, ValueError, RecursionError) as error:  # guests may run a newer Python
-            note(f"{path.name} may not run: {str(error).replace('<unknown>, ', '')}")
-    elif not is_bundle(content := await program_bytes(path)) and kind_of(content) is ModuleKind.OTHER:
-        raise LocalError(f"the program {path.name} is not WebAssembly: use a .wasm, .wat or .py file")
 
 
 def _is_script(path: Path) -> bool:

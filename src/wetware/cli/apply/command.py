@@ -1,4 +1,4 @@
-"""`ww apply`: make the cluster match an application file."""
+"""`ww apply`: make the cluster match an application file. `ww apps`: list the applications."""
 
 from __future__ import annotations
 
@@ -11,17 +11,19 @@ from typing import TYPE_CHECKING, Any, Literal
 import click
 
 from wetware.cli.app import json_option
-from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.connection_options import client_options, cluster_connection, cluster_query
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.render import note
-from wetware.cli.results import Block, Table, Text
+from wetware.cli.results import Block, SilentResult, Table, Text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
+    from pathlib import Path
 
     from wetware.cli.apply.deployment import Change
+    from wetware.work.ownership import Part
 
-__all__ = ["ApplyResult", "apply"]
+__all__ = ["ApplyResult", "apply", "apps"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +37,7 @@ class ApplyResult:
 
     @property
     def exit_code(self) -> int:
-        """1 if a service did not become ready."""
+        """1 if a service did not become ready, or the release was overtaken."""
         return ExitCode.FAILED if any(each.error for each in self.changes) else ExitCode.OK
 
     def output_blocks(self) -> Sequence[Block]:
@@ -67,6 +69,27 @@ class ApplyResult:
             for each in self.changes
         ]
         return {"application": self.application, "dry_run": self.dry_run, "parts": parts}
+
+
+@dataclass(frozen=True, slots=True)
+class Applications(SilentResult):
+    """The applications of an account, with their parts."""
+
+    parts: dict[str, list[Part]]
+    output_stream: Literal["stdout", "stderr"] = "stdout"
+
+    def output_blocks(self) -> Sequence[Block]:
+        """Return a table with a row for each part."""
+        rows = [(name, each.kind, each.full_name) for name, parts in self.parts.items() for each in parts]
+        return [Table("applications", ("application", "kind", "name"), rows)]
+
+    def to_json(self) -> dict[str, object]:
+        """Return each application with its parts."""
+        found = [
+            {"name": name, "parts": [{"kind": each.kind, "name": each.full_name} for each in parts]}
+            for name, parts in self.parts.items()
+        ]
+        return {"applications": found}
 
 
 @contextlib.contextmanager
@@ -136,3 +159,19 @@ def apply(
     if dry_run:
         note("this was a dry run: nothing was changed")
     return ApplyResult(application.name, changes, dry_run)
+
+
+@click.command(short_help="List the deployed applications.", epilog="Example: ww apps --json")
+@client_options
+@json_option
+def apps(*, peers: tuple[str, ...], ns: str, cluster_key: Path | None, timeout: float) -> Applications:
+    """List the applications that this account has deployed with `ww apply`, and their parts."""
+    from wetware.work.access import ClientAccess
+    from wetware.work.ownership import Owners
+
+    async def fetch() -> Applications:
+        async with cluster_query(peers=peers, ns=ns, cluster_key=cluster_key, timeout=timeout) as client:
+            await (owners := Owners(ClientAccess(client))).load()
+            return Applications(await owners.applications())
+
+    return asyncio.run(fetch())

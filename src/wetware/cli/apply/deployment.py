@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import contextlib
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Literal
 
@@ -21,7 +21,9 @@ import click
 
 from wetware.admin.command_error import CommandError
 from wetware.cli.apply.calls import Call, prepare_call
-from wetware.cli.apply.differences import differences, is_isolated
+from wetware.cli.apply.differences import changes_since, differences, is_isolated
+from wetware.cli.apply.replica_checks import port_holder_hint, reasons_to_restart, secret_hint
+from wetware.cli.apply.verdict import has_unwatched_children, process_age, wait_for_verdict
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.work.access import ClientAccess
 from wetware.work.answers import delete_keys_with_prefix
@@ -43,13 +45,33 @@ __all__ = ["Change", "Deployment"]
 
 @dataclass(slots=True)
 class Change:
-    """What happens to one part. A service also gets its addresses, or the reason why it is not ready."""
+    """What happens to one part. `error` is the reason why it does not run as declared."""
 
     part: Part
     action: Literal["create", "update", "unchanged", "remove", "keep"]
     details: list[str] = field(default_factory=list)
     addresses: list[str] = field(default_factory=list)
     error: str = ""
+
+
+@dataclass(slots=True)
+class _Step:
+    """A planned call, and its progress.
+
+    Attributes:
+        writes: the records that its dry run has written.
+        restart: whether a service's replicas are replaced even if its settings are the same.
+        version: the version of a service that counts as this release; 0 while only `service` knows it.
+        record: the record that defines the part in this release.
+    """
+
+    call: Call
+    owner: Owner
+    writes: dict[str, bytes]
+    restart: bool = False
+    service: Service | None = None
+    version: int = 0
+    record: bytes = b""
 
 
 class Deployment:
@@ -64,9 +86,7 @@ class Deployment:
         self._application = application
         self._access = ClientAccess(client)
         self._owners = Owners(self._access)
-        self._calls: list[tuple[Call, Owner]] = []
-        self._services: dict[Part, Service] = {}
-        self._compared_versions: dict[Part, int] = {}
+        self._steps: list[_Step] = []
         self.changes: dict[Part, Change] = {}
 
     async def plan(self) -> None:
@@ -88,11 +108,20 @@ class Deployment:
                 raise
             except (WetwareError, click.ClickException) as error:
                 application.report(declared.path_of_cause(str(error)), str(error))
-        existing = await self._client.secrets.names() if secrets else []
+        existing = await self._client.secrets.revisions() if secrets else {}
         for path, name in secrets:
             if name not in existing:
                 application.report(path, f"there is no secret {name!r}: store it with `ww secret set`")
         application.raise_problems()
+        for step in self._steps:
+            if step.version:
+                await self._plan_restart(step, existing)
+
+    async def _plan_restart(self, step: _Step, revisions: dict[str, int]) -> None:
+        change = self.changes[step.call.part]
+        if reasons := await reasons_to_restart(self._access, step.call, step.version, revisions):
+            step.restart, change.action = True, "update"
+            change.details += reasons
 
     async def _plan_call(self, call: Call) -> None:
         part, dry_run = call.part, DryRunAccess(self._access)
@@ -100,33 +129,50 @@ class Deployment:
         if part.kind == "queue" and await Part("service", part.name).read(self._access):
             raise LocalError("a service has this name: remove it first, or choose another name")
         current, owner = await part.read(self._access), await self._owners.owner_of(part)
+        if current and not (owner and owner.is_tied):  # another deployment may just have created it
+            owner = await self._latest_owner(part)
         if owner and owner.application != self._application.name:
             raise LocalError(
                 f"it belongs to the application {owner.application!r}: remove it, or choose another name"
             )
         change = Change(part, "create")
+        step = _Step(call, owner or Owner(self._application.name), dict(dry_run.writes))
         if current:
             details = await differences(self._access, part, current.value, dry_run.writes)
             change = Change(part, "update" if details else "unchanged", details)
             if part.kind == "service":
-                self._compared_versions[part] = DesiredState.read(current.value).version
-            if owner is None:
+                step.version = DesiredState.read(current.value).version
+            step.record = current.value
+            if owner is None or not owner.is_tied:
+                step.owner = replace(step.owner, adopted=True)
                 details.append("existed before, so --prune will not remove it")
         declared = {each.part for each in self._application.declarations}
         for each in call.granted_parts():  # not an error: another application may create it later
             if each not in declared and not await each.read(self._access):
                 change.details.append(f"warning: no {each.kind} {each.name!r} in the file or the cluster")
         self.changes[part] = change
-        self._calls.append((call, owner or Owner(self._application.name, adopted=current is not None)))
+        self._steps.append(step)
+
+    async def _latest_owner(self, part: Part) -> Owner | None:
+        # Reloading `_owners` would make this run prune the new parts of a concurrent one.
+        await (owners := Owners(self._access)).load()
+        return await owners.owner_of(part)
 
     async def write(self) -> None:
         """Create and update the planned parts."""
-        for call, owner in self._calls:
-            part, service = call.part, None
-            if self.changes[part].action != "unchanged":
+        for step in self._steps:
+            part, owner = step.call.part, step.owner
+            action = self.changes[part].action
+            if action == "create" and await part.read(self._access):  # it was made after the plan
+                other = await self._latest_owner(part)
+                owner = replace(owner, adopted=not (other and other.is_tied) or other.adopted)
+            # An unchanged service has a write if that ends the report of a failed update.
+            if action != "unchanged" or (part.kind == "service" and step.writes):
                 try:
-                    await self._owners.begin_change(part, owner)
-                    service = await call.send(self._access)
+                    access = await self._owners.begin_change(part, owner, step.writes)
+                    step.service = await step.call.send(access, restart=step.restart)
+                    written = await part.read(self._access)
+                    step.version, step.record = 0, written.value if written else b""
                 except WetwareError as error:
                     with contextlib.suppress(WetwareError):
                         await self._owners.end_change(part, owner)
@@ -135,25 +181,39 @@ class Deployment:
                         hint="the application may be partly deployed: fix the cause, and repeat `ww apply`",
                     ) from None
             await self._owners.end_change(part, owner)
-            if part.kind == "service":
-                self._services[part] = service or Service(self._access, part.name)
 
     async def wait_for_services(self) -> None:
-        """Wait until each service is ready or has failed."""
-        for part, service in self._services.items():
-            change = self.changes[part]
-            try:
-                state = await service.ready()
-            except RemoteError as error:
-                change.error = str(error)
-                continue
-            # An earlier run may have started the update. `ready` then misses a rollback before its call.
-            if state.version < self._compared_versions.get(part, 0):
-                change.error = f"{part.name}: {state.trouble or 'it was replaced meanwhile'}"
-                continue
-            change.addresses = [each.address for each in state.copies if each.address]
-            if any(each.health for each in state.copies):
-                change.details.append(str(state))
+        """Wait until each service is ready or has failed. Then check that no part was replaced meanwhile."""
+        services = [step for step in self._steps if step.call.part.kind == "service"]
+        for step in (*services, *services[:-1]):  # again, since one may fail while the next one starts
+            if not self.changes[step.call.part].error:
+                await self._wait_for_service(step)
+        for step in self._steps:
+            part = step.call.part
+            if part.kind != "service" and (found := await changes_since(self._access, part, step.record)):
+                self.changes[part].error = (
+                    f"{part.full_name}: a newer change has overtaken this release ({'; '.join(found)}): "
+                    "run one deployment at a time"
+                )
+
+    async def _wait_for_service(self, step: _Step) -> None:
+        change = self.changes[step.call.part]
+        service = step.service or Service(self._access, change.part.name)
+        try:
+            await wait_for_verdict(service, partial(process_age, self._client))
+            state = await service.ready(version=step.version)
+        except RemoteError as error:
+            change.error = f"{error}{await port_holder_hint(self._access, step.call, str(error))}"
+            change.error += secret_hint(change.details, str(error))
+            change.addresses = []
+            return
+        step.version = state.version
+        change.addresses = [each.address for each in state.copies if each.address]
+        if any(each.health for each in state.copies) and str(state) not in change.details:
+            change.details.append(str(state))
+        if step.call.arguments.get("executor") and await has_unwatched_children(self._client, state):
+            warning = "warning: its node is too old to report failing children: check `ww service logs`"
+            change.details += {warning}.difference(change.details)
 
     async def handle_leftovers(self, *, prune: bool, delete_jobs: bool, dry_run: bool) -> None:
         """Report the parts that the file no longer declares, and remove them if `prune` is set."""
@@ -163,7 +223,7 @@ class Deployment:
         ]
         for part in sorted(leftovers, key=lambda part: -KINDS.index(part.kind)):
             owner = await self._owners.owner_of(part)
-            if owner is None or owner.adopted:
+            if owner is None or owner.adopted or not owner.is_tied:
                 if await part.read(self._access):
                     self.changes[part] = Change(part, "keep", ["not created by this application"])
                 if not dry_run:
@@ -172,14 +232,14 @@ class Deployment:
             if not prune:
                 change = Change(part, "keep", ["not in the file; --prune removes it"])
             elif has_failed:  # the previous version of the service may need it
-                change = Change(part, "keep", ["not pruned, because a service failed"])
+                change = Change(part, "keep", ["not pruned, because the release failed"])
             else:
                 change = await self._plan_removal(part, delete_jobs=delete_jobs)
             self.changes[part] = change
-            users = [call.part.name for call, _ in self._calls if part in call.granted_parts()]
+            users = [step.call.part.name for step in self._steps if part in step.call.granted_parts()]
             change.details += [f"warning: {name} still has a capability for it" for name in users]
             if change.action == "remove" and not dry_run:
-                await self._owners.begin_change(part, owner)
+                await self._owners.begin_removal(part, owner)
                 await self._remove(part, delete_jobs=delete_jobs)
                 await self._owners.forget(part)
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from wetware.work.access import Access
     from wetware.work.ownership import Part
 
-__all__ = ["differences", "is_isolated"]
+__all__ = ["changes_since", "differences", "is_isolated"]
 
 _RECORD_TYPES: Final[dict[str, type[Record]]] = {
     QUEUE_CONFIG_KEY: QueueConfig,
@@ -71,6 +71,14 @@ async def differences(
         if kind is not None:
             found += _compare(_settings(kind.read(before)), _settings(kind.read(value)))
     return sorted(set(found))
+
+
+async def changes_since(access: Access, part: Part, earlier: bytes) -> list[str]:
+    """Return how the record that defines a part differs from an `earlier` one. A pause does not count."""
+    if (current := await part.read(access)) is None:
+        return ["removed"]
+    found = await differences(access, part, earlier, [(current.key.partition("/")[2], current.value)])
+    return [each for each in found if not each.startswith("paused:")]
 
 
 async def is_isolated(access: Access, part: Part) -> bool:

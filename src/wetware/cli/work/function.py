@@ -14,7 +14,7 @@ from wetware.admin.command_error import CommandError
 from wetware.base.text import decode_text
 from wetware.cli.account_options import account_options
 from wetware.cli.app import LazyGroup, json_option
-from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.connection_options import client_options, cluster_connection, cluster_query
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.options import DURATION_TYPE
 from wetware.cli.removal import Removal
@@ -195,9 +195,11 @@ def register(
 
     async def call(client: ClusterClient) -> Outcome:
         if not remove:
+            from wetware.cli.apply.compilation import check_snippet
+
             source = decode_text(read_input(file), file, python=True)
             registered = await client.functions.register(
-                source,
+                await check_snippet(client, source, Path(file).name),
                 name=name,
                 execution_timeout=execution_timeout,
                 fetch_packages=not no_fetch,
@@ -246,7 +248,9 @@ def show(*, name: str, wait: bool, **options: Any) -> Result:
         functions = client.functions
         if wait:
             await functions.wait(name)
-        state, details = await functions.state(name), await functions.details(name)
+        async with client.deadline(options["timeout"]):
+            state = await functions.state(name)
+        details = await functions.details(name)
         if state is None or details is None:
             raise CommandError(
                 f"there is no function {name!r}",
@@ -302,7 +306,12 @@ def answer(*, address: str, value: str, **options: Any) -> Outcome:
     VALUE is parsed as JSON if possible, and is otherwise sent as text. To answer a question that is addressed
     to a person, use `ww approve`.
     """
-    _call_with_client(lambda client: client.functions.answer(address, _parse_json_or_text(value)), options)
+
+    async def send() -> None:
+        async with cluster_query(reconnect=True, writes=True, **options) as client:
+            await client.functions.answer(address, _parse_json_or_text(value))
+
+    asyncio.run(send())
     return Outcome([], {"address": address})
 
 

@@ -17,7 +17,7 @@ from wetware.base import plain_data
 from wetware.base.text import decode_text
 from wetware.base.units import format_duration, format_size
 from wetware.cli.app import LazyGroup, json_option
-from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.connection_options import client_options, cluster_connection, cluster_query
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.options import DURATION_TYPE
 from wetware.cli.ps import format_timestamp
@@ -42,6 +42,7 @@ from wetware.work.core.functions import FUNCTIONS_QUEUE
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
+    from wetware.cluster_client import ClusterClient
     from wetware.work.jobs import Attempt, JobResult, Jobs, JobState
 
 __all__ = ["add", "attempt_tables", "call_with_queue", "cancel", "job", "schedule", "show", "use"]
@@ -72,12 +73,20 @@ def job() -> None:
     """Durable jobs, which the cluster stores until they finish (docs/jobs.md)."""
 
 
-def call_with_queue(queue: str, options: Mapping[str, Any], call: Callable[[Jobs], Awaitable[T]]) -> T:
-    """Connect to the cluster with the command's options, and run `call` with the queue."""
+def call_with_queue(
+    queue: str, options: Mapping[str, Any], call: Callable[[Jobs], Awaitable[T]], *, is_short: bool = False
+) -> T:
+    """Connect to the cluster with the command's options, and run `call` with the queue.
+
+    `--timeout` also limits a call that `is_short`.
+    """
+    given = {name: options[name] for name in _CONNECTION_OPTIONS}
 
     async def run() -> T:
-        async with cluster_connection(
-            reconnect=True, **{name: options[name] for name in _CONNECTION_OPTIONS}
+        async with (
+            cluster_query(reconnect=True, writes=True, **given)
+            if is_short
+            else cluster_connection(reconnect=True, **given)
         ) as client:
             return await call(await client.jobs(queue))
 
@@ -143,7 +152,15 @@ def use(*, queue: str, file: str, **given: Any) -> SilentResult:
 
     async def declare() -> None:
         async with cluster_connection(reconnect=True, **options) as client:
-            await (await client.jobs(queue)).use(program, **spec, **await source_spec(client, given))
+            jobs, checked = await client.jobs(queue), program
+            if await jobs.has_program():  # a queue has no rollback
+                from wetware.cli.apply.compilation import check_program, check_snippet
+
+                if isinstance(program, str):
+                    checked = await check_snippet(client, program, Path(file).name)
+                else:
+                    await check_program(client, program, "")
+            await jobs.use(checked, **spec, **await source_spec(client, given))
 
     asyncio.run(declare())
     return SilentResult()
@@ -298,8 +315,11 @@ class JobDetails(SilentResult):
 def show(*, queue: str, key: str, save: Path | None, **options: Any) -> Result:
     """Show the state, attempts, value and files of job KEY. For a waiting job, also show the reason."""
 
-    async def read(jobs: Jobs) -> JobDetails:
-        if (state := await jobs.state(key)) is None:
+    async def read(client: ClusterClient) -> JobDetails:
+        async with client.deadline(options["timeout"]):  # not for the result, which may be large
+            jobs = await client.jobs(queue)
+            state = await jobs.state(key)
+        if state is None:
             hint = f"`ww job ls {queue}` lists its jobs"
             if queue == FUNCTIONS_QUEUE:
                 hint = "for a durable function, use `ww function show`"
@@ -308,7 +328,7 @@ def show(*, queue: str, key: str, save: Path | None, **options: Any) -> Result:
 
     async def fetch() -> tuple[JobDetails, Result]:
         async with cluster_connection(reconnect=True, **options) as client:
-            details = await read(await client.jobs(queue))
+            details = await read(client)
             return details, await with_node_names(client, details)
 
     shown, named = asyncio.run(fetch())
@@ -391,5 +411,5 @@ def schedule(*, queue: str, key: str, item: str | None, remove: bool, **given: A
         else:
             raise CommandError(f"{queue} has no schedule {key!r}", exit_code=ExitCode.NOT_FOUND)
 
-    call_with_queue(queue, given, change)
+    call_with_queue(queue, given, change, is_short=True)
     return SilentResult()

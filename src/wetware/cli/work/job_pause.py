@@ -62,7 +62,7 @@ def _set_paused(
         return await (jobs.pause if paused else jobs.resume)(schedule=schedule)
 
     subject = f"the queue {queue}" if schedule is None else f"the schedule {schedule} of {queue}"
-    return PauseResult(subject, paused, call_with_queue(queue, options, change))
+    return PauseResult(subject, paused, call_with_queue(queue, options, change, is_short=True))
 
 
 @click.command(short_help="Pause a queue or a schedule.", epilog="Example: ww job pause mails")

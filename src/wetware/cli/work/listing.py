@@ -136,6 +136,7 @@ def list_work(
 
     async def run() -> Result:
         async with cluster_connection(reconnect=True, **options) as client:
+            client.request_timeout = options["timeout"]  # for each page, since a list can have any length
             return await with_node_names(
                 client, await (fetch_as_operator(client) if as_operator else fetch(client))
             )

@@ -11,7 +11,7 @@ import click
 
 from wetware.base.text import decode_text
 from wetware.cli.app import LazyGroup, json_option
-from wetware.cli.connection_options import client_options, cluster_connection
+from wetware.cli.connection_options import client_options, cluster_query
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
@@ -61,7 +61,7 @@ def set_(*, name: str, **options: Any) -> SilentResult:
         note(f"the value of {name} starts or ends with whitespace or an empty line, which is stored with it")
 
     async def store() -> None:
-        async with cluster_connection(reconnect=True, **options) as client:
+        async with cluster_query(reconnect=True, writes=True, **options) as client:
             await client.secrets.set(name, value)
 
     asyncio.run(store())
@@ -96,7 +96,7 @@ def ls(**options: Any) -> SecretNames:
     """List the names of this account's secrets. No command shows a value."""
 
     async def fetch() -> SecretNames:
-        async with cluster_connection(reconnect=True, **options) as client:
+        async with cluster_query(reconnect=True, **options) as client:
             return SecretNames(await client.secrets.names())
 
     return asyncio.run(fetch())
@@ -116,7 +116,7 @@ def rm(*, names: tuple[str, ...], **options: Any) -> RemovedSecrets:
     """Remove secrets. Jobs and services that are already running keep the values that they received."""
 
     async def remove() -> RemovedSecrets:
-        async with cluster_connection(reconnect=True, **options) as client:
+        async with cluster_query(reconnect=True, writes=True, **options) as client:
             existing = await client.secrets.names()
             found = [name for name in names if name in existing]
             for name in found:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from dataclasses import asdict, dataclass
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
@@ -29,7 +30,7 @@ from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.serving import pop_serving_options, serving_options
 from wetware.cli.work.listing import list_work
 from wetware.cli.work.options import no_fetch_option, pop_resource_options, resource_options, secret_option
-from wetware.work.core.health import HEALTH_OPTIONS
+from wetware.work.core.health import HEALTH_OPTIONS, READINESS_OPTIONS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping, Sequence
@@ -42,6 +43,7 @@ __all__ = [
     "ServiceResult",
     "Services",
     "ls",
+    "restart",
     "rm",
     "rollback",
     "run",
@@ -58,6 +60,7 @@ class _Commands(LazyGroup):
         "run": ("wetware.cli.work.service", "run", "Keep replicas of a program running."),
         "ls": ("wetware.cli.work.service", "ls", "List services, or the replicas of one."),
         "scale": ("wetware.cli.work.service", "scale", "Change the number of replicas."),
+        "restart": ("wetware.cli.work.service", "restart", "Restart the replicas, one at a time."),
         "rollback": ("wetware.cli.work.service", "rollback", "Return to the previous version."),
         "update": ("wetware.cli.work.service", "update", "Replace the program, one replica at a time."),
         "logs": ("wetware.cli.work.service_logs", "logs", "Show the output of the replicas."),
@@ -103,7 +106,7 @@ _PROGRAM_OPTIONS = (
         type=click.IntRange(0, 1),
         help="With 1, an update starts each new replica before it stops the old one.",
     ),
-    serving_options,
+    partial(serving_options, tls=False),
     click.option("--health-path", metavar="PATH", help="A replica must answer GET PATH with 2xx or 3xx."),
     click.option("--health-interval", type=DURATION_TYPE, help="The time between checks; 5s by default."),
     click.option("--health-timeout", type=DURATION_TYPE, help="The timeout of a check; 5s by default."),
@@ -111,6 +114,9 @@ _PROGRAM_OPTIONS = (
         "--healthy-after", type=int, help="Passes in a row that make a replica ready; 1 by default."
     ),
     click.option("--unhealthy-after", type=int, help="Failures in a row that restart it; 3 by default."),
+    click.option("--health-host", metavar="NAME", help="The Host header of a check."),
+    click.option("--start-timeout", type=DURATION_TYPE, help="The time to start; 60s by default."),
+    click.option("--ready-after", type=DURATION_TYPE, help="How long a replica must run before it is ready."),
     click.option(
         "--drain", type=DURATION_TYPE, help="How long a replica keeps serving after it is taken out."
     ),
@@ -206,6 +212,16 @@ class ServiceResult(SilentResult):
         return _service_state_json(self.state)
 
 
+async def _check_replacement(client: ClusterClient, name: str, file: str, app: str | None) -> None:
+    """Refuse to stop a service's replica for a program that does not compile."""
+    from wetware.cli.apply.compilation import check_program
+    from wetware.work.access import ClientAccess
+    from wetware.work.ownership import Part
+
+    if await Part("service", name).read(ClientAccess(client)):
+        await check_program(client, Path(file), app or "")
+
+
 async def build_service_spec(client: ClusterClient, file: str, given: dict[str, Any]) -> dict[str, Any]:
     """Convert the options to the arguments of `Service.run` and `Service.update`."""
     path, fetch = Path(file), not given.pop("no_fetch")
@@ -215,7 +231,7 @@ async def build_service_spec(client: ClusterClient, file: str, given: dict[str, 
         "fetch_packages": fetch,  # for a script, that was done above, with progress messages
         "where": given.pop("where"),
         "max_surge": given.pop("max_surge"),
-        **{name: given.pop(name) for name in (*HEALTH_OPTIONS, "drain")},
+        **{name: given.pop(name) for name in (*HEALTH_OPTIONS, *READINESS_OPTIONS, "drain")},
         "args": list(given.pop("arguments")),
         **await pop_resource_options(client, given),
     }
@@ -279,6 +295,7 @@ def run(*, replicas: int | None, **given: Any) -> ServiceResult:
     name, file = _NameFirstCommand.pop_name_and_file(given)
 
     async def change(client: ClusterClient, handle: Service) -> None:
+        await _check_replacement(client, name, file, given["app"])
         await handle.run(replicas=replicas, **await build_service_spec(client, file, given))
 
     return _change_and_wait(name, change, given)
@@ -304,9 +321,23 @@ def update(**given: Any) -> ServiceResult:
     name, file = _NameFirstCommand.pop_name_and_file(given)
 
     async def change(client: ClusterClient, handle: Service) -> None:
+        await _check_replacement(client, name, file, given["app"])
         await handle.update(**await build_service_spec(client, file, given))
 
     return _change_and_wait(name, change, given)
+
+
+@click.command(short_help="Restart the replicas, one at a time.", epilog="Example: ww service restart web")
+@name_argument
+@click.option("--detach", "-d", is_flag=True, help="Do not wait until the replicas are ready.")
+@client_options
+@json_option
+def restart(*, name: str, **options: object) -> ServiceResult:
+    """Replace the replicas of service NAME in a rolling update, with the same program and options.
+
+    The new replicas get the current values of their secrets.
+    """
+    return _change_and_wait(name, lambda _client, handle: handle.restart(), options)
 
 
 @click.command(short_help="Return to the previous version.", epilog="Example: ww service rollback web")

@@ -125,7 +125,7 @@ export async function job({ path: [kind, account, queue, name] }) {
 }
 
 // --- services
-const readiness = (row) => badge(row.ready < row.desired ? "failing" : "ready", `${row.ready} of ${row.desired} ready`);
+const readiness = (row) => badge(row.failing || row.ready < row.desired ? "failing" : "ready", `${row.ready} of ${row.desired} ready`);
 
 export async function services(route) {
   const { content } = await list(route, { kind: "services" }, {

@@ -24,7 +24,8 @@ Invariants:
 3. No child is started while another is being stopped, so two instances of a child never overlap
    (one-for-all).
 4. After more than `intensity` exits within `period` seconds, the supervisor stops all children and gives up
-   (gives-up). Exits that the supervisor caused do not count.
+   (gives-up). Exits that the supervisor caused do not count. Backoff can space exits so widely that this
+   never happens; `max_failures` limits a child's consecutive failures however far apart they are.
 5. A child that fails repeatedly is restarted with exponential backoff, which is reset once it has run for
    `steady` seconds (backs-off).
 6. Every `StartChild` is followed by one `started` or one `ended`, and every `started` by one `ended`. A
@@ -46,6 +47,8 @@ from typing import TYPE_CHECKING, Final, Literal, get_args
 
 from wetware.base.backoff import exponential_delay
 from wetware.errors import InternalError, LocalError
+from wetware.pool.core.child_history import ChildHistory
+from wetware.spawn.tree_status import TreeStatus, combine
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -138,9 +141,10 @@ _STATE_STOPPING: Final = "stopping"
 class _Child:
     __slots__ = (
         *("at", "begun", "failures", "name", "not_before", "restart", "since", "state", "to_stop", "wanted"),
+        *("history", "is_alive"),
     )
 
-    def __init__(self, at: int, name: str, restart: Restart) -> None:
+    def __init__(self, at: int, name: str, restart: Restart, steady: float) -> None:
         self.at = at  # position in the start order
         self.name = name
         self.restart = restart
@@ -148,7 +152,9 @@ class _Child:
         self.wanted = True  # whether it should be running
         self.begun = False  # whether its first start has succeeded or failed
         self.to_stop = False  # whether to stop it once the later children have stopped
-        self.since = 0.0
+        self.since = 0.0  # when its start was requested or, if it `is_alive`, completed
+        self.is_alive = False
+        self.history = ChildHistory(name, steady)
         self.failures = 0
         self.not_before = 0.0
 
@@ -167,6 +173,7 @@ class Supervision:
         intensity: the maximum number of exits tolerated within `period`.
         period: the window in seconds over which exits are counted.
         backoff: the delays between restarts.
+        max_failures: the maximum number of consecutive failures of one child; None for no limit.
     """
 
     def __init__(
@@ -177,6 +184,7 @@ class Supervision:
         intensity: int = 3,
         period: float = 5.0,
         backoff: Backoff | None = None,
+        max_failures: int | None = None,
     ) -> None:
         if strategy not in get_args(Strategy):
             raise LocalError(f"unknown strategy {strategy!r}: use one of {', '.join(get_args(Strategy))}")
@@ -188,13 +196,19 @@ class Supervision:
                 )
         if intensity < 0 or period <= 0:
             raise LocalError("intensity must be 0 or more, and period must be a positive number of seconds")
-        self._children = [_Child(at, name, restart) for at, (name, restart) in enumerate(children.items())]
+        if max_failures is not None and (type(max_failures) is not int or max_failures < 0):
+            raise LocalError(f"invalid max_failures {max_failures!r}: use an integer from 0, or None")
+        self._backoff = backoff or Backoff()
+        self._children = [
+            _Child(at, name, restart, self._backoff.steady)
+            for at, (name, restart) in enumerate(children.items())
+        ]
         self._by_name = {child.name: child for child in self._children}
         self._one_for_one = strategy == "one-for-one"
         self._strategy = strategy
         self._intensity = intensity
         self._period = period
-        self._backoff = backoff or Backoff()
+        self._max_failures = max_failures
         self._exit_times: deque[float] = deque()
         self._give_up_reason = ""
         self._closing = self._finished = False
@@ -227,6 +241,16 @@ class Supervision:
         """Whether every child that should be running is running."""
         return self._count[_STATE_UP] + self._finished_count == len(self._children)
 
+    def status(self, now: float) -> TreeStatus:
+        """Return the health of the children that should be running."""
+        return combine(
+            [
+                each.history.status(0.0 if each.is_waiting else now - each.since, running=each.is_alive)
+                for each in self._children
+                if each.wanted
+            ]
+        )
+
     # --- what happens ---
     def begin(self, now: float) -> list[Instruction]:
         """Start the first child."""
@@ -241,10 +265,10 @@ class Supervision:
         child = self._by_name[name]
         if child.state == _STATE_STARTING:
             self._set_state(child, _STATE_UP)
-            child.since = now
             self._mark_first_start(child)
         elif child.state != _STATE_STOPPING:
             raise InternalError(f"child {name!r} was reported as started while it is {child.state}")
+        child.since, child.is_alive = now, True
         return self._step(now)
 
     def ended(self, name: str, now: float, *, normal: bool, why: str) -> list[Instruction]:
@@ -261,6 +285,8 @@ class Supervision:
             raise InternalError(f"child {name!r} has ended twice")
         asked, was_up = child.state == _STATE_STOPPING, child.state == _STATE_UP
         self._set_state(child, _STATE_DOWN)
+        lasted, child.is_alive = now - child.since if child.is_alive else None, False
+        child.history.add(lasted, why, normal=normal, stopped=asked or child.to_stop)
         if asked or self._closing:
             pass
         elif child.restart == "temporary" or (child.restart == "transient" and normal):
@@ -286,12 +312,14 @@ class Supervision:
         ends.append(now)
         while ends[0] < now - self._period:
             ends.popleft()
+        excess = ""
         if len(ends) > self._intensity:
+            excess = f"{len(ends)} exits within {self._period:g} s (maximum {self._intensity})"
+        elif self._max_failures is not None and child.history.failures > self._max_failures:
+            excess = f"failure {child.history.failures} in a row (maximum {self._max_failures})"
+        if excess:
             why, newline, details = why.partition("\n")
-            self._give_up_reason = (
-                f"{child.name} {why}; restart limit exceeded: {len(ends)} exits within {self._period:g} s "
-                f"(maximum {self._intensity}){newline}{details}"
-            )
+            self._give_up_reason = f"{child.name} {why}; restart limit exceeded: {excess}{newline}{details}"
             self._begin_shutdown()
             return
         child.failures = 1 if steady else child.failures + 1
@@ -325,6 +353,7 @@ class Supervision:
                 break
             heappop(self._to_start)
             self._set_state(child, _STATE_STARTING)
+            child.since = now
             due.append(child.at)
         if due:
             return [StartChild(self._children[at].name) for at in sorted(due)]

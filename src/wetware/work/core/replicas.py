@@ -117,6 +117,7 @@ class Version(Record):
         health: the fields of its `HealthCheck`, if it has one.
         drain: how long a replica keeps serving after it was taken out, in seconds. Nodes of format 5 skip
             versions that set this field or `health`.
+        start_timeout, ready_after, health_host: see `Readiness`. Nodes of format 8 skip versions with one.
     """
 
     source: bytes = b""
@@ -129,6 +130,9 @@ class Version(Record):
     grants: bool = False
     health: Mapping[str, object] = field(default_factory=dict)
     drain: float = 0.0
+    start_timeout: float = 0.0
+    ready_after: float = 0.0
+    health_host: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from wetware.work.core.functions import AwaitedAnswer
     from wetware.work.monitor.index import WorkGroup, WorkIndex
 
-__all__ = ["PROBLEM_KINDS", "Problem", "find_problems", "waiting_reason"]
+__all__ = ["PROBLEM_KINDS", "Problem", "find_problems", "service_problems", "waiting_reason"]
 
 PROBLEM_KINDS: Final = (
     *("crash_loop", "unavailable", "unhealthy", "blocked", "overdue_schedule"),
@@ -58,7 +58,7 @@ def find_problems(index: WorkIndex, account: str | None, now: float) -> list[Pro
     problems: list[Problem] = []
     for group in index.groups(account):
         if group.service is not None:
-            problems += _service_problems(index, group, now)
+            problems += service_problems(index, group, now)
         if group.jobs.entries:
             problems += _queue_problems(group, now)
         if group.functions.entries:
@@ -90,7 +90,8 @@ def _plural(count: int, noun: str) -> str:
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
-def _service_problems(index: WorkIndex, group: WorkGroup, now: float) -> Iterator[Problem]:
+def service_problems(index: WorkIndex, group: WorkGroup, now: float) -> Iterator[Problem]:
+    """Yield the problems of a service, the most serious first."""
     service, target = group.service, ("service", group.account, group.name)
     assert service is not None
     ready = index.count_ready_replicas(group)

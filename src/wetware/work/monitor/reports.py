@@ -11,7 +11,7 @@ from wetware.errors import LocalError
 from wetware.work.core.functions import FUNCTION_PREFIX
 from wetware.work.core.records import JOB_PREFIX
 from wetware.work.monitor.index import FUNCTION_STATES, JOB_STATES, schedule_of
-from wetware.work.monitor.problems import PROBLEM_KINDS, find_problems, waiting_reason
+from wetware.work.monitor.problems import PROBLEM_KINDS, find_problems, service_problems, waiting_reason
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -157,7 +157,7 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
             )
         case "services":
             services = [group for group in groups if group.service and search in group.name.casefold()]
-            return page(services, lambda group: _service_row(index, group))
+            return page(services, lambda group: _service_row(index, group, now))
         case "schedules":
             keys = [(group, key) for group in groups for key in sorted(group.schedules)]
             return page([each for each in keys if search in each[1].casefold()], _schedule_row)
@@ -227,17 +227,18 @@ def _queue_row(group: WorkGroup, now: float) -> Row:
     }
 
 
-def _service_row(index: WorkIndex, group: WorkGroup) -> Row:
+def _service_row(index: WorkIndex, group: WorkGroup, now: float) -> Row:
     service = group.service
     assert service is not None
-    exits = [replica.why for replica in group.replicas.values() if replica.why and not replica.ready]
+    problems = list(service_problems(index, group, now))
     return {
         "account": group.account,
         "name": group.name,
         "ready": index.count_ready_replicas(group),
         "desired": service.copies,
         "version": service.version,
-        "detail": next(iter(exits), service.trouble)[:MAX_TEXT_LENGTH],
+        "detail": problems[0].detail[:MAX_TEXT_LENGTH] if problems else "",
+        "failing": any(each.kind != "rollback" for each in problems),
     }
 
 

@@ -52,8 +52,8 @@ class OutputReader:
         ended: whether all output has been read, and no more will follow.
     """
 
-    def __init__(self, process: _ProcessWithLog, max_bytes: int) -> None:
-        self._process, self._max_bytes = process, max_bytes
+    def __init__(self, process: _ProcessWithLog, max_bytes: int, *, whole_lines: bool = False) -> None:
+        self._process, self._max_bytes, self._whole_lines = process, max_bytes, whole_lines
         self._offsets = {False: 0, True: 0}  # by `stderr`
         self.skipped, self.ended = 0, False
 
@@ -85,6 +85,9 @@ class OutputReader:
                 break
             start, content = (start, content + chunk) if at == wanted else (at, chunk)
         content = content[: max(end - start, 0)]
+        if start > self._offsets[stderr]:  # do not start in the middle of a line, unless it is the only one
+            cut = content.find(b"\n", 0, -1) + 1 if self._whole_lines else 0
+            start, content = start + cut, content[cut:]
         complete = content.rfind(b"\n") + 1
         if not final and len(content) - complete <= MAX_PARTIAL_LINE_BYTES:
             content = content[:complete]
@@ -108,7 +111,7 @@ class OutputReader:
 
 
 async def last_output(process: _ProcessWithLog, max_bytes: int) -> str:
-    """Return the last `max_bytes` of stdout and of stderr as text; empty if the node has captured none."""
+    """Return the lines in the last `max_bytes` of each stream; empty if the node has captured none."""
     with contextlib.suppress(WetwareError):
-        return text_of(await OutputReader(process, max_bytes).read(final=True))
+        return text_of(await OutputReader(process, max_bytes, whole_lines=True).read(final=True))
     return ""

@@ -29,7 +29,8 @@ from wetware.process.reasons import NodeLost, Shutdown
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.program_source import ProgramSource
 from wetware.serving.settings import Serve
-from wetware.work.core.health import HealthCheck, drain_seconds
+from wetware.spawn.tree_status import TreeStatus
+from wetware.work.core.health import HealthCheck, Readiness, drain_seconds
 from wetware.work.core.replicas import (
     HEALTH_PREFIX,
     PLACEMENT_KEY,
@@ -50,6 +51,7 @@ from wetware.work.core.replicas import (
     records_after_exit,
     replica_of,
 )
+from wetware.work.core.scaling import SCALING_KEY, Scaling
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.waiting import RefusedError, StartError, classify_start_error
 from wetware.work.endpoints import endpoint_of
@@ -80,8 +82,6 @@ MAX_REPLICAS_PER_NODE: Final = 1000
 BALANCING_DELAY_SECONDS: Final = 0.8
 READY_AFTER_SECONDS: Final = 2.0
 """How long a program that serves no HTTP has to run before it counts as ready."""
-READY_TIMEOUT_SECONDS: Final = 60.0
-"""How long a replica may take to become ready."""
 MAX_OUTPUT_BYTES: Final = 4000
 """The size of the output tail in a replica's record."""
 
@@ -97,10 +97,11 @@ class ReplicaRunner(TaskRunner[Replica]):
         session: returns the session of an account on this node.
         me: returns this node's attributes for placement conditions.
         site_of: returns the site of a live process on this node, if it has one.
+        tree_of: returns the status of a process's supervised descendants; None before its first child.
     """
 
     kind: ClassVar[str] = REPLICA_PREFIX
-    follows: ClassVar[tuple[str, ...]] = (SERVICE_KEY, VERSION_PREFIX, PLACEMENT_KEY, RUN_PREFIX)
+    follows: ClassVar[tuple[str, ...]] = (SERVICE_KEY, VERSION_PREFIX, PLACEMENT_KEY, SCALING_KEY, RUN_PREFIX)
     record: ClassVar[type[Replica]] = Replica
     claim_space: ClassVar[Space] = (
         Space.FINISH
@@ -112,11 +113,13 @@ class ReplicaRunner(TaskRunner[Replica]):
         session: Callable[[str], AccountSession],
         me: Callable[[], Candidate],
         site_of: Callable[[ReplicaProcess], Site | None] = lambda _process: None,
+        tree_of: Callable[[ReplicaProcess], TreeStatus | None] = lambda _process: TreeStatus(),
     ) -> None:
         super().__init__(worker, MAX_REPLICAS_PER_NODE)
         self._session = session
         self._me = me
         self._site_of = site_of
+        self._tree_of = tree_of
         self._replicas = set[RunningReplica]()
         self._services: defaultdict[str, KnownService] = defaultdict(KnownService)
         self._rollouts: dict[str, asyncio.Task[None]] = {}
@@ -202,6 +205,8 @@ class ReplicaRunner(TaskRunner[Replica]):
                 self._skip_backoff(place._replace(kind=REPLICA_PREFIX, key=str(slot)))
         elif place.kind == PLACEMENT_KEY:
             known.placement = None if value is None else Placement.read(value)
+        elif place.kind == SCALING_KEY:
+            known.scaling = Scaling() if value is None else Scaling.read(value)
         elif place.kind == RUN_PREFIX:
             known.record_run(parse_run_key(place.key), value)
         elif value is None:
@@ -280,6 +285,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         try:
             settings = self._services[place.queue].versions.get(task.version, Version())
             check, drain_time = HealthCheck.parse(settings.health), drain_seconds(settings.drain)
+            readiness = Readiness.of(settings)
             process = await self._start(place, task, version)
         except NodeLostError:  # this node is stopping, and another one takes over the replica
             return
@@ -298,20 +304,31 @@ class ReplicaRunner(TaskRunner[Replica]):
             return
         self.on_task_started(place)
         key, site = f"{place.sibling(HEALTH_PREFIX)}/{version}", self._site_of(process)
-        health = ReplicaHealth(self.worker, key, site, check, lambda: len(self._services[place.queue].copies))
+        health = ReplicaHealth(
+            self.worker,
+            key,
+            site,
+            check,
+            lambda: len(self._services[place.queue].copies),
+            readiness=readiness,
+            tree=partial(self._tree_of, process) if settings.spec.get("executor") else None,
+            can_roll_back=partial(self._is_updating_to, place.queue, task.version),
+        )
         replica = RunningReplica(
             process,
             self._run_records[place, version],
             drain_time,
             end=asyncio.ensure_future(process.monitor()),
-            ready=asyncio.ensure_future(health.wait_until_ready(partial(self._wait_until_ready, process))),
+            ready=asyncio.ensure_future(
+                health.wait_until_ready(partial(self._wait_until_ready, process), READY_AFTER_SECONDS)
+            ),
             cut_off=asyncio.ensure_future(self.worker.cut_off.wait()),
             unhealthy=health.failed,
         )
         self._replicas.add(replica)
         async with health.watching():
             try:
-                why = await self._supervise(place, version, replica)
+                why = await self._supervise(place, version, replica, health.start_timeout)
             finally:
                 replica.record.withdraw()
                 self._replicas.discard(replica)
@@ -372,11 +389,16 @@ class ReplicaRunner(TaskRunner[Replica]):
         if process.site is None:
             await asyncio.sleep(READY_AFTER_SECONDS)
             return ""
-        async with asyncio.timeout(READY_TIMEOUT_SECONDS):
-            await process.site.ready()
+        await process.site.ready()
         return await process.site.address()
 
-    async def _supervise(self, place: RecordKey, run: int, replica: RunningReplica) -> str:
+    def _is_updating_to(self, queue: str, version: int) -> bool:
+        service = self._services[queue].service
+        return service is not None and bool(service.before) and service.version == version
+
+    async def _supervise(
+        self, place: RecordKey, run: int, replica: RunningReplica, start_timeout: float
+    ) -> str:
         """Supervise a replica until it stops on this node.
 
         Return the failure reason, or "" if it did not fail.
@@ -391,7 +413,7 @@ class ReplicaRunner(TaskRunner[Replica]):
                 await self._update_record(place, run, Replica.without_node)
                 return ""
             if ready.done() and isinstance(ready.exception(), TimeoutError):
-                return f"it was not ready after {READY_TIMEOUT_SECONDS:g} s"
+                return f"it was not ready after {start_timeout:g} s: if it needs longer, raise start_timeout"
             if replica.unhealthy.done():
                 replica.record.report_stopping(replica.unhealthy.result())
                 return replica.unhealthy.result()

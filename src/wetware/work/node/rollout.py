@@ -29,6 +29,7 @@ from wetware.work.core.replicas import (
     next_to_replace,
     with_previous_version,
 )
+from wetware.work.core.scaling import Scaling, service_writes
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -54,6 +55,7 @@ class KnownService:
         versions: its versions, by number.
         copies: the service's replica records by slot number, each with its version in the key-value store.
         placement: the replacement that a node has accepted, if any.
+        scaling: how the latest update has changed the number of replicas.
         runs: the slot and the fencing token of each run whose process may still exist.
         stopping: those of the runs that were taken out.
     """
@@ -63,6 +65,7 @@ class KnownService:
     versions: dict[int, Version] = field(default_factory=dict)
     copies: dict[int, tuple[Replica, int]] = field(default_factory=dict)
     placement: Placement | None = None
+    scaling: Scaling = field(default_factory=Scaling)
     runs: set[tuple[int, int]] = field(default_factory=set)
     stopping: set[tuple[int, int]] = field(default_factory=set)
 
@@ -87,7 +90,9 @@ class KnownService:
     @property
     def is_updating(self) -> bool:
         """True while an update or a rollback is under way."""
-        return self.service is not None and is_updating(self.service, self.replicas)
+        if self.service is None:
+            return False
+        return is_updating(self.service, self.replicas) or self.scaling.restored(self.service) != self.service
 
 
 class Rollout:
@@ -130,6 +135,11 @@ class Rollout:
         assert service is not None
         key = f"{self._queue}{SERVICE_KEY}"
         expect = {key: known.revision}
+        if (restored := known.scaling.restored(service)) != service:
+            put, delete = service_writes(service, restored, replicas)
+            put = {self._queue + each: value for each, value in put.items()}
+            await self._worker.write_records(expect, put, [self._queue + each for each in delete])
+            return
         if (extra := find_leftover_replica_slot(service, replicas)) is not None:
             pair = [slot for slot in (extra, alternate_replica_slot(extra)) if slot in copies]
             expect |= {f"{self._queue}{REPLICA_PREFIX}{slot}": copies[slot][1] for slot in pair}

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from wetware.kv.internal_records import InternalRecords
 from wetware.pool.core.placement import Candidate
+from wetware.spawn.tree_status import TreeStatus
 from wetware.work.node.admission import AdmissionControl
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.job_runner import JobRunner
@@ -60,9 +61,15 @@ async def run_worker(
         process = executor.find(replica.pid)
         return None if process is None else cast("Site | None", process.site)
 
+    def tree_of(replica: ReplicaProcess) -> TreeStatus | None:
+        if (process := executor.find(replica.pid)) is None:
+            return TreeStatus(uptime=0.0)
+        has_tree = process.entry.children or (process.connection and process.connection.trees)
+        return executor.tree_status(process) if has_tree else None
+
     kinds: list[Callable[[Worker], TaskRunner[Any]]] = [
         partial(JobRunner, session=admission.recent_session),
-        partial(ReplicaRunner, session=session_of, me=candidate, site_of=site_of),
+        partial(ReplicaRunner, session=session_of, me=candidate, site_of=site_of, tree_of=tree_of),
         ScheduleRunner,
         ExpiryRunner,
         partial(FunctionRunner, session=session_of, sessions=sessions),

@@ -1,6 +1,7 @@
 """Stores the secrets of accounts in encrypted form, and looks them up by name for running work.
 
-    secret/ACCOUNT/NAME     the CID of the blob with the encrypted value, and that blob's key
+    secret/ACCOUNT/NAME             the CID of the blob with the encrypted value, and that blob's key
+    secret_revision/ACCOUNT/NAME    the revision of a secret that was re-encrypted
 
 Invariants:
 
@@ -10,6 +11,9 @@ Invariants:
    When the cluster key is rotated, each value is encrypted under a new key and its old blob is deleted,
    because old log entries still contain the old key.
 3. Only nodes can read these records, and no call returns a value.
+4. A secret's revision is that of the store when it got its value. It is never too low, whichever version of
+   wetware has written the record. It is ordered, not random, so that a replica's fencing token shows
+   whether it has the value, even if an older node has started that replica.
 
 Tests: `tests/work/test_work_secrets.py`.
 """
@@ -18,10 +22,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import hmac
 import logging
 import os
 import re
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.cluster.keys.cluster_key import KEY_BYTES, NONCE_BYTES, ClusterKey, KeyRing, SealError
@@ -35,7 +40,7 @@ from wetware.services.blobs.rights import BlobRights
 from wetware.work.core.records import Record
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection
+    from collections.abc import Awaitable, Callable, Collection, Mapping
 
     from wetware.kv.core.transaction import Item
     from wetware.kv.server import StoreService
@@ -46,9 +51,12 @@ __all__ = ["SECRETS_GRANT", "SecretStore", "check_name"]
 SECRETS_GRANT: Final = "secrets"
 """The name of the grant and of the session capability that give access to an account's secrets."""
 RECORD_PREFIX: Final = "secret/"
+REVISION_PREFIX: Final = "secret_revision/"
 MAX_SECRETS: Final = 256
 """The maximum number of secrets of one account."""
 MAX_SECRET_BYTES: Final = 64 * 1024
+MAX_ROTATION_ATTEMPTS: Final = 64
+"""How many recent re-encryptions of a value are remembered. All nodes attempt one at the same time."""
 RETRY_DELAY_SECONDS: Final = 1.0
 """The delay before a failed re-encryption is retried."""
 _SECRET_NAME_PATTERN: Final = re.compile(r"[\w.-]{1,100}", re.ASCII)
@@ -69,6 +77,14 @@ class Envelope(Record):
     blob: str = ""
     key: bytes = b""
     sealer: bytes = b""
+
+
+@dataclass(frozen=True, slots=True)
+class _Revision(Record):
+    """The revision of the value in `blobs`. Older nodes could not read an `Envelope` with such a field."""
+
+    blobs: list[str] = field(default_factory=list)
+    revision: int = 0
 
 
 def check_name(name: object) -> None:
@@ -110,6 +126,34 @@ class SecretStore:
         """Return an account's records, keyed by secret name. Revoking the account revokes this handle."""
         return Store(self._service.internal_handle(f"{RECORD_PREFIX}{account}/", account))
 
+    def _revision_records(self, account: object) -> Store:
+        return Store(self._service.internal_handle(f"{REVISION_PREFIX}{account}/"))
+
+    async def revisions(self, account: object, records: Mapping[str, Item]) -> dict[str, int]:
+        """Return the revisions of an account's secrets, given their records by name."""
+        revisions = {name: record.version for name, record in records.items()}
+        async for item in self._revision_records(account).items():
+            with contextlib.suppress(KeyError, LocalError):
+                if Envelope.read(records[item.key].value).blob in (kept := _Revision.read(item.value)).blobs:
+                    revisions[item.key] = kept.revision
+        return revisions
+
+    async def _keep_revision(self, account: str, name: str, secret: Item, new_blob: str) -> None:
+        """Record that `new_blob` has the same value as the record `secret`."""
+        records, blob = self._revision_records(account), Envelope.read(secret.value).blob
+        while True:
+            found, kept = await records.get(name), _Revision()
+            with contextlib.suppress(LocalError):  # a damaged record is replaced
+                kept = _Revision.read(found.value) if found else kept
+            if blob not in kept.blobs:
+                if kept.revision > secret.version:  # the secret has a newer value by now
+                    return
+                kept = _Revision([], secret.version)
+            others = [each for each in kept.blobs if each != blob][-MAX_ROTATION_ATTEMPTS:]
+            content = replace(kept, blobs=[*others, blob, new_blob]).content()
+            if await records.commit(expect={name: found.version if found else 0}, put={name: content}):
+                return
+
     async def set(self, account: object, name: str, value: str) -> None:
         """Store a secret. Raises `LocalError`, `LimitError`, and the errors of the store."""
         check_name(name)
@@ -128,7 +172,12 @@ class SecretStore:
                 used=MAX_SECRETS,
                 allowed=MAX_SECRETS,
             )
-        old = await records.get(name)
+        if (old := await records.get(name)) is not None:
+            with contextlib.suppress(WetwareError, SealError):  # an unreadable secret must be replaceable
+                current = await self._decrypt(str(account), name, Envelope.read(old.value))
+                if hmac.compare_digest(current, content):
+                    self._rotated.set()  # in case it is still sealed with an earlier key
+                    return
         envelope = await self._encrypt(str(account), name, content)
         await records.put(name, envelope.content(), blobs=[envelope.blob])
         await self._delete_blob(str(account), old)
@@ -138,6 +187,7 @@ class SecretStore:
         records = self.records(account)
         old = await records.get(name)
         await records.delete(name)
+        await self._revision_records(account).delete(name)
         await self._delete_blob(str(account), old)
 
     async def value(self, account: object, name: str) -> str:
@@ -261,6 +311,10 @@ class SecretStore:
         if self._ring is None or old.sealer == self._ring.keys[0].id:
             return
         new = await self._encrypt(account, name, await self._decrypt(account, name, old))
+        # First, or a crash would make the value look new. Not in the transaction below, whose keys all pin
+        # the blob: an older node would not unpin it.
+        with contextlib.suppress(LimitError):  # a full store must not keep the secret on the old key
+            await self._keep_revision(account, name, item, new.blob)
         if await records.commit(
             expect={item.key: item.version}, put={item.key: new.content()}, blobs=[new.blob]
         ):
@@ -305,7 +359,9 @@ class _AccountSecrets(Secrets_Server):
         await self._secrets.set(self._account, name, value)
 
     async def list(self, *, context: Any) -> Any:
-        return {"names": [item.key async for item in self._records.items()]}
+        records = {item.key: item async for item in self._records.items()}
+        revisions = await self._secrets.revisions(self._account, records)
+        return {"names": [*revisions], "revisions": [*revisions.values()]}
 
     async def remove(self, *, name: str, context: Any) -> None:
         check_name(name)
