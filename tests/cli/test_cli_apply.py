@@ -308,6 +308,14 @@ async def test_function_can_use_the_syntax_of_the_guests(client, apply, tmp_path
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("source", ["1" + "+1" * 200_000, "-" * 200_000 + "1"], ids=["long", "nested"])
+async def test_program_that_exhausts_the_compiler_is_refused(apply, tmp_path, source):
+    (tmp_path / "shop/send.py").write_text(source)
+    with pytest.raises(CommandError, match=r"queue\.mails.*does not compile"):
+        await apply(QUEUE)
+
+
+@pytest.mark.slow
 async def test_damaged_component_is_refused(apply, tmp_path):
     (tmp_path / "shop/a.wasm").write_bytes(b"\0asm\x0d\0\1\0\1\x7f")
     with pytest.raises(CommandError, match=r"queue\.a"):

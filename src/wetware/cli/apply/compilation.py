@@ -64,7 +64,7 @@ async def _check_python(
     with contextlib.suppress(WetwareError, TimeoutError):  # a full node must not prevent a deployment
         async with asyncio.timeout(CHECK_TIMEOUT_SECONDS):
             problem = (await (await client.reached()).run(source, values=values)).value
-    if problem is None and (problem := syntax_errors.first_syntax_error(files, roots, is_snippet=is_snippet)):
+    if problem is None and (problem := _problem_on_host(files, roots, is_snippet=is_snippet)):
         from wetware.node import Node  # only now: its first guest on a machine is slow to start
 
         async with Node(features=False) as node:
@@ -72,3 +72,10 @@ async def _check_python(
         problem = result.value if result.ok else problem
     if problem:
         raise LocalError(f"the program does not compile: {problem!s:.500}")
+
+
+def _problem_on_host(files: dict[str, bytes], roots: list[str], *, is_snippet: bool) -> str:
+    try:
+        return syntax_errors.first_syntax_error(files, roots, is_snippet=is_snippet)
+    except (RecursionError, MemoryError):  # caught only here: in a guest, a low limit could be the cause
+        return "an expression is too long or too deeply nested"
