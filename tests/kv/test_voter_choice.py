@@ -157,6 +157,16 @@ def test_undialable_majority_leaves_the_store_to_the_server(simulate, hidden):
         assert (await server.store.get(["k"]))[0]
 
 
+def test_server_takes_over_although_it_has_failed_to_dial_the_leader_before_that_abstained(simulate):
+    @simulate
+    async def _(world, laptop, server):
+        world.undialable = {(server.me, laptop.me)}
+        await form(world, laptop)
+        await world.until(laptop.store.own.problems)
+        hide(world, laptop)
+        await world.until(lambda: voters(world) == {server})
+
+
 def test_voters_behind_one_router_keep_the_store_when_an_outside_node_joins(simulate):
     @simulate
     async def _(world, a, b, c, outside):

@@ -59,10 +59,11 @@ class VoterPaths:
     def retain(self, peers: Collection[str]) -> None:
         """Forget all faults but those between `peers` that still matter."""
         votes = self._neighbours.votes() if self.broken else {}
+        # A callee with --vote need not be dialled, and neither does a leader that is to give up its vote.
         self.broken = {
             (a, b): warning
             for (a, b), warning in self.broken.items()
-            if a in peers and b in peers and votes.get(b) != "yes"
+            if a in peers and b in peers and b not in votes
         }
 
     async def retest_periodically(self) -> None:
