@@ -343,7 +343,7 @@ class Cluster:
         seeds = self.discovery.seeds
         if self._bootstrap or "heard" in seeds.values():
             return []
-        return [str(address) for address, state in seeds.items() if state == "silent"]
+        return [self.discovery.describe_seed(each) for each, state in seeds.items() if state == "silent"]
 
     async def __aexit__(
         self,

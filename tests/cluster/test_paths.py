@@ -18,6 +18,7 @@ from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.discovery import Discovery
 from wetware.cluster.net.gossip_codec import KeyGossipSigner
 from wetware.cluster.net.membership import Membership
+from wetware.errors import RemoteError
 
 RING = KeyRing([ClusterKey(b"k" * 32)])
 
@@ -124,6 +125,22 @@ async def test_nodes_without_udp_join_and_later_return_to_udp(start, monkeypatch
     del bert._udp.send
     await until(lambda: not server.is_relayed(bert.core.me))
     assert anna.is_relayed(bert.core.me), "one direction is not enough"
+
+
+async def test_seed_that_refuses_a_node_without_udp_is_reported_with_its_reason(start, monkeypatch, caplog):
+    async def refuse(_address):
+        raise RemoteError("no 'peering'")
+
+    monkeypatch.setattr("wetware.cluster.net.discovery._DIAL_AFTER_SECONDS", 0)
+    server = await start()
+    laptop = await start(lambda _: [server.address], udp=False)
+    discovery = laptop.discovery
+    with monkeypatch.context() as patch:
+        patch.setattr(discovery, "_connect", refuse)
+        await until(lambda: "no 'peering'" in discovery.describe_seed(server.address))
+    assert f"node {laptop.core.me} cannot join {discovery.describe_seed(server.address)}" in caplog.text
+    await until(lambda: discovery.seeds == {server.address: "heard"})
+    assert discovery.describe_seed(server.address) == str(server.address)
 
 
 async def test_foreign_and_replayed_datagrams_from_a_relay_get_no_reply(start):

@@ -19,7 +19,6 @@ The tests are in `tests/cluster/test_membership.py`.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 import random
 import socket
@@ -31,7 +30,7 @@ from wetware.cluster.net.addresses import Address, address_of
 from wetware.cluster.net.endpoint import own_addresses
 from wetware.cluster.net.multicast import MULTICAST_GROUP_V4, multicast_socket
 from wetware.cluster.net.udp import UdpSocket
-from wetware.errors import WetwareError
+from wetware.errors import BrokenError, RemoteError, WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
@@ -58,6 +57,7 @@ _DIAL_AFTER_SECONDS: Final = 1.0
 """Seconds of silence over UDP after which a static address is dialled."""
 _SILENCE_WARNING_SECONDS: Final = 8.0
 """Seconds before a silent address is reported. Until then, the nodes may still be starting."""
+_MAX_REFUSAL_LENGTH: Final = 500
 
 log: Final = logging.getLogger("wetware.cluster")
 
@@ -71,6 +71,8 @@ class _Seed:
     dialled: dict[SocketAddress, PeerId] = field(default_factory=dict)
     """The nodes that have accepted a connection."""
     state: SeedState = "silent"
+    refusal: str = ""
+    """Why the node there has refused the last attempt over TCP, for example because of its policy."""
 
 
 class Discovery:
@@ -127,6 +129,11 @@ class Discovery:
             if seed.state != "heard":
                 self._find_member(seed)
         return {address: seed.state for address, seed in self._static.items()}
+
+    def describe_seed(self, address: Address) -> str:
+        """Return a static address, followed by its reason for refusing this node, if there is one."""
+        refusal = self._static[address].refusal
+        return f"{address} (silent over UDP; refused over TCP: {refusal})" if refusal else str(address)
 
     def seed_members(self) -> list[PeerId]:
         """Return the other members that have answered at the static addresses."""
@@ -259,13 +266,25 @@ class Discovery:
     async def _greet_over_tcp(self, target: SocketAddress) -> None:
         if self._connect is None:
             return
-        with contextlib.suppress(WetwareError):  # `_log_silence_reason` reports the cause
+        peer, refusal = None, ""
+        try:
             peer = await self._connect(address_of(target))
-            for seed in self._static.values():
-                if target in seed.targets:
+        except WetwareError as error:  # `_log_silence_reason` reports faults of the network
+            if isinstance(error, RemoteError) and not isinstance(error, BrokenError):
+                refusal = str(error)[:_MAX_REFUSAL_LENGTH]
+        for address, seed in self._static.items():
+            if target in seed.targets:
+                is_new, seed.refusal = not seed.refusal, refusal
+                if peer is not None:
                     seed.dialled[target] = peer
-            if peer not in self._membership.core.table:
-                self._membership.greet_through_relay(peer)
+                elif refusal and is_new:
+                    self._warn_of_refusal(address)
+        if peer is not None and peer not in self._membership.core.table:
+            self._membership.greet_through_relay(peer)
+
+    def _warn_of_refusal(self, address: Address) -> None:
+        me = self._membership.core.me
+        self._warn(address, f"node {me} cannot join {self.describe_seed(address)}; will retry")
 
     async def _resolve(self, address: Address) -> list[Any]:
         """Resolve an address to socket addresses, in the address families that this node listens on.
@@ -287,7 +306,7 @@ class Discovery:
     async def _log_silence_reason(self, address: Address) -> None:
         """Log, once, why a configured address does not respond."""
         why = f"{address} does not answer" if self._explain is None else await self._explain(address)
-        if why:
+        if why and not self._static[address].refusal:
             self.resolved[address] = why.removeprefix(f"{address}").lstrip(": ")
             self._warn(address, f"{why}; will retry")
 
