@@ -31,7 +31,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 from wetware.guest import host
 from wetware.guest.loop import CONNECTION_LOST_MESSAGE
 from wetware.guest.processes import descriptors, signals, waiting
-from wetware.guest.runner import file_control, os_functions
+from wetware.guest.runner import command_view, file_control, os_functions
 from wetware.guest.session import forget_host
 
 if TYPE_CHECKING:
@@ -120,6 +120,7 @@ def restore_resources(loop: GuestLoop | None) -> None:
     host.forget_inherited_handles()
     forget_host("this session was resumed in another process")
     os_functions.restore_umask()
+    command_view.restore()
     signals.CONNECTED.clear()
     descriptors.reset_standard_streams()
     if _SEMAPHORES_MODULE in sys.modules:

@@ -42,7 +42,7 @@ from wetware.guest.loop import GuestLoop, new_event_loop
 from wetware.guest.notebook import changed_modules, hooks
 from wetware.guest.processes import signals, spawning
 from wetware.guest.relay import ACTIVE_RELAYS, Relay
-from wetware.guest.runner import figures, preload, time_zone
+from wetware.guest.runner import command_view, figures, preload, time_zone
 from wetware.guest.runner.ending import end_program, flush_files
 from wetware.guest.runner.output import flush_output, is_closed, open_output
 from wetware.guest.runner.report import is_out_of_memory, report, restore_emergency_memory_reserve
@@ -130,7 +130,9 @@ class SnippetRunner:
     def load_inputs(self, request: dict[str, Any]) -> None:
         """Set the variables and files of a request."""
         if values := request["values"]:
-            self._inline_figures |= bool(values.pop("__inline_figures__", False))  # `agents/async_session.py`
+            if values.pop("__inline_figures__", False):  # it marks an agent's session, or a kept sandbox
+                self._inline_figures = True
+                command_view.enable()
             self.module.__dict__.update(values)
         for name, content in request["files"].items():
             host.put_file(name, content)
