@@ -47,7 +47,7 @@ named in `resources`.
 """
 _SHELL_DESCRIPTION: Final = """Run a bash command. Returns its output and its exit code.
 
-It has bash, GNU's file and text tools, make, jq, sqlite3 and `python`. There is no git or compiler.
+It has bash, GNU's file and text tools, git, make, jq, sqlite3 and `python`. There is no compiler.
 
 Args:
     command: the command. Each call starts a new shell, so `cd` and variables do not persist.

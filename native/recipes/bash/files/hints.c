@@ -5,9 +5,9 @@
 static const struct {
     const char *commands, *advice;
 } hints[] = {
-    {" git hg svn gh ", "compare files with `diff -ru`, and apply changes with `patch`"},
+    {" hg svn gh ", "use git"},
     {" curl wget ", "use Python's urllib.request, which reaches the sites that the sandbox was granted"},
-    {" pip pip3 uv conda poetry ", "Python packages are chosen when the sandbox is created"},
+    {" uv conda poetry ", "use pip"},
     {" apt apt-get apk yum dnf brew ", "programs cannot be installed; `ls /usr/bin` lists the commands"},
     {" sudo su ", "there is only one user, so run the command directly"},
     {" cc gcc g++ clang cmake cargo rustc go java node npm npx perl ruby php ", "use python, bash or awk"},
