@@ -21,6 +21,7 @@ from wetware.wasm.wasi2.tree_changes import CHUNK, COMMIT, DROP, NEW, SNAPSHOT
 from wetware.wasm.wasi2.tree_paths import walk
 
 PATHS = ["a", "b", "a/a", "a/b", "b/a", "tmp/a", "tmp/b", "tmp/a/a", "mnt", "mnt/data", "mnt/data/a"]
+PATHS += ["tmp/.local", "tmp/.local/bin", "tmp/.local/bin/a", "usr/cache/a"]
 SIZES = [0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES]
 
 
@@ -28,7 +29,9 @@ def new_tree(files=None):
     tree = FileTree(StorageSpace(), lambda _more: True)
     tree.mount("dev", DEVICES)
     tree.mount("tmp", tree.new_folder(StorageSpace()))
-    tree.add_data_folder()
+    tree.add_standard_folder("mnt/data")
+    tree.add_standard_folder("tmp/.local/bin")
+    tree.mount("usr/cache", tree.new_folder(StorageSpace(is_cache=True)))
     if files is not None:
         tree.restore(files)
     return tree
@@ -39,7 +42,7 @@ def contents(tree):
         path: (node.inode, node.kind, node.mode, node.modified, node.names, node.is_folder or node.content)
         for top, place in zip(tree.roots, ("", "tmp/"), strict=True)
         for path, node in walk(place, tree.get_open_file(top).node)
-        if not (node.is_folder and path in ("mnt", "mnt/data"))
+        if not (node.is_folder and path in ("mnt", "mnt/data", "tmp/.local", "tmp/.local/bin"))
     }
 
 

@@ -9,6 +9,7 @@ from multiprocessing import context, popen_spawn_posix, reduction, spawn, util
 from typing import TYPE_CHECKING
 
 from wetware.guest.multiprocess import main_module
+from wetware.guest.processes import import_order
 from wetware.guest.runner.data_files import is_data_only
 
 if TYPE_CHECKING:
@@ -44,8 +45,11 @@ class Launch(popen_spawn_posix.Popen):
         content = self._pickle(process)
         (self.sentinel, alive), (source, sink) = os.pipe(), os.pipe()
         self.finalizer = util.Finalize(self, vars(util)["close_fds"], (self.sentinel, sink))
-        code = f"import os, sys, multiprocessing.spawn as s; sys.exit(s._main({source}, os.dup({source})))"
-        flags = vars(util)["_args_from_interpreter_flags"]()
+        code = (
+            "import os, sys, multiprocessing.spawn as s, wetware.guest.processes.import_order as i; "
+            f"i.forget({import_order.FORGOTTEN!r}); sys.exit(s._main({source}, os.dup({source})))"
+        )
+        flags = [*vars(util)["_args_from_interpreter_flags"](), *import_order.options_for_child()]
         try:
             words = [sys.executable, *flags, "-c", code, "--multiprocessing-fork"]
             self.pid = util.spawnv_passfds(os.fsencode(sys.executable), words, [*{*self._fds, source, alive}])

@@ -19,12 +19,12 @@ _HELP: Final = """\
 -I     : isolate Python from the user's environment (implies -E and -P)
 -O     : remove assert statements; -OO also removes docstrings
 -P     : do not prepend the script's folder to sys.path
--S     : do not import sitecustomize
+-S     : do not use site-packages or sitecustomize
 -u     : force the stdout and stderr streams to be unbuffered
 -V     : print the Python version number and exit
 -W arg : warning control
 -x     : skip the first line of the script
--X opt : set an entry of sys._xoptions
+-X opt : set an entry of sys._xoptions; -X dev shows all warnings and debugs asyncio
 -b, -B, -d, -q, -R, -s and -v have no effect."""
 
 

@@ -14,23 +14,49 @@ import os
 import runpy
 import signal
 import sys
+import textwrap
 import warnings
 from importlib.machinery import BuiltinImporter, PathFinder, SourceFileLoader
 from types import ModuleType
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from wetware.guest import host, snippets
-from wetware.guest.processes import command_line, descriptors, signals
-from wetware.guest.runner import os_functions, output, package_patches, preload, time_zone
+from wetware.guest.processes import command_line, descriptors, import_order, signals
+from wetware.guest.runner import (
+    bytecode_cache,
+    command_view,
+    os_functions,
+    output,
+    package_patches,
+    preload,
+    time_zone,
+)
+
+if TYPE_CHECKING:
+    from wetware.guest.runner.library_path import Snapshot
 
 __all__ = ["end_by_interrupt", "main"]
 
 _MODULE_BY_COMMAND: Final = {"pip": "pip", "pip3": "pip", "pytest": "pytest"}
-_FLAG_BY_VARIABLE: Final = {"PYTHONUNBUFFERED": "u", "PYTHONSAFEPATH": "P", "PYTHONOPTIMIZE": "O"}
-_FIELD_BY_FLAG: Final = {"E": "ignore_environment", "I": "isolated", "O": "optimize", "P": "safe_path"}
+_FLAG_BY_VARIABLE: Final = {
+    "PYTHONUNBUFFERED": "u",
+    "PYTHONSAFEPATH": "P",
+    "PYTHONOPTIMIZE": "O",
+    "PYTHONNOUSERSITE": "s",
+    "PYTHONDONTWRITEBYTECODE": "B",
+}
+_FIELD_BY_FLAG: Final = {
+    "E": "ignore_environment",
+    "I": "isolated",
+    "O": "optimize",
+    "P": "safe_path",
+    "S": "no_site",
+    "s": "no_user_site",
+    "B": "dont_write_bytecode",
+}
 
 
-def main() -> bool:
+def main(snapshot: Snapshot, program: import_order.Program) -> bool:
     """Run the command. Return False, because the process does not stay."""
     start = host.process_start()
     _become_subprocess(start)
@@ -38,13 +64,14 @@ def main() -> bool:
     module = _MODULE_BY_COMMAND.get(start["path"].rpartition("/")[2])
     line = command_line.parse([*(["-P", "-m", module] if module else []), *sys.orig_argv[1:]])
     _apply_options(line)
-    if "S" not in line.flags and PathFinder.find_spec("sitecustomize"):
-        vars(sys.modules["site"])["execsitecustomize"]()
+    bytecode_cache.install()
+    import_order.install(snapshot, program)
     names = vars(sys.modules["__main__"])
     if "i" not in line.flags or line.arguments or line.values.keys() & "cm":
         _run(line, names)
     if "i" in line.flags:
-        import code
+        with import_order.library_first():
+            import code
 
         code.interact("", local=names, exitmsg="")
     return False
@@ -65,14 +92,13 @@ def _become_subprocess(start: host.ProcessStart) -> None:
     if start["directory"] != "/":
         os.chdir(start["directory"])
     os_functions.umask(start["umask"])
+    command_view.enable()
     signals.inherit(start["ignored"])
     preload.reseed()
     if start["has_data_files"]:
         from wetware.guest.runner.data_files import hide_from_imports
 
         hide_from_imports()
-    if os.path.isdir(package_patches.SITE_PACKAGES):  # noqa: PTH112 - `Path` is slower
-        package_patches.use_site_packages()
     program = sys.modules["__main__"] = ModuleType("__main__")
     vars(program).update(__builtins__=builtins, __loader__=BuiltinImporter)
 
@@ -82,8 +108,6 @@ def _apply_options(line: command_line.CommandLine) -> None:
     line.flags += "".join(
         flag for name, flag in _FLAG_BY_VARIABLE.items() if variables.get(name, "").strip("0")
     )
-    if path := variables.get("PYTHONPATH"):
-        sys.path[:0] = map(os.path.abspath, path.split(":"))
     if "u" in line.flags:
         output.stop_buffering()
     if codec := variables.get("PYTHONIOENCODING"):
@@ -92,16 +116,16 @@ def _apply_options(line: command_line.CommandLine) -> None:
             if isinstance(stream, io.TextIOWrapper):
                 handler = stream.errors if stream is sys.stderr else errors or "strict"
                 stream.reconfigure(encoding=encoding or None, errors=handler)
-    if fields := {
-        name: line.flags.count(flag) for flag, name in _FIELD_BY_FLAG.items() if flag in line.flags
-    }:
+    fields = {name: line.flags.count(flag) for flag, name in _FIELD_BY_FLAG.items() if flag in line.flags}
+    if "dev" in line.values.get("X", ()) or variables.get("PYTHONDEVMODE"):
+        fields["dev_mode"] = True
+    if fields:
         vars(sys)["flags"] = sys.flags.__replace__(**fields)  # type: ignore[attr-defined, unused-ignore]  # guests have 3.14
         SourceFileLoader.source_to_code.__kwdefaults__ = {"_optimize": min(sys.flags.optimize, 2)}
     for name, equals, value in (each.partition("=") for each in line.values.get("X", ())):
         vars(sys)["_xoptions"][name] = value if equals else True
-    sys.warnoptions[:] = filter(
-        None, [*variables.get("PYTHONWARNINGS", "").split(","), *line.values.get("W", ())]
-    )
+    options = [*variables.get("PYTHONWARNINGS", "").split(","), *line.values.get("W", ())]
+    sys.warnoptions[:] = filter(None, ["default" * sys.flags.dev_mode, *options])
     vars(warnings)["_processoptions"](sys.warnoptions)
 
 
@@ -109,13 +133,12 @@ def _run(line: command_line.CommandLine, names: dict[str, object]) -> None:
     def begin(arguments: list[str], folder: str) -> None:
         sys.argv = arguments
         sys.path[:0] = [] if "P" in line.flags else [folder]
+        import_order.forget_overridden_modules()
 
     if "c" in line.values:
         begin(["-c", *line.arguments], "")
         source = line.values["c"][0]
         if source.lstrip("\n").startswith((" ", "\t")):
-            import textwrap
-
             source = textwrap.dedent(source)
         linecache.cache["<string>"] = len(source), None, source.splitlines(keepends=True), "<string>"
         _execute(source, "<string>", names)
@@ -135,6 +158,7 @@ def _run(line: command_line.CommandLine, names: dict[str, object]) -> None:
             and (spec := PathFinder.find_spec("__main__", [path]))
         ):
             sys.argv, sys.path[:0] = line.arguments, [path]
+            import_order.forget_overridden_modules()
             names.update(__file__=spec.origin, __loader__=spec.loader, __spec__=spec, __package__="")
             exec(spec.loader.get_code("__main__"), names)  # type: ignore[union-attr]  # noqa: S102 - the purpose
             return

@@ -32,6 +32,8 @@ from types import CodeType, ModuleType
 
 import wit_world  # type: ignore[import-not-found]  # generated when the component is built
 
+from wetware.guest.runner import library_path
+
 RUNNER_DIRECTORY = os.path.dirname(os.path.abspath(__file__))  # noqa: PTH100, PTH120 - avoids importing pathlib
 SDK_PACKAGE = "wetware"
 STUB_MODULE_PREFIX = f"{SDK_PACKAGE}.guest.runner.stubs."
@@ -62,7 +64,7 @@ _ZLIB_HEADER = b"\x78"
 """The first byte of compressed code. Marshalled code starts with "c", possibly with the high bit set."""
 
 
-def _compile_directory(root: str, prefix: str, optimize: int) -> dict[str, tuple[bool, bytes]]:
+def _compile_directory(root: str, prefix: str) -> dict[str, tuple[bool, bytes]]:
     """Compile all modules under a directory. Return (is package, marshalled code) by module name."""
     found = {}
     for directory, below, files in os.walk(root):
@@ -81,7 +83,6 @@ def _compile_directory(root: str, prefix: str, optimize: int) -> dict[str, tuple
                         "/".join(filter(None, parts)) + ".py",
                         "exec",
                         dont_inherit=True,
-                        optimize=optimize,
                     )
                 except (SyntaxError, ValueError):  # some library files are deliberately invalid
                     continue
@@ -98,10 +99,10 @@ class _SnapshotImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoade
         library = os.path.dirname(os.path.dirname(json.__file__))  # noqa: PTH120 - as above
         self.library = library
         self.adapted: dict[str, Callable[[ModuleType], None]] = {}
-        self.modules = _compile_directory(library, "", 1)
+        self.modules = _compile_directory(library, "")
         if "decimal" not in self.modules:
             raise RuntimeError(f"there is no standard library in {library}")
-        self.modules |= _compile_directory(os.path.join(RUNNER_DIRECTORY, SDK_PACKAGE), SDK_PACKAGE, 0)  # noqa: PTH118 - as above
+        self.modules |= _compile_directory(os.path.join(RUNNER_DIRECTORY, SDK_PACKAGE), SDK_PACKAGE)  # noqa: PTH118 - as above
         stubs = {
             name.removeprefix(STUB_MODULE_PREFIX): found
             for name, found in self.modules.items()
@@ -115,7 +116,10 @@ class _SnapshotImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoade
         found = self.modules.get(fullname)
         if found is None:
             return None
-        return importlib.machinery.ModuleSpec(fullname, self, is_package=found[0], origin="snapshot")
+        spec = importlib.machinery.ModuleSpec(fullname, self, origin="snapshot")
+        if found[0]:
+            spec.submodule_search_locations = [library_path.folder_of(fullname)]
+        return spec
 
     def get_code(self, fullname: str) -> CodeType:
         content = self.modules[fullname][1]
@@ -169,7 +173,7 @@ import wetware.schema.host_object_capnp  # noqa: E402 - likewise
 from wetware.base.process_calls import RUN_AS_COMMAND  # noqa: E402
 from wetware.base.snippet_request import JOB_VARIABLE  # noqa: E402
 from wetware.guest import host, job, loop, threads, unstarted  # noqa: E402
-from wetware.guest.processes import pool_size, python_command, signals, spawning  # noqa: E402
+from wetware.guest.processes import import_order, pool_size, python_command, signals, spawning  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
     cpu_clocks,
     extensions,
@@ -180,6 +184,7 @@ from wetware.guest.runner import (  # noqa: E402
     permanent_objects,
     preload,
     ready_modules,
+    site_packages,
     time_format,
     time_zone,
 )
@@ -221,7 +226,9 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         # With relative paths, a snippet's `os.chdir` would make packages lose their data files, or find
         # someone else's. Other programs keep the path that their author typed, for tracebacks.
         self.runs_snippets = runs_snippets = _SNIPPET_RUNNER_NAMES[0].encode() in files.get(main, b"")
-        self._folder = os.path.abspath(name) if runs_snippets else name  # noqa: PTH100 - as above
+        self.root = os.path.abspath(name)  # noqa: PTH100 - as above
+        self._folder = self.root if runs_snippets else name
+        self.native_finders = extensions.native_module_finders(files)
         self.main_code: CodeType | None = None
         self.is_large = _SOURCE_PLACEHOLDER in files.values() or (
             sum(len(files[path]) for path in files if path.endswith(".py")) >= _PRECOMPILE_THRESHOLD_BYTES
@@ -366,16 +373,13 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         # modules.
         sys.meta_path.remove(SNAPSHOT_IMPORTER)
         before = sys.meta_path.index(importlib.machinery.PathFinder)
-        sys.meta_path[before:before] = [
-            *extensions.native_module_finders(contents),
-            loader,
-            SNAPSHOT_IMPORTER,
-        ]
+        sys.meta_path[before:before] = [*loader.native_finders, loader, SNAPSHOT_IMPORTER]
+        own = {path.partition("/")[0].partition(".")[0] for path in contents}
         ready_modules.enable_preimported_modules(
-            sys.meta_path[: sys.meta_path.index(SNAPSHOT_IMPORTER) + 1], contents
+            sys.meta_path[: sys.meta_path.index(SNAPSHOT_IMPORTER) + 1], own.intersection
         )
         if len(loader.files) > 1:  # also lets `importlib.metadata` find the packages
-            sys.path.append(os.path.abspath(name))  # noqa: PTH100 - as above
+            sys.path.append(loader.root)
         if imports:
             preload.import_all(imports)
             if (
@@ -390,6 +394,8 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
                 warnings.simplefilter("error")
                 loader.main_code = loader.get_code("__main__")
         _loaded_programs.append(loader)
+        if loader.runs_snippets:
+            site_packages.FINDER.install()
         if loader.main_code is not None and loader.main_code.co_names == _SNIPPET_RUNNER_NAMES:
             wetware.guest.snippets.prepare_snippet_runner()
         if imports:
@@ -411,7 +417,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         _seed_random_module()
         hints.set_hint_audience(reader)
         if serve == RUN_AS_COMMAND:
-            return _run_to_outcome(python_command.main)
+            return _run_to_outcome(partial(python_command.main, SNAPSHOT_IMPORTER, _loaded_programs[0]))
         preload.reset_per_process_state()
         sys.argv = arguments
         if environment and (JOB_VARIABLE, "1") in environment:
@@ -477,7 +483,8 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
         if is_interrupted := isinstance(error, KeyboardInterrupt):
             code = _INTERRUPTED_EXIT_CODE
         program = _loaded_programs[0]
-        report(error, () if program.runs_snippets else program.files, _RUNNER_FILENAME)
+        with import_order.library_first():
+            report(error, () if program.runs_snippets else program.files, _RUNNER_FILENAME)
     del work
     end_program()
     if not code and (problem := unstarted.first_problem()):
@@ -535,6 +542,7 @@ def _finish_building() -> None:
     sys.modules["wetware.guest.runner.app"] = sys.modules.pop(__name__)  # users have their own `app.py`
     sys.dont_write_bytecode = True
     sys.path[:] = []  # drop the paths of the build machine
+    library_path.install(SNAPSHOT_IMPORTER)
     os.environ.clear()
     os.environ["HOME"] = "/"
     open_output()

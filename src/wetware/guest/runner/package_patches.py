@@ -6,7 +6,7 @@ import asyncio
 import contextvars
 import sys
 from importlib import import_module
-from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from importlib.machinery import ModuleSpec, SourceFileLoader
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -16,46 +16,29 @@ from wetware.guest.runner.integer_width import warn_of_32_bit_numpy
 from wetware.guest.runner.linear_algebra import patch_linalg_to_raise_errors
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable
     from types import ModuleType, SimpleNamespace
 
-__all__ = [
-    "MODULE_PATCHES",
-    "SITE_PACKAGES",
-    "STANDARD_LIBRARY_PATCHES",
-    "remove_stream_patches",
-    "use_site_packages",
-]
+__all__ = ["MODULE_PATCHES", "STANDARD_LIBRARY_PATCHES", "patch_when_executed", "remove_stream_patches"]
 
-SITE_PACKAGES: Final = "/tmp/.local/site-packages"  # noqa: S108 - the sandbox's own
-"""Where pip installs. Files under /tmp are saved with the session, but not returned as results."""
-
-
-class _PatchingLoader(SourceFileLoader):
-    def exec_module(self, module: ModuleType) -> None:
-        super().exec_module(module)
-        MODULE_PATCHES[self.name](module)
-
-
-class _PatchingFinder:
-    def __init__(self, folder: str) -> None:
-        self._prefix = f"{folder}/"
-
-    def find_spec(
-        self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
-    ) -> ModuleSpec | None:
-        spec = PathFinder.find_spec(name, path, target) if name in MODULE_PATCHES else None
-        if spec is None or spec.origin is None or not spec.origin.startswith(self._prefix):
-            return None
-        spec.loader = _PatchingLoader(name, spec.origin)
-        return spec
+SITE_PACKAGES: Final = "/usr/local/lib/python3.14/site-packages"
 
 
 def use_site_packages() -> None:
-    """Make pip's packages importable, and patch them: the program's importer patches only bundled ones."""
-    if SITE_PACKAGES not in sys.path:
-        sys.path.append(SITE_PACKAGES)
-        sys.meta_path.insert(0, _PatchingFinder(SITE_PACKAGES))
+    """Call the function of this name in `site_packages.py`."""
+    import_module("wetware.guest.runner.site_packages").use_site_packages()
+
+
+def patch_when_executed(spec: ModuleSpec) -> None:
+    """Make the loader of a source file apply the module's patch, if there is one."""
+    loader, patch = spec.loader, MODULE_PATCHES.get(spec.name)
+    if patch is not None and isinstance(loader, SourceFileLoader):
+
+        def exec_module(module: ModuleType) -> None:
+            type(loader).exec_module(loader, module)
+            patch(module)
+
+        vars(loader)["exec_module"] = exec_module
 
 
 def remove_stream_patches() -> None:

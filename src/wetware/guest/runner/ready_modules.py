@@ -75,21 +75,22 @@ _finders: Final[list[object]] = []
 
 It is empty until `enable_preimported_modules` is called.
 """
-_program_packages: Final[set[str]] = set()
+_overridden: Final[list[Callable[[frozenset[str]], object]]] = []
 _bootstrap: Final[Any] = sys.modules["_frozen_importlib"]
 _find_and_load: Final[Callable[[str, object], object]] = _bootstrap._find_and_load  # noqa: SLF001 - see `preimport_and_hide`
 
 
 # --- in a process
-def enable_preimported_modules(finders: Sequence[object], files: Iterable[str]) -> None:
+def enable_preimported_modules(
+    finders: Sequence[object], overridden: Callable[[frozenset[str]], object]
+) -> None:
     """Let imports use the modules that `preimport_and_hide` has imported in advance.
 
     Args:
         finders: The entries of `sys.meta_path` that an import of a standard module passes.
-        files: The paths of the program's files.
+        overridden: Returns those of the given top-level names for which the program has its own module.
     """
-    _finders[:] = finders
-    _program_packages.update(path.partition("/")[0].partition(".")[0] for path in files)
+    _finders[:], _overridden[:] = finders, [overridden]
 
 
 def _import_module(name: str, import_: object) -> object:
@@ -107,7 +108,7 @@ def _add_to_sys_modules(ready: _PreimportedModule) -> bool:
     if (
         not _finders
         or sys.meta_path[: len(_finders)] != _finders
-        or not ready.packages.isdisjoint(_program_packages)
+        or _overridden[0](ready.packages)
         or not all(map(is_, map(dict.get, ready.namespaces, ready.keys), ready.values))
     ):
         return False

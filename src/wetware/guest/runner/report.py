@@ -25,10 +25,10 @@ __all__ = ["is_out_of_memory", "report", "restore_emergency_memory_reserve", "wa
 _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = (
     *("guest/interruption.py", "guest/snapshot_resources.py", "wetware/guest/loop.py"),
-    *("guest/runner/file_control.py", "guest/runner/os_functions.py"),
+    *("guest/runner/file_control.py", "guest/runner/os_functions.py", "guest/runner/package_patches.py"),
     *(
         f"guest/processes/{name}.py"
-        for name in ("descriptors", "python_command", "signals", "spawning", "waiting")
+        for name in ("descriptors", "import_order", "python_command", "signals", "spawning", "waiting")
     ),
     *(f"guest/notebook/{name}.py" for name in ("commands", "hooks", "ipython_display", "magics")),
 )

@@ -39,6 +39,7 @@ from wetware.wasm.unsafe.component import Export
 from wetware.wasm.value_types import BOOL, U32, Signature, list_of, option, string, tuple_of
 from wetware.wasm.wasi2.file_nodes import (
     DEVICES,
+    LOCAL_LINK,
     PROGRAM_FILES_SPACE,
     Node,
     StorageSpace,
@@ -73,6 +74,9 @@ LOADS_BEFORE_SNAPSHOT: Final = 3
 """After this many `load` calls with one program name, later processes start from a snapshot."""
 MAX_LOAD_COUNTERS: Final = 100
 """The maximum number of program names whose `load` calls are counted before the counts are reset."""
+
+MAX_BYTECODE_CACHE_BYTES: Final = 64 << 20
+"""The size of `/usr/cache` (`guest/runner/bytecode_cache.py`), unless an eighth of the memory is less."""
 
 MAX_LOADED_SOURCE_BYTES: Final = 128 << 10
 """The maximum size of the sources that are passed to `load`, apart from the main module."""
@@ -210,7 +214,7 @@ class PythonProgram(ComponentProgramBase):
         self._source = source
 
     def file_tree(self, caller: Caller) -> FileTree:
-        """Return a tree with the program's read-only files, `/dev`, time zones and `/tmp`.
+        """Return a tree with the program's read-only files, `/dev`, `/usr` and `/tmp`.
 
         A snippet's files are returned to the caller (`guest/snippets.py`), so snippets can write anywhere.
         Other programs would lose their files when they exit, so they can write only to `/tmp`.
@@ -232,10 +236,14 @@ class PythonProgram(ComponentProgramBase):
         tree.mount("usr/share/zoneinfo", time_zones())
         tree.mount("usr/bin", COMMAND_FOLDER)
         tree.mount("tmp", tree.new_folder(StorageSpace()))
+        tree.mount("usr/local", LOCAL_LINK)
+        tree.add_standard_folder("tmp/.local/bin")
+        cache = StorageSpace(min(caller.limits.memory // 8, MAX_BYTECODE_CACHE_BYTES), is_cache=True)
+        tree.mount("usr/cache", tree.new_folder(cache))
         granted = () if caller.wasi is None else caller.wasi.directories
         # The tree shows through a granted directory, so the folder would appear among the user's files.
         if sends_files and not any(each.guest.strip("/.") in {"", "mnt", "mnt/data"} for each in granted):
-            tree.add_data_folder()
+            tree.add_standard_folder("mnt/data")
         return tree
 
     def initial_memory_charge(self, memory: int) -> tuple[int, int]:

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "DEVICES",
+    "LOCAL_LINK",
     "PROGRAM_FILES_SPACE",
     "STANDARD_DEVICES",
     "SYSTEM_FILES_SPACE",
@@ -71,11 +72,13 @@ class StorageSpace:
     Args:
         size: The maximum bytes of content; None if only the process's memory limit applies.
         writable: Whether its files and folders can be modified.
+        is_cache: Whether saves leave it out.
     """
 
-    __slots__ = ("size", "used", "writable")
+    __slots__ = ("is_cache", "size", "used", "writable")
 
-    def __init__(self, size: int | None = None, *, writable: bool = True) -> None:
+    def __init__(self, size: int | None = None, *, writable: bool = True, is_cache: bool = False) -> None:
+        self.is_cache = is_cache
         self.size = size
         self.writable = writable
         self.used = 0
@@ -310,6 +313,10 @@ STANDARD_DEVICES: Final[dict[Node, int]] = {
     DEVICES.content[name]: number for number, name in enumerate(_STANDARD_NAMES)
 }
 """The devices that stand for a descriptor of the process that opens them."""
+LOCAL_LINK: Final = Node(
+    SYSTEM_FILES_SPACE, (1 << 38) - 1, abi.FILETYPE_SYMBOLIC_LINK, "../tmp/.local", PROGRAM_MTIME_NS
+)
+"""`/usr/local`. In `/tmp`, installed packages are saved, but are not results."""
 TIME_ZONES: Final = LazyEntries(lambda: _load_time_zones().content)
 
 

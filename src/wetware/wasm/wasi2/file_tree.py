@@ -9,7 +9,7 @@ Invariants:
 3. Other spaces are mounted, so files cannot be renamed or linked across them. A mount point can be opened but
    is not listed, so a program that lists its folders finds only its own files.
 4. As on Unix, an unlinked file keeps its content while it is open.
-5. A snippet's `/mnt/data` is an ordinary folder, but `/mnt` is neither listed nor saved while it is unused.
+5. A standard folder such as `/mnt/data` is ordinary, but its parent is neither listed nor saved while unused.
 6. Subprocesses share the tree and its open files, so every caller holds `lock`.
 """
 
@@ -80,8 +80,8 @@ class FileTree(TreeLocks):
     """
 
     __slots__ = (
-        *("_mnt", "_next", "_storage", "_top", "changed", "has_data_files", "lock", "pipes", "places"),
-        *("_saved", "roots", "user"),
+        *("_next", "_storage", "_top", "changed", "has_data_files", "lock", "pipes", "places"),
+        *("_saved", "_standard", "roots", "user"),
     )
 
     def __init__(self, space: StorageSpace, reserve: Callable[[int], bool]) -> None:
@@ -94,7 +94,7 @@ class FileTree(TreeLocks):
         self._top, self.changed = self._storage.top, self._storage.changed
         self._next = _ROOT_FD + 1
         self.has_data_files = False
-        self._mnt: Node | None = None
+        self._standard: dict[str, Node | None] = {}  # with its parent, if that was made for it
         self._saved: FilesBuilder | None = None
         self._open[_ROOT_FD] = OpenFile(self._top, [])
 
@@ -123,26 +123,32 @@ class FileTree(TreeLocks):
                 above.content[each] = found
             above = found
         above.content[name] = node
-        if node.space.writable:
+        if node.space.writable and not node.space.is_cache:
             self.roots = range(_ROOT_FD, self.open(_ROOT_FD, 0, path, 0, read=True, write=False) + 1)
             self.places.append((f"/{path}", True))
 
-    def add_data_folder(self) -> None:
-        """Create `/mnt/data`, which code for hosted interpreters expects."""
-        is_new, possible = "mnt" not in self._top.content, self.changed.possible
+    def add_standard_folder(self, path: str) -> None:
+        """Create a folder that programs expect, and its parent, which is in the root of a mount."""
+        possible, self._standard[path] = self.changed.possible, None
         with contextlib.suppress(FileError):  # the memory is full, or a file has one of the names
-            above, name = self._make_parents("mnt/data")
+            existing = self._storage.inodes
+            above, name = self._make_parents(path)
             self._put_entry(above, name, None)
-            self._mnt = above[-1] if is_new else None
+            self._standard[path] = above[-1] if above[-1].inode > existing else None
         self.changed.possible = possible
 
-    def _unused_data_folders(self) -> tuple[Node, ...]:
-        """Return the nodes of `/mnt` and `/mnt/data` if they are as `add_data_folder` left them."""
-        mnt = self._mnt
-        if mnt is None or self._top.content.get("mnt") is not mnt or len(mnt.content) != 1:
-            return ()
-        data = mnt.content.get("data")
-        return (mnt, data) if data is not None and data.is_folder and not data.content else ()
+    def _unused_folders(self) -> Iterator[tuple[Node, str, tuple[Node, ...]]]:
+        """Yield the entry of each standard folder's parent, with both nodes if they are as they were made."""
+        for path, outer in self._standard.items():
+            *mount, name, last = path.split("/")
+            if (top := self._top.content.get(mount[0]) if mount else self._top) is not None:
+                is_intact = outer is not None and top.content.get(name) is outer and len(outer.content) == 1
+                inner = outer.content.get(last) if outer is not None and is_intact else None
+                yield (
+                    top,
+                    name,
+                    (outer, inner) if outer and inner and inner.is_folder and not inner.content else (),
+                )
 
     def add_initial_file(self, path: str, content: bytes) -> None:
         """Write a file and any missing parents, without marking it as changed. Raises `FileError`."""
@@ -179,7 +185,8 @@ class FileTree(TreeLocks):
         if (journal := self._storage.journal) is None:
             journal = self._storage.journal = TreeJournal(self._tops())
             journal.add_all()
-        journal.hide(self._top, "mnt", self._unused_data_folders())
+        for entry in self._unused_folders():
+            journal.hide(*entry)
         yield from journal.take()
         if snapshot:
             yield from journal.open_files(dict.fromkeys(each.node for each in self._open.values()))
@@ -198,7 +205,7 @@ class FileTree(TreeLocks):
         `entries` takes the place of `saved.walk()`.
         """
         storage, tops = self._storage, self._tops()
-        storage.journal, journal, had_data_folder = None, TreeJournal(tops), self._mnt is not None
+        storage.journal, journal = None, TreeJournal(tops)
         for top in tops:
             storage.empty(top)
         nodes, times = {number: top for top, number in tops.items()}, {}
@@ -229,8 +236,8 @@ class FileTree(TreeLocks):
             )
         storage.journal, self._saved = journal, FilesBuilder(saved)
         self.changed.mark_all_unchanged()
-        if had_data_folder:
-            self.add_data_folder()
+        for path in self._standard:
+            self.add_standard_folder(path)
 
     def _restore_entry(self, folder: Node, entry: SavedEntry, node: Node | None) -> Node:
         """Add an entry. `node` is given if it is a further name of a file."""
@@ -478,7 +485,7 @@ class FileTree(TreeLocks):
         folder = self._open[descriptor].node
         if not folder.is_folder:
             raise FileError(abi.ENOTDIR)
-        out, hidden = [], self._unused_data_folders()[:1]
+        out, hidden = [], [nodes[0] for top, _, nodes in self._unused_folders() if top is folder and nodes]
         for number, (name, node) in enumerate(folder.content.items(), cookie + 1):
             if node.space is folder.space and node not in hidden:
                 encoded = name.encode(errors="replace")
@@ -489,13 +496,16 @@ class FileTree(TreeLocks):
         """Perform `path_create_directory`, `path_remove_directory` or `path_unlink_file`."""
         above, last, node = self._find_entry(directory, path)
         if name == "path_create_directory":
-            # Programs that create `/mnt/data` themselves do not expect it to exist.
-            data = None if self._mnt is None else self._mnt.content.get("data")
             if node is None:
                 self._storage.create(above, last, abi.FILETYPE_DIRECTORY, self.user.umask)
-            elif node.is_folder and not node.content and node is data:
-                self._mnt = None
-            elif node not in self._unused_data_folders():
+                return
+            # Programs that create `/mnt/data` themselves do not expect it to exist.
+            for standard, outer in self._standard.items():
+                is_inner = outer is not None and outer.content.get(standard.rpartition("/")[2]) is node
+                if is_inner and node.is_folder and not node.content:
+                    self._standard[standard] = None
+                    return
+            if not any(node in nodes for *_, nodes in self._unused_folders()):
                 raise FileError(abi.EEXIST)
             return
         if node is None:
@@ -573,7 +583,7 @@ class FileTree(TreeLocks):
 
     def free_files(self) -> None:
         """Free the files of a process that has ended."""
-        self._top.content, self._mnt, self._saved, self._storage.journal = {}, None, None, None
+        self._top.content, self._standard, self._saved, self._storage.journal = {}, {}, None, None
 
 
 def _ancestor_bytes(opened: OpenFile) -> int:

@@ -63,11 +63,12 @@ class TreeJournal:
         self._edited: dict[Node, set[int]] = {}  # with the chunks that were written
         self._names: dict[Node, dict[str, bool]] = {}  # with whether the name existed before
         self._dropped: list[int] = []
-        self._hidden: tuple[Node, ...] = ()
+        self._hidden: dict[str, tuple[Node, ...]] = {}
 
     def add(self, node: Node) -> None:
         """Record a node whose whole content is new."""
-        self._new.add(node)
+        if not node.space.is_cache:
+            self._new.add(node)
 
     def add_all(self) -> None:
         """Record everything as new."""
@@ -79,12 +80,12 @@ class TreeJournal:
 
     def edit(self, node: Node, start: int = 0, end: int = 0) -> None:
         """Record a change of a node's status, and of a range of its content."""
-        if node.names and node not in self._new:
+        if node.names and node not in self._new and not node.space.is_cache:
             self._edited.setdefault(node, set()).update(range(start // CHUNK_BYTES, -(-end // CHUNK_BYTES)))
 
     def rename(self, folder: Node, name: str, *, removed: bool) -> None:
         """Record that a name was added to a folder, or removed from it."""
-        if folder not in self._new:
+        if folder not in self._new and not folder.space.is_cache:
             self.edit(folder)
             names = self._names.setdefault(folder, {})
             if (existed := names.pop(name, removed)) or not removed:
@@ -92,7 +93,7 @@ class TreeJournal:
 
     def drop(self, node: Node) -> None:
         """Record that a node has lost its last name."""
-        if node not in self._new:
+        if node not in self._new and not node.space.is_cache:
             self._dropped.append(node.inode)
         self._new.discard(node)
         self._edited.pop(node, None)
@@ -100,13 +101,13 @@ class TreeJournal:
 
     def hide(self, folder: Node, name: str, nodes: tuple[Node, ...]) -> None:
         """Leave out one entry, which consists of `nodes`. If there are none, include it again."""
-        if nodes != self._hidden:
+        if nodes != (hidden := self._hidden.get(name, ())):
             self.rename(folder, name, removed=True)
-            self._new.update(each for each in self._hidden if each.names)
+            self._new.update(each for each in hidden if each.names)
         for node in nodes:
-            if node not in self._hidden or node in self._edited:
+            if node not in hidden or node in self._edited:
                 self.drop(node)
-        self._hidden = nodes
+        self._hidden[name] = nodes
 
     def take(self) -> Iterator[Change]:
         """Yield the changes since the last call. The tree must not change meanwhile."""
@@ -139,7 +140,9 @@ class TreeJournal:
                 yield CHUNK, index, chunk
         for name in node.content if node.is_folder and chunks is None else self._names.get(node, ()):
             found = node.content.get(name)
-            is_saved = found is not None and found.space is node.space and found not in self._hidden
+            is_saved = (
+                found is not None and found.space is node.space and found not in self._hidden.get(name, ())
+            )
             yield NAME, found.inode if is_saved else 0, name.encode(errors="surrogatepass")
 
 
