@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import math
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Final, Literal, Self, Unpack, cast
@@ -351,6 +351,10 @@ class Node(WorkMethods):
     max_output: int | None = None
     max_deadline: float | None = None
     name_in_traces = ""
+
+    @property
+    def max_limits(self) -> Mapping[str, float | None] | None:
+        return {}
 
     def spawn_run(self, program: Program | Source, **spec: Unpack[NodeSpawnSpec]) -> Awaitable[Process]:
         return self.spawn(program, **spec)

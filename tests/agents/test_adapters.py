@@ -112,7 +112,7 @@ async def test_model_is_told_what_it_has(adapter, tmp_path):
             "the directory /data, to read",
             "connections to shop.test\n",
             "can add only tabulate",
-            "7.0 s of CPU time, 37.0 s of elapsed time",
+            "7.0 s of CPU time, 5 m 7 s of elapsed time",
             "A whole session has 50.0 s of CPU time",
         ):
             assert part in agent.description

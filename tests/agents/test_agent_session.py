@@ -81,7 +81,7 @@ def test_setup_does_not_swallow_the_notice_of_a_restart():
 
 
 def test_budget_of_a_session_does_not_lengthen_a_single_step():
-    assert limits_of_single_run({"limits": {"deadline": "2h"}, "step_limits": {}}).deadline == 30
+    assert limits_of_single_run({"limits": {"deadline": "2h"}, "step_limits": {}}).deadline == 300
     assert limits_of_single_run({"limits": {"deadline": 5}, "step_limits": {}}).deadline == 5
 
 
@@ -101,7 +101,7 @@ def test_named_tuple_keeps_its_labels_in_the_text():
 
 
 def test_limits_that_a_session_survives_are_described_accurately():
-    with Session() as session:
+    with Session(limits={"memory": "256MiB"}) as session:
         assert "value limit of 4 MiB" in format_result(session.run("'a' * 4_200_000"))
         assert format_result(session.run("bytearray(10**9)")).endswith("then raised MemoryError")
 

@@ -19,11 +19,19 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Self, TypedDict, TypeVar, Unpack
 
 from wetware.agents.answers import describe_failure, encodable, truncate_middle
-from wetware.agents.options import SessionSpec, describe_sandbox, limits_of_single_run, run_spec_of
+from wetware.agents.options import (
+    SessionSpec,
+    describe_sandbox,
+    limits_of_single_run,
+    run_spec_of,
+    step_limits_of,
+    with_defaults,
+)
 from wetware.agents.tools import Tools
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, LocalError, WetwareError
+from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.interpreter import check_session_arguments
 from wetware.sandbox.named_interpreter import ENDED_NOTICE, kept_state
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
@@ -101,13 +109,13 @@ class AsyncSession:
         **spec: Unpack[SessionSpec],
     ) -> None:
         check_session_arguments(spec, SessionSpec, "a session")
-        self._spec = spec.copy()
+        self._spec = with_defaults(spec, node)
         self._is_kept = keep is not None
         self._tools = Tools(reported_errors=spec.pop("reported_errors", ()))
         create: Callable[..., Interpreter] = node.interpreter
         if keep is not None:
             create = partial(create, keep=keep)
-        spec["step_limits"] = Limits.of(spec.get("step_limits"))  # None would not bound threads between steps
+        spec["step_limits"] = step_limits_of(spec)
         spec["capabilities"] = {**(spec.get("capabilities") or {}), **self._tools.capabilities}
         self._create_interpreter = partial(create, idle=idle, **_with_inline_figures(spec))
         self._python: Interpreter | None = None
@@ -292,6 +300,7 @@ class AsyncSession:
         if self._python is not None:
             return self._python
         python = self._create_interpreter()
+        python._has_agent_defaults = True
         python._continue_with(self._files)
         self._python = await python.__aenter__()
         self._hold_files(None)
@@ -356,6 +365,8 @@ async def run_single_step(
         async with AsyncSession(node, **spec) as session:
             return Step((await session.run(source, stdin=stdin, files=files)).result)
     files = {**(spec.get("files") or {}), **files}
-    given = run_spec_of({**_with_inline_figures(spec), "limits": limits_of_single_run(spec), "files": files})
+    limits = limits_of_single_run(spec, node.max_deadline)
+    limits = with_agent_defaults(limits, Limits.of(spec.get("limits")).given, node.max_limits)
+    given = run_spec_of({**_with_inline_figures(spec), "limits": limits, "files": files})
     given["stdin"] = stdin
     return Step(await node.run(source, **given))

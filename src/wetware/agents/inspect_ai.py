@@ -80,16 +80,16 @@ class WetwareSandboxEnvironment(SandboxEnvironment):
         if not isinstance(config, WetwareConfig):
             raise LocalError(f"invalid sandbox configuration {config!r}: pass a `WetwareConfig`")
         node, loop = await asyncio.to_thread(run_on_background_node, _node_and_loop)
-        limits = {"files": SandboxEnvironmentLimits.MAX_READ_FILE_SIZE, **config.limits}
         python = node.interpreter(
             idle=math.inf,
             packages=config.packages,
             http=config.http or None,
             tcp=config.tcp or None,
             isolation=config.isolation,
-            limits=cast("LimitSpec", limits),  # the node checks the names
+            limits=cast("LimitSpec", config.limits),  # the node checks the names
             step_limits={"deadline": config.timeout, "output": SandboxEnvironmentLimits.MAX_EXEC_OUTPUT_SIZE},
         )
+        python._has_agent_defaults = True  # noqa: SLF001 - as an agent's session does
         made = cls(python, loop)
         await made._call(python.__aenter__())
         return {"default": made}

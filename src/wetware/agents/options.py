@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
@@ -14,6 +13,7 @@ from wetware.base.limit_table import non_default, resolve
 from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.base.units import format_duration, format_size
 from wetware.capnp.runtime import Server
+from wetware.sandbox.agent_limits import AGENT_STEP_SECONDS, with_agent_defaults
 from wetware.sandbox.interpreter import InterpreterSpec
 from wetware.sandbox.run import RunSpec, with_default_limits
 from wetware.services.outbound.core.destinations import AllowList
@@ -25,7 +25,10 @@ from wetware.wasm.wasi.setup import Directory
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from wetware.sandbox.spawner import Spawner
+
 __all__ = ["SessionSpec", "describe_methods", "describe_sandbox", "limits_of_single_run", "run_spec_of"]
+__all__ += ["step_limits_of", "with_defaults"]
 
 
 class SessionSpec(InterpreterSpec, total=False):
@@ -44,14 +47,35 @@ def run_spec_of(spec: SessionSpec) -> RunSpec:
     return cast("RunSpec", {name: given for name, given in spec.items() if name not in own})
 
 
-def limits_of_single_run(spec: SessionSpec) -> Limits:
-    """Return the limits of a session that has only one step: the lower of each pair."""
+def step_limits_of(spec: SessionSpec) -> Limits:
+    """Return the limits of each step, with the default deadline of an agent's session."""
+    step = Limits.of(spec.get("step_limits"))
+    if step.deadline is not None:
+        return step
+    return Limits.of({**step.given, "deadline": AGENT_STEP_SECONDS + (step.cpu or 0)})
+
+
+def with_defaults(spec: SessionSpec, node: Spawner) -> SessionSpec:
+    """Return the options with the limits that a new session gets on a node."""
+    limits = Limits.of(spec.get("limits"))
+    raised = with_agent_defaults(limits, limits.given, node.max_limits)
+    return {**spec, "limits": raised, "step_limits": step_limits_of(spec)}
+
+
+def limits_of_single_run(spec: SessionSpec, max_deadline: float | None = None) -> Limits:
+    """Return the limits of a session that has only one step: the lower of each pair.
+
+    The default deadline is lowered to `max_deadline`.
+    """
     budget, step = Limits.of(spec.get("limits")), Limits.of(spec.get("step_limits"))
-    if spec.get("step_limits") is not None and (budget.deadline or budget.cpu):
-        step = replace(
-            step, deadline=with_default_limits(step).deadline
-        )  # or a budget would lengthen the step
-    return Limits.of(resolve(budget.given, {}, non_default(step.given)))
+    ceiling = non_default(step.given)
+    if spec.get("step_limits") is None:
+        step = budget  # with `step_limits`, a budget must not lengthen the step
+    if step.deadline is None:
+        ceiling["deadline"] = AGENT_STEP_SECONDS + (step.cpu or 0)
+        if budget.deadline is None and max_deadline:
+            ceiling["deadline"] = min(ceiling["deadline"], max_deadline)
+    return Limits.of(resolve(budget.given, {}, ceiling))
 
 
 def describe_sandbox(

@@ -53,6 +53,7 @@ from wetware.spawn.process import client_of
 from wetware.spawn.process_info import process_info_from_wire
 from wetware.spawn.spec import SERVE_GRANT, VOLUME_PREFIX, SpawnSpec
 from wetware.spawn.wire import new_spawn_request
+from wetware.spawn.wire_limits import decode_limits
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.cid import Cid
 from wetware.work_methods import RemoteWorkMethods
@@ -137,6 +138,11 @@ class RemoteNode(RemoteWorkMethods):
         self.timeout = timeout
         self.through = through
         self.name_in_traces = self.name
+
+    @property
+    def max_limits(self) -> Mapping[str, float | None] | None:
+        """The policy's `memory`, `descriptors` and `files`; None if the node is too old to report them."""
+        return decode_limits(self.session.local.max_limits) or None
 
     @property
     def name(self) -> str:

@@ -24,6 +24,8 @@ from wetware.schema.core_capnp import Session
 from wetware.services.blobs.core.access import Principal
 from wetware.services.blobs.rights import BlobRights
 from wetware.spawn.wire import PROTOCOL_REVISION
+from wetware.spawn.wire_limits import encode_limits
+from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -92,6 +94,10 @@ class AccountSessions:
         builder.local.revision = PROTOCOL_REVISION
         builder.local.max_output = min(grant.limits.output or 0, (1 << 64) - 1)
         builder.local.max_deadline = grant.limits.deadline or 0.0
+        allowed = Limits.of(grant.limits.per_process)
+        builder.local.max_limits = encode_limits(
+            {"memory": allowed.memory, "descriptors": allowed.descriptors, "files": allowed.files}
+        )
         builder.local.core_only = guests.core_only
         builder.local.restricts_nodes = self._policy.restricts_nodes
         if not for_program:

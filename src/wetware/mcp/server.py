@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final, Unpack
 
 from wetware import __version__
 from wetware.agents.async_session import AsyncSession, run_single_step
-from wetware.agents.options import describe_sandbox
+from wetware.agents.options import describe_sandbox, with_defaults
 from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import format_duration
 from wetware.mcp.responses import Resources
@@ -155,7 +155,8 @@ def server(
     `shell_tool` adds the tool `run_shell`, which needs the extra `shell` on the node.
     """
     sessions = _Sessions(node, spec, keep=keep)
-    granted = describe_sandbox(spec, network=network, objects=functions)
+    described = with_defaults(spec, node)
+    granted = describe_sandbox(described, network=network, objects=functions)
     lifetime = (
         "Sessions are saved, and do not expire."
         if keep
@@ -173,7 +174,7 @@ def server(
     made = ToolServer(
         "wetware", instructions=granted, version=__version__, lifespan=lifespan, log_level="WARNING"
     )
-    reachable = describe_sandbox({**spec, "capabilities": None, "values": None}, network=network)
+    reachable = describe_sandbox({**described, "capabilities": None, "values": None}, network=network)
     workspace = _LocalWorkspace(
         node, spec, sessions, f"{lifetime}\n\n{granted}", f"{lifetime}\n\n{reachable}"
     )

@@ -37,6 +37,7 @@ from wetware.errors import ClosedError, LocalError, WetwareError
 from wetware.host.process import Process
 from wetware.process.reasons import Exited, Killed, Limit
 from wetware.sandbox import background_work
+from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
     encode_inputs,
@@ -164,6 +165,7 @@ class Interpreter:
     notice = ""
     _start_up_source = "None"
     _resume_source = ""
+    _has_agent_defaults = False  # see `agent_limits.py`
     _keeps_files = False  # its files outlive its process
     _has_saved_files = False  # under its name, after its process has ended
     _resumed: SavedSession | None = None  # what its process has started from, until `_keep_files`
@@ -250,6 +252,10 @@ class Interpreter:
         self._is_new = start is None or not start.has_memory
         if start is not None:
             self._limits = self._limits_for_resumed_session(start)
+        if self._has_agent_defaults:
+            given = Limits.of(self._spec.get("limits")).given
+            self._limits = with_agent_defaults(self._limits, given, self._node.max_limits)
+        if start is not None:
             if self._is_new:
                 options.pop("files", None)  # the saved ones replace them
             else:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol, TypeAlias, Unpack
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable
+    from collections.abc import Awaitable, Mapping
     from pathlib import Path
 
     from wetware.process.handle import ProcessHandle
@@ -29,6 +29,11 @@ class Spawner(Protocol):
     max_output: int | None = None
     max_deadline: float | None = None
     name_in_traces: str = ""
+
+    @property
+    def max_limits(self) -> Mapping[str, float | None] | None:
+        """The policy's `memory`, `descriptors` and `files`; None if they are unknown."""
+        return {}
 
     @property
     def sessions(self) -> Sessions: ...

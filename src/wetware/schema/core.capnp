@@ -39,6 +39,8 @@ struct Session {
     # The policy's limits for each process of the logged-in account. 0 for none, and from older nodes.
     restrictsNodes @13 :Bool;
     # True if the policy accepts only the nodes that it lists. A client then fails over only to those.
+    maxLimits @14 :Limits;
+    # The highest `memory`, `descriptors` and `files` that the account may ask for. Null from older nodes.
   }
 
   view @3 :Cluster.View;

@@ -81,7 +81,7 @@ class AgentMethods:
 
     async def describe_template(self, template: str) -> TemplateDescription:
         """Describe a template. Raises `NotFoundError` unless the account may use it."""
-        spec = (await self._registry.template(str(self._account), template)).sandbox_spec
+        spec = (await self._registry.sandbox_template(str(self._account), template)).sandbox_spec
         names, limits = cast("Mapping[str, list[str]]", spec), cast("Mapping[str, dict[str, float]]", spec)
         return {
             "packages": list(names.get("packages", ())),

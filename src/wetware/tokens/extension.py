@@ -99,7 +99,7 @@ class TokensExtension(Extension):
 
     async def sandbox_spec(self, account: str, template: str) -> Mapping[str, object]:
         """Return the stored arguments of a sandbox. Raises `NotFoundError` unless they are permitted."""
-        found = await self.service().registry.template(account, template)
+        found = await self.service().registry.sandbox_template(account, template)
         return found.sandbox_spec_for(self._policy.decide(PeerId.parse(account)).packages)
 
     async def purge(self, account: PeerId) -> None:

@@ -8,12 +8,14 @@ from dataclasses import asdict
 from typing import TYPE_CHECKING, Final
 
 from wetware.base import plain_data
+from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.kv.internal_records import InternalRecords
 from wetware.tokens.credentials import TokenRecord
 from wetware.tokens.errors import NotFoundError
 from wetware.tokens.templates import BUILT_IN_TEMPLATE, DEFAULT_TEMPLATE, E2B_TEMPLATES, Template
+from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -104,6 +106,11 @@ class Registry:
                 f"this account has no template {name!r:.80}: the operator can add it with `ww template set`"
             ).with_code("no-template")
         return template
+
+    async def sandbox_template(self, account: str, name: str) -> Template:
+        """Like `template`, with the limits that the account's sandboxes get on this node."""
+        template, grant = await self.template(account, name), self._policy.decide(PeerId.parse(account))
+        return template.with_defaults(Limits.of(grant.limits.per_process))
 
     async def _read_template(self, name: str) -> Template | None:
         # E2B's names must not offer a way around a `default` that the operator has restricted.

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final, cast
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.limit_table import resolve
 from wetware.errors import LocalError
+from wetware.sandbox.agent_limits import AGENT_STEP_SECONDS, with_agent_defaults
 from wetware.sandbox.step_limits import checked_step_limits
 from wetware.spawn.arguments import check_values
 from wetware.wasm.limits import Limits
@@ -31,7 +32,6 @@ E2B_TEMPLATES: Final[Mapping[str, tuple[str, ...]]] = {
     "code-interpreter-v1": ("numpy", "pandas", "matplotlib", "pillow", "seaborn"),
 }
 """The names that E2B's clients use by default, and the packages that their programs expect."""
-DEFAULT_STEP_SECONDS: Final = 300.0
 
 _JOB_KEYS: Final = (
     *("packages", "imports", "env", "limits", "isolation"),
@@ -48,12 +48,14 @@ class Template:
         accounts: the peer ids and names of the accounts that may use it; None for all.
         sandbox_spec: the arguments of a sandbox, in stored form (`work/stored_spec.py`).
         run_spec: those of a single run or a job, whose limits are the lower of `limits` and `step_limits`.
+        given_limits: the limits that the operator has written.
         extras: the packages that a sandbox gets if this node's extras have them, each with its dependencies.
     """
 
     accounts: frozenset[str] | None
     sandbox_spec: Mapping[str, object]
     run_spec: Mapping[str, object]
+    given_limits: Limits
     extras: tuple[tuple[str, frozenset[str]], ...] = ()
 
     @classmethod
@@ -76,7 +78,7 @@ class Template:
         step = checked_step_limits(cast("Mapping[str, object] | None", given.get("step_limits")))
         if 0 in (step.deadline, step.cpu, step.output):
             raise LocalError("invalid step limit of 0: use a positive value")
-        named = {"deadline": step.deadline or DEFAULT_STEP_SECONDS, "cpu": step.cpu, "output": step.output}
+        named = {"deadline": step.deadline or AGENT_STEP_SECONDS, "cpu": step.cpu, "output": step.output}
         step_limits = {name: limit for name, limit in named.items() if limit is not None}
         limits = Limits.of(cast("Mapping[str, object] | None", spec.get("limits")))
         single_run = Limits.of(resolve(limits.given, {}, step_limits))
@@ -86,7 +88,13 @@ class Template:
             sandbox["installable"] = _strings(given, "installable")
         if "idle" in given:
             sandbox["idle"] = to_seconds("idle", given["idle"])
-        return cls(accounts, sandbox, {**spec, "limits": single_run.stored()})
+        given_limits = Limits.of(cast("Mapping[str, object] | None", given.get("limits")))
+        return cls(accounts, sandbox, {**spec, "limits": single_run.stored()}, given_limits)
+
+    def with_defaults(self, allowed: Limits) -> Template:
+        """Return a copy whose sandboxes have the default limits of agents, as far as a policy allows."""
+        limits = with_agent_defaults(self.given_limits, self.given_limits.given, allowed.as_dict())
+        return replace(self, sandbox_spec={**self.sandbox_spec, "limits": limits.stored()})
 
     def with_extras(self, packages: Collection[str]) -> Template:
         """Return a copy that offers those of the packages that need no download."""

@@ -1,0 +1,35 @@
+"""The default limits of agents' sessions and of kept sandboxes, which must hold a real repository."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from wetware.base.limit_table import DEFAULTS
+from wetware.wasm.limits import Limits
+
+if TYPE_CHECKING:
+    from wetware.base.limit_table import Values
+
+__all__ = ["AGENT_LIMITS", "AGENT_STEP_SECONDS", "with_agent_defaults"]
+
+AGENT_LIMITS: Final = {"memory": 2 << 30, "files": 1 << 30, "descriptors": 256}
+AGENT_STEP_SECONDS: Final = 300.0
+
+
+def with_agent_defaults(limits: Limits, given: Values, ceiling: Values | None) -> Limits:
+    """Raise the limits that have their ordinary defaults to `AGENT_LIMITS`, as far as a policy allows.
+
+    Args:
+        limits: The limits of a new or a resumed session.
+        given: Those that the user has given. They stay as they are, so the node can refuse them.
+        ceiling: The policy's limits; None for a node that is too old to report them.
+    """
+    if ceiling is None:
+        return limits
+    found = dict(limits.given)
+    for name, raised in AGENT_LIMITS.items():
+        if given.get(name) is None:
+            saved, maximum = getattr(limits, name), ceiling.get(name)
+            value = raised if saved == DEFAULTS[name] else saved
+            found[name] = value if maximum is None else min(value, maximum)
+    return Limits.of(found)
