@@ -20,6 +20,13 @@ struct wait_result {
     uint64_t cpu_ns;
 };
 
+struct process_description {
+    uint32_t pid, parent, group, state; // a letter, as in ps
+    uint64_t started_ns, cpu_ns, memory, memory_limit;
+    uint32_t command_size;
+    char command[4092]; // the start of the arguments, with NUL between them
+};
+
 enum { DUP_EXACT = 1, DUP_CLOEXEC = 2 };
 enum { QUERY = -1 };
 
@@ -35,6 +42,8 @@ HOST_CALL(proc_exec)(const char *path, size_t, const char *arguments, size_t, co
 HOST_CALL(proc_wait)(int pid, int no_hang, struct wait_result *result);
 HOST_CALL(proc_kill)(int pid, int signal);
 HOST_CALL(proc_group)(int pid, int group_or_query, int *group);
+// Describes the first process whose pid is above `after`, or fails with ESRCH.
+HOST_CALL(proc_describe)(int after, struct process_description *, size_t size);
 HOST_CALL(proc_umask)(int mask);
 
 HOST_CALL(sig_actions)(uint64_t ignored, uint64_t caught);

@@ -14,6 +14,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
@@ -97,7 +98,7 @@ class Sandbox:
         self.usage = TreeUsage(root_fiber)
         self.files.tree.limit_growth(self.usage.has_room_for_files)
         self.child_limits = replace(root_fiber.limits.own, deadline=None, cpu=None, output=None)
-        self.tree = ProcessTree()
+        self.tree = ProcessTree(time.time_ns())
         self.tree.set_dispositions(self.tree.root, signal_set(SIGPIPE), 0)  # as Python does
         self.root = SandboxProcess(self, self.tree.root, ProcessFiles(self.files))
         self.root.fiber = root_fiber
@@ -173,7 +174,7 @@ class Sandbox:
         """Add a process without a program. Raises `FileError`, and then closes `files`."""
         try:
             self._check_room(asker)
-            member = self.tree.add(None if for_host else asker.member)
+            member = self.tree.add(None if for_host else asker.member, time.time_ns())
         except FileError:
             files.close_all()
             raise

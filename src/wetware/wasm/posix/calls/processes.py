@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.process.reasons import Exited
 from wetware.wasm.posix.calls.invocation import signed
 from wetware.wasm.posix.calls.table import MAX_STRINGS, MAX_STRINGS_BYTES
+from wetware.wasm.posix.core.process_tree import ESRCH
 from wetware.wasm.posix.forked_memory import ForkedMemory
 from wetware.wasm.traps import EndOfProcess
 from wetware.wasm.wasi import abi
@@ -22,6 +23,8 @@ __all__ = ["HANDLERS"]
 
 _START_INFO: Final = struct.Struct("<IIIIQ")
 _WAIT_RESULT: Final = struct.Struct("<IIQ")
+_DESCRIPTION: Final = struct.Struct("<IIIIQQQQI")
+_MAX_DESCRIBED_WORDS, _MAX_DESCRIBED_BYTES = 128, 4096
 _WIDE: Final = struct.Struct("<Q")
 _NO_HANG: Final = 1
 _MAX_ALARM_NS: Final = 1 << 60
@@ -147,6 +150,28 @@ def proc_group(call: Invocation, pid: int, group: int, result: int) -> int:
     return SUCCESS
 
 
+def proc_describe(call: Invocation, after: int, result: int, size: int) -> int:
+    """Store what `ps` shows of the sandbox's first process whose pid is above `after`."""
+    if size < _DESCRIPTION.size:
+        return abi.EINVAL
+    sandbox = call.process.sandbox
+    with sandbox.lock:
+        member = next((each for each in sandbox.tree.members.values() if each.pid > after), None)
+        if member is None:
+            return ESRCH
+        process = sandbox.find(member.pid)
+        fiber = process and process.fiber
+        words = [b"<defunct>"] if process is None else process.argv[:_MAX_DESCRIBED_WORDS] or [b"python"]
+    command = b"\0".join([word[:_MAX_DESCRIBED_BYTES] for word in words])
+    command = command[: min(size - _DESCRIPTION.size, _MAX_DESCRIBED_BYTES)]
+    state = "Z" if process is None else "S" if fiber is None or fiber.attempt is not None else "R"
+    usage = (0, 0) if fiber is None else (fiber.cpu_ns, fiber.memory_bytes)
+    numbers = member.pid, member.parent, member.group, ord(state), member.started_ns, *usage
+    limit = sandbox.root_fiber.limits.memory or 0
+    call.memory.write(result, _DESCRIPTION.pack(*numbers, limit, len(command)) + command)
+    return SUCCESS
+
+
 def proc_umask(call: Invocation, mask: int) -> int:
     """Set the permission bits that new files do not get."""
     call.files.umask = mask & 0o777
@@ -174,6 +199,6 @@ def sig_alarm(call: Invocation, nanoseconds: int, left: int) -> int:
 
 _NAMED: Final[tuple[Attempt, ...]] = (
     *(proc_start, proc_exit, proc_fork, proc_vfork, proc_vfork_exit, proc_exec, proc_wait, proc_kill),
-    *(proc_group, proc_umask, sig_actions, sig_take, sig_alarm),
+    *(proc_group, proc_describe, proc_umask, sig_actions, sig_take, sig_alarm),
 )
 HANDLERS: Final = {each.__name__: each for each in _NAMED}

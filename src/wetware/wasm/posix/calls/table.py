@@ -43,6 +43,7 @@ _TABLE: Final = {
     "file_chmod": "fd path length mode",
     "file_mkfifo": "fd path length mode",
     "file_open": "fd path length open_flags mode pointer",
+    "proc_describe": "pid pointer length",
     "proc_exec": "path length strings length strings length",
     "proc_fork": "pointer pointer pointer",
     "proc_group": "pid pid pointer",

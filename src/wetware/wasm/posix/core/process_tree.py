@@ -58,16 +58,18 @@ class Member:
         ignored, caught, pending: Signal sets. Only a caught signal can be pending.
         killed_by: The fatal signal that it has received, or 0.
         status: Its wait status, or None until it has ended.
+        started_ns: When it was added, in nanoseconds since 1970.
         cpu_ns: The CPU time of its collected children, and its own once it has ended.
     """
 
     __slots__ = (
         *("caught", "children", "cpu_ns", "group", "ignored", "job"),
-        *("killed_by", "parent", "pending", "pid", "status"),
+        *("killed_by", "parent", "pending", "pid", "started_ns", "status"),
     )
 
-    def __init__(self, pid: int) -> None:
+    def __init__(self, pid: int, started_ns: int) -> None:
         self.pid = self.group = self.job = pid
+        self.started_ns = started_ns
         self.parent = NO_PARENT
         self.children: dict[int, Member] = {}
         self.ignored = self.caught = self.pending = self.killed_by = self.cpu_ns = 0
@@ -77,18 +79,18 @@ class Member:
 class ProcessTree:
     """The processes of one sandbox. A refused request raises `FileError`, with the errno that Linux gives."""
 
-    def __init__(self) -> None:
-        self.root = Member(ROOT_PID)
+    def __init__(self, now_ns: int = 0) -> None:
+        self.root = Member(ROOT_PID, now_ns)
         self.members = {ROOT_PID: self.root}
         self._last_pid = ROOT_PID
 
-    def add(self, parent: Member | None) -> Member:
+    def add(self, parent: Member | None, now_ns: int = 0) -> Member:
         """Add a copy of `parent`, or with None a process of the host's, in a group of its own."""
         is_ending = parent is not None and (parent.killed_by or parent.status is not None)
         if is_ending or len(self.members) >= MAX_MEMBERS or self._last_pid == MAX_PID:
             raise FileError(EAGAIN)
         self._last_pid = pid = self._last_pid + 1
-        child = self.members[pid] = Member(pid)
+        child = self.members[pid] = Member(pid, now_ns)
         if parent is not None:
             parent.children[pid] = child
             child.parent, child.group = parent.pid, parent.group
