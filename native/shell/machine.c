@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-// The machine as programs see it: it has no terminal, its clock is in UTC, and the host sets its limits.
+// The machine as programs see it: it has no terminal, and the host sets its limits.
 #include <sys/utsname.h>
 #include <termios.h>
 #include <time.h>
@@ -24,7 +24,6 @@ int tcsetattr(int fd, int when, const struct termios *settings) { return posix_r
 int tcflush(int fd, int queue) { return posix_result(ENOTTY); }
 int tcflow(int fd, int action) { return posix_result(ENOTTY); }
 
-void tzset(void) {}
 void sync(void) {}
 int clock_settime(clockid_t clock, const struct timespec *time) { return posix_result(EPERM); }
 int sethostname(const char *name, size_t size) { return posix_result(EPERM); }

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 
-from wetware import Node
+from wetware import Dir, Node
 from wetware.wasm.python.command_files import shell_commands
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.skipif(not shell_commands(), reason="needs `make.py data shell`")]
@@ -54,6 +54,52 @@ COMMANDS = {
         "seq -f %02g 2 | sort --reverse | split -d -l1; cat x00": "02",
         """echo '{"a": "xy"}' | jq -r '.a | sub("x"; "z")'""": "zy",
         "seq 2 >f; join f f; sort f f | uniq -D; numfmt --to=iec 2048": "1 2 1 1 2 2 2.0K",
+    },
+    "tar": {
+        "mkdir a; echo 1 >a/c; tar cf t a; echo 2 >a/c; tar xf t --exclude=c; cat a/c": "2",
+        "mkdir a b; echo 1 >a/x; echo 2 | tee b/x >b/y; tar cf t -C a x -C ../b y; tar xOf t": "1 2",
+        "touch a b c; tar cf t a b; tar rf t c; tar f t --delete a; tar tf t": "b c",
+        "mkdir d; touch d/f; touch -d @9 d; chmod 500 d; tar c d | tar x --xform s/d/e/; stat -c%a,%Y e": (
+            "500,9"
+        ),
+        "seq 99999 >f; for z in z j; do tar c$z f | tar xO$z | wc -l; done": "99999 99999",
+        "touch f; for z in gz bz2 xz; do tar caf t.$z f; tar tf t.$z; done": "f f f",
+        "touch f; ln f g; ln -s ../x l; tar c f g l | tar x --xform 's/^/n/S'; stat -c%h ng; readlink nl": (
+            "2 ../x"
+        ),
+        "echo a >f; tar c f | tar x --to-command='echo $TAR_FILENAME; cat'": "f a",
+        "echo a >t; tar xzf t; echo $?; tar czf no/t t; echo $?; tar cf u missing; echo $?": "2 2 2",
+    },
+    "numbers": {
+        "expr length é; expr substr aéb 2 1; expr 4294967296 '*' 4294967296": "1 é 18446744073709551616",
+        """awk 'BEGIN { printf "%.3g", 1.0000001 ^ 3e9 }'""": "1.94e+130",
+        "seq 3 | sed -n '2,4294967297=; 4294967297p'": "2 3",
+    },
+    "dates": {
+        "export TZ=Europe/Berlin; date -d @0 +%H%Z; date -d '2040-07-01 12:00' +%z,%s": (
+            "01CET +0200,2224749600"
+        ),
+        """date -ud 'TZ="Asia/Tokyo" 2024-01-01 09:00' +%d,%H; TZ=EST5 printf '%(%H)T' 0""": "01,00 19",
+        """TZ=Asia/Tokyo jq -nr '0 | strflocaltime("%H %Z")'""": "09 JST",
+        **{
+            f"""jq -nc '"{text}" | strptime("{form}")'""": "[2024,2,1,0,0,0,5,60]"
+            for text, form in {
+                "2024-03-01T00:00:00+01:00": "%FT%T%z",
+                "2024 061": "%Y %j",
+                "03/01/24": "%D",
+                "1709251200": "%s",
+                "Fri, 1 Mar 2024 12:00 AM GMT": "%a, %e %b %Y %I:%M %p %Z",
+            }.items()
+        },
+    },
+    "processes": {
+        "setsid sh -c 'echo $(($(ps -o pgid= -p $$) - $$))' | cat": "0",
+        "set -- $(ps -o lstart= -o ppid= -p $$); echo $# $(($6 - PPID))": "6 0",
+        "sleep 99 & until ps -o args= --ppid $$ | grep '^sleep'; do :; done; kill $!": "sleep 99",
+        "ps aux | head -1; ps -ef | head -1": (
+            "USER PID %CPU %MEM VSZ RSS TTY STAT START TIME COMMAND UID PID PPID C STIME TTY TIME CMD"
+        ),
+        "ps -p 4194303 -o pid=; echo $?; ps -o nothing; echo $?": "1 1",
     },
     "programs": {
         "printf 'a: b\\n\\t@echo $(shell cat b)\\nb:\\n\\t@echo x >$@\\n' >Makefile; make -j2": "x",
@@ -110,8 +156,18 @@ async def test_a_tool_fails_with_the_reason_if_the_disk_is_full(session):
 
 
 @pytest.mark.slow
-async def test_date_warns_that_it_ignores_a_time_zone(session):
-    assert "no time zone 'Asia/Tokyo'" in (await session.commands.run("TZ=Asia/Tokyo date")).stderr
+async def test_sizes_beyond_4_gib_do_not_wrap_around(tmp_path):
+    size = (5 << 30) + 4
+    with (tmp_path / "f").open("wb") as sparse:
+        sparse.truncate(size)
+    async with Node() as node, node.interpreter(dirs=[Dir(tmp_path, "/d")]) as session:
+        for command in ("wc -c f", "wc -c <f", "du -b f", "find f -printf %s", "tar cvvf /dev/null f"):
+            assert str(size) in (await session.commands.run(command, cwd="/d")).stdout, command
+
+
+@pytest.mark.slow
+async def test_date_warns_of_an_unknown_time_zone(session):
+    assert "no time zone 'Asia/Tokio'" in (await session.commands.run("TZ=Asia/Tokio date")).stderr
     assert not (await session.commands.run("TZ=UTC date; date -u")).stderr
 
 

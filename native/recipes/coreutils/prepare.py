@@ -9,7 +9,8 @@ HEADERS = r"""
 echo '#include "missing.h"' >> config.h
 echo '#define Version VERSION' > version.h
 mkdir gnulib malloc selinux tools
-touch configmake.h selinux-at.h relocatable.h noreturn.h
+echo '#include "mini-gmp.h"' > gmp.h
+touch rmt-command.h configmake.h selinux-at.h relocatable.h noreturn.h
 for name in context label selinux; do cp lib/se-$name.in.h selinux/$name.h; done
 sed -i '/^#\?@/d; s/@//g' selinux/*.h
 cp patch/lib/diffseq.h patch/lib/xstdopen.h findutils/gl/lib/gcc-function-attributes.h .
@@ -27,14 +28,15 @@ base64 basename basename-lgpl buffer-lcm c-strcasecmp c-strncasecmp canonicalize
 closein closeout cycle-check di-set dirchownmod dirname dirname-lgpl dtoastr dtotimespec exclude exitfail
 fadvise fd-reopen fdutimensat file-set file-type filemode filenamecat filenamecat-lgpl filevercmp fprintftime
 freadseek ftoastr fts full-read full-write getndelim2 gettime gettime-res hash hash-pjw hash-triple
-hash-triple-simple heap human i-ring idcache imaxtostr ino-map inttostr isapipe ldtoastr linebuffer malloca
-mbchar mbsalign mbswidth md5 md5-stream memcasecmp memchr2 memcmp2 memcoll mkancesdirs mkdir-p modechange
-mpsort nstrftime obstack offtostr openat-die opendirat parse-datetime posixtm posixver progname quotearg
-rand-isaac randint randperm randread read-file readtokens0 regex renameatu root-dev-ino safe-read safe-write
-same save-cwd savedir savewd sha1 sha1-stream sha256 sha256-stream sha512 sha512-stream sig2str stripslash
-strnlen1 strnumcmp targetdir tempname uinttostr umaxtostr utimecmp utimens version-etc version-etc-fsf
-xalignalloc xalloc-die xdectoimax xdectoumax xfts xgetcwd xgethostname xmalloc xmemcoll xnanosleep xstrtod
-xstrtoimax xstrtol xstrtol-error xstrtold xstrtoul xstrtoumax yesno
+hash-triple-simple heap human i-ring idcache imaxtostr ino-map inttostr isapipe ldtoastr linebuffer
+long-options malloca mbchar mbsalign mbslen mbswidth md5 md5-stream memcasecmp memchr2 memcmp2 memcoll
+mini-gmp-gnulib mkancesdirs mkdir-p modechange mpsort nstrftime obstack offtostr openat-die opendirat
+parse-datetime posixtm posixver progname quotearg rand-isaac randint randperm randread read-file readtokens0
+regex renameatu root-dev-ino safe-read safe-write same save-cwd savedir savewd sha1 sha1-stream sha256
+sha256-stream sha512 sha512-stream sig2str strintcmp stripslash strnlen1 strnumcmp targetdir tempname time_rz
+uinttostr umaxtostr utimecmp utimens version-etc version-etc-fsf xalignalloc xalloc-die xdectoimax xdectoumax
+xfts xgetcwd xgethostname xmalloc xmemcoll xnanosleep xstrtod xstrtoimax xstrtol xstrtol-error xstrtold
+xstrtoul xstrtoumax yesno
 """
 # The tools that are variants of another source file.
 VARIANTS = {"base64": ("basenc", "#define BASE_TYPE 64")} | {

@@ -52,17 +52,6 @@ bool hard_locale(int category) { return category == LC_CTYPE && MB_CUR_MAX > 1; 
 const char *proper_name_utf8(const char *ascii, const char *utf8) { return ascii; }
 int rpmatch(const char *reply) { return *reply == 'y' || *reply == 'Y'; }
 
-// Time zones: there is only UTC.
-timezone_t tzalloc(const char *name) {
-    if (name && *name && !strstr("Etc/UTC0 Etc/GMT0 utc", name))
-        error(0, 0, "warning: this sandbox has no time zone '%s'; using UTC", name);
-    return (timezone_t) "UTC";
-}
-
-void tzfree(timezone_t zone) {}
-struct tm *localtime_rz(timezone_t zone, const time_t *time, struct tm *result) { return gmtime_r(time, result); }
-time_t mktime_z(timezone_t zone, struct tm *time) { return timegm(time); }
-
 static int fail(int number) {
     errno = number;
     return -1;

@@ -59,7 +59,6 @@
 #define mbscasecmp strcasecmp
 #define mbschr strchr
 #define mbsstr strstr
-#define mbslen(text) mbstowcs(NULL, text, 0)
 #define fopen_safer fopen
 #define open_safer open
 #define mkstemp_safer mkstemp
@@ -79,11 +78,12 @@
 #define c_strtold strtold
 #define cl_strtold strtold
 
-typedef struct time_zone *timezone_t;
+typedef struct tm_zone *timezone_t;
 timezone_t tzalloc(const char *);
 void tzfree(timezone_t);
 struct tm *localtime_rz(timezone_t, const time_t *, struct tm *);
 time_t mktime_z(timezone_t, struct tm *);
+size_t mbslen(const char *);
 void *rawmemchr(const void *, int);
 char *canonicalize_file_name(const char *);
 const char *getprogname(void);
