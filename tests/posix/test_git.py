@@ -109,6 +109,24 @@ async def test_clone_fetch_and_push_work_over_https(tmp_path, isolation, prefix)
     assert seen == ["1", "3", "v1", "main", on_host("git -C r.git rev-parse main", tmp_path)[:-1], "refused"]
 
 
+async def test_clone_and_fetch_work_from_a_server_of_static_files(tmp_path):
+    change = "cd work; mkdir -p d; echo $$ >d/g; git add d; git commit -qm more; git push -q ../r.git main"
+    on_host(
+        f"{ORIGIN}\ngit -C ../r.git gc -q; git -C ../r.git config receive.updateServerInfo true", tmp_path
+    )
+    on_host(change, tmp_path)
+    async with (
+        WebServer(GitBackend(tmp_path)) as web,
+        Node() as node,
+        node.interpreter(http=Http(f"site.test={web.at}")) as session,
+    ):
+        await output_of(session, "git clone http://site.test/static/r.git /tmp/r")
+        expected = on_host(f"{change}; git rev-parse HEAD v1", tmp_path)
+        assert await output_of(session, "cd /tmp/r; git pull -q; git fsck; git rev-parse HEAD v1") == expected
+        assert "no push" in await error_of(session, "git -C /tmp/r push")
+        assert "shallow" in await error_of(session, "git clone --depth 1 http://site.test/static/r.git")
+
+
 async def test_credentials_stay_with_their_server_and_failures_are_explained(tmp_path):
     on_host(ORIGIN, tmp_path)
     redirects = {"old": "/private", "away": "http://other.test", "out": "http://third.test"}

@@ -26,6 +26,7 @@ class GitBackend:
 
     /v0/       has only version 0 of the protocol
     /private/  requires the user `ada` with the password `p@ss`
+    /static/   serves only files
     /cut/      ends each pack early
     """
 
@@ -40,6 +41,8 @@ class GitBackend:
         _, prefix, rest = path.split("/", 2)
         if prefix in self.redirects:
             return 301, {"Location": f"{self.redirects[prefix]}/{rest}?{query}"}, b""
+        if prefix == "static":
+            return (self.folder / rest).read_bytes() if (self.folder / rest).is_file() else (404, {}, b"")
         secret = base64.b64encode(b"ada:p@ss").decode()
         if prefix == "private" and asked.headers.get("authorization") != f"Basic {secret}":
             return 401, {"WWW-Authenticate": "Basic"}, b""

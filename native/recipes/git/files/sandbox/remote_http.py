@@ -2,6 +2,7 @@
 """Git's remote helper for http:// and https://. It runs in the sandbox's Python, which has the network.
 
 Git itself negotiates and unpacks; this program carries its messages in the requests of the smart protocol.
+From a server of static files (the dumb protocol), it downloads the objects.
 
 Source: git's manual pages gitremote-helpers(7) and gitprotocol-http(5).
 """
@@ -9,12 +10,16 @@ Source: git's manual pages gitremote-helpers(7) and gitprotocol-http(5).
 from __future__ import annotations
 
 import base64
+import hashlib
 import http.client
 import io
 import os
+import re
 import shutil
 import subprocess
 import sys
+import zlib
+from pathlib import Path
 from typing import IO, TYPE_CHECKING
 from urllib.parse import SplitResult, quote, unquote, urljoin, urlsplit
 
@@ -23,6 +28,7 @@ if TYPE_CHECKING:
 
 FLUSH, RESPONSE_END = b"0000", b"0002"
 MAX_REDIRECTS = 10
+SHA256_DIGITS = 64
 REDIRECTS = (301, 302, 303, 307, 308)
 GIT = "/usr/bin/git"
 FETCH, PUSH = "git-upload-pack", "git-receive-pack"
@@ -52,6 +58,10 @@ to_git = sys.stdout.buffer
 
 class RemoteError(Exception):
     """A failure that ends the helper with a message."""
+
+
+class NotFoundError(RemoteError):
+    """The server has no such file."""
 
 
 def packet(content: bytes) -> bytes:
@@ -85,7 +95,7 @@ class Server:
         self.user, self.password = unquote(given.username or ""), unquote(given.password or "")
         self.advertisements: dict[str, bytes] = {}
         self.headers: dict[str, str] = {}
-        self.follows_redirects = True
+        self.follows_redirects, self.is_static = True, False
         if settings := git("config", "-z", "--get-regexp", r"^http\..*(extraheader|followredirects)$"):
             self._configure(settings)
 
@@ -148,6 +158,8 @@ class Server:
             response.close()
             if response.status in REDIRECTS and body is None and self.follows_redirects:
                 self._move(response.getheader("Location", ""), path)
+            elif response.status == http.HTTPStatus.NOT_FOUND:
+                raise NotFoundError(f"error {response.status}: {response.reason}")
             elif response.status != http.HTTPStatus.UNAUTHORIZED:
                 raise RemoteError(f"error {response.status}: {response.reason}")
             elif asked or self.password:
@@ -163,8 +175,9 @@ class Server:
         if service not in self.advertisements:
             content = self.request(f"/info/refs?service={service}", headers).read()
             content = content.removeprefix(packet(f"# service={service}\n".encode()) + FLUSH)
-            if not content.endswith(FLUSH):
-                raise RemoteError("the server does not speak git's smart HTTP protocol")
+            self.is_static = bool(re.fullmatch(rb"([0-9a-f]{40,64}\t.+\n)*", content))
+            if not (self.is_static or content.endswith(FLUSH)):
+                raise RemoteError("the server's response is not that of a git repository")
             self.advertisements[service] = content
         return self.advertisements[service]
 
@@ -195,8 +208,13 @@ def connect(server: Server, service: str) -> bool:
 
 def list_refs(server: Server, service: str) -> bytes:
     """Return the reply to `list`, from an advertisement of version 0."""
+    advertisement = server.advertisement(service, {})
+    if server.is_static and service == PUSH:
+        raise RemoteError("the server has only static files, so it accepts no push")
+    if server.is_static:
+        return list_static_refs(server)
     lines, symbolic = [], {}
-    for each in packets(io.BytesIO(server.advertisement(service, {}))):
+    for each in packets(io.BytesIO(advertisement)):
         entry, _, capabilities = each[4:].rstrip(b"\n").partition(b"\0")
         for key, _, value in (word.partition(b"=") for word in capabilities.split()):
             if key == b"symref":
@@ -211,8 +229,65 @@ def list_refs(server: Server, service: str) -> bytes:
     return b"".join(line + b"\n" for line in lines)
 
 
+def list_static_refs(server: Server) -> bytes:
+    """Return the reply to `list`, from the files of a repository."""
+    refs = server.advertisement(FETCH, {}).replace(b"\t", b" ")
+    head = server.request("/HEAD", {}).read().strip().replace(b"ref: ", b"@")
+    algorithm = b"sha256" if refs.find(b" ") == SHA256_DIGITS else b"sha1"
+    return b":object-format %s\n%s HEAD\n%s" % (algorithm, head, refs)
+
+
+def named_objects(content: bytes, digits: int) -> list[str]:
+    """Return the ids of the objects that an object refers to, without those of submodules."""
+    header, _, body = content.partition(b"\0")
+    if header.startswith(b"tree"):
+        entries = re.findall(rb"(?s)(\d+) [^\0]+\0(.{%d})" % (digits // 2), body)
+        return [name.hex() for mode, name in entries if mode != b"160000"]
+    fields = b"" if header.startswith(b"blob") else body.partition(b"\n\n")[0]
+    return [name.decode() for name in re.findall(rb"(?m)^(?:tree|parent|object) ([0-9a-f]+)$", fields)]
+
+
+def fetch_static(server: Server, wanted: list[str]) -> None:
+    """Download loose objects, and the packs if any object is not loose. Git then checks for gaps."""
+    objects = Path((git("rev-parse", "--git-path", "objects") or "").removesuffix("\n"))
+    loose, seen, needs_packs = {}, set(wanted), False
+    while wanted:
+        report = git("cat-file", "--batch-check", text="\n".join(wanted) + "\n") or ""
+        wanted = []
+        for name in re.findall(r"(?m)^([0-9a-f]+) missing$", report):
+            try:
+                stored = server.request(f"/objects/{name[:2]}/{name[2:]}", {}).read()
+            except NotFoundError:
+                needs_packs = True
+                continue
+            content = zlib.decompress(stored)
+            if hashlib.new("sha256" if len(name) == SHA256_DIGITS else "sha1", content).hexdigest() != name:
+                raise RemoteError(f"the object {name} is corrupt")
+            loose[objects / name[:2] / name[2:]] = stored
+            new = set(named_objects(content, len(name))) - seen
+            wanted += new
+            seen |= new
+    packs = server.request("/objects/info/packs", {}).read().decode() if needs_packs else ""
+    for pack in re.findall(r"pack-[0-9a-f]+\.pack", packs):
+        if not (objects / "pack" / pack).exists():
+            content = server.request(f"/objects/pack/{pack}", {}).read()
+            command = [GIT, "index-pack", "--stdin"]
+            if subprocess.run(command, input=content, stdout=subprocess.DEVNULL, check=False).returncode:
+                raise RemoteError(f"cannot store {pack}")
+    # Only now, because a later fetch does not look behind an object that is present.
+    for path, stored in reversed(loose.items()):
+        path.parent.mkdir(exist_ok=True)
+        path.with_name("tmp_obj").write_bytes(stored)
+        path.with_name("tmp_obj").replace(path)
+
+
 def transfer(server: Server, service: str, refs: list[bytes], options: list[tuple[str, str]]) -> bytes:
     """Fetch or push with version 0 of the protocol, and return git's report."""
+    if server.is_static:
+        if any(name in ("depth", "deepen-since", "deepen-not") for name, _ in options):
+            raise RemoteError("the server has only static files, so a fetch cannot be shallow")
+        fetch_static(server, [ref.split()[0].decode() for ref in refs])
+        return b""
     command = ["fetch-pack", "--lock-pack"] if service == FETCH else ["send-pack", "--helper-status"]
     for name, value in options:
         if flag := FLAGS[service].get(name):
@@ -278,7 +353,7 @@ def main() -> None:
         problem = "the sandbox has no grant for this host; its owner can give one with `http=` or `--http`"
     except http.client.IncompleteRead:
         problem = "the response ended early, perhaps at the grant's limit on size or time; try --depth 1"
-    except (RemoteError, OSError, ValueError, http.client.HTTPException) as error:
+    except (RemoteError, OSError, ValueError, zlib.error, http.client.HTTPException) as error:
         problem = str(error)
     else:
         return
