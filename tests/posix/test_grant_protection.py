@@ -15,6 +15,7 @@ from wetware.wasm.file_threads import FileThreads
 from wetware.wasm.linux_capabilities import read_capabilities
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE
 from wetware.wasm.wasi import abi
+from wetware.wasm.wasi.listing import entries
 from wetware.wasm.wasi2.file_types import FileError
 from wetware.wasm.wasi2.host_files import HostFiles
 from wetware.wasm.wasi2.nested_grants import NestedGrants
@@ -199,12 +200,16 @@ def test_listing_on_the_calling_thread_equals_that_of_the_engine(tmp_path, grant
     os.mkfifo(tmp_path / "pipe-é")
     (tmp_path / "free" / os.fsdecode(b"\xff")).touch()
     with sandbox_process(*grants) as files, files.open("/w", DIRECTORY) as folder:
-        ours = [folder.entries(cookie) for cookie in (0, 1, 4, 99)]
+
+        def listings():  # without the inode numbers, which the engine derives differently
+            found = [folder.entries(cookie)[0] for cookie in (0, 1, 4, 99)]
+            return [[(*each[:2], raw[each[2] : each[3]]) for each in entries(raw)] for raw in found]
+
+        ours = listings()
         assert "fd_readdir" not in files.sandbox.store._functions
-        with pytest.raises(FileError, match="illegal-byte-sequence"):
-            list(files.list_folder("/w/free"))
+        assert ("\ufffd", abi.FILETYPE_REGULAR) in files.list_folder("/w/free")
         monkeypatch.setattr(HostFiles, "entries", lambda *_: None)
-        assert ours == [folder.entries(cookie) for cookie in (0, 1, 4, 99)]
+        assert ours == listings()
 
 
 UNLINKING = f"""(module

@@ -215,7 +215,7 @@ async def test_fork_needs_the_export_for_children(child):
     await check(module(expect(call("proc_fork", 0, 0, 0), abi.ENOSYS), child=child))
 
 
-async def test_granted_file_is_read_without_the_engine_once_both_have_the_same_file(tmp_path, monkeypatch):
+async def test_granted_file_is_read_without_the_engine(tmp_path, monkeypatch):
     (tmp_path / "f").write_text("abcd")
     names, through_engine = [], FileStore._call
     monkeypatch.setattr(FileStore, "_call", lambda *given: names.append(given[1]) or through_engine(*given))
@@ -223,4 +223,4 @@ async def test_granted_file_is_read_without_the_engine_once_both_have_the_same_f
     opened = ok("file_open", HERE, 100, 7, 0, 0, 8) + store(40, 200) + store(44, 2)
     content = module(opened, copy, ok("fd_filestat_get", word(8), 300), copy, text="/data/f")
     assert (await check(content, dirs={"/data": tmp_path})).stdout == "abcd"
-    assert names.count("fd_pread") == 1
+    assert not names

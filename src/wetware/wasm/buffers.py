@@ -12,5 +12,9 @@ def copy_range(buffer: bytes | bytearray | memoryview, start: int, stop: int) ->
     which Python 3.14 mistakes for a nearly exhausted one, so it postpones freeing the views. Until they are
     freed, resizing the buffer raises `BufferError`.
     """
+    if start >= len(buffer):
+        return b""
+    if not start and stop >= len(buffer):
+        return bytes(buffer)
     with memoryview(buffer) as whole, whole[start:stop] as part:
         return bytes(part)

@@ -1,24 +1,27 @@
 """Lets a Python process follow the paths that its libc cannot: links into other mounts, and `/dev/fd/N`.
 
 libc selects a mount by the beginning of a path. If the call fails there, it is repeated where the path leads.
+A process that has the commands' view (`guest/runner/command_view.py`) also lists mount points, as they do.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.wasm.wasi2.descriptors import Descriptor
+from wetware.wasm.posix.mounts import Mounts
+from wetware.wasm.wasi2.descriptors import Descriptor, granted_directories
 from wetware.wasm.wasi2.file_control import COMMAND_PREFIX
 from wetware.wasm.wasi2.filesystem import PATH_OF_OPEN_FILE
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
-    from wetware.wasm.posix.mounts import Mounts
+    from wetware.wasm.caller import Caller
     from wetware.wasm.wasi.setup import OpenDirectory
     from wetware.wasm.wasi2.file_tree import FileTree
+    from wetware.wasm.wasi2.file_types import Stat
 
-__all__ = ["ComponentView"]
+__all__ = ["ComponentView", "list_mounts"]
 
 
 class ComponentView:
@@ -26,19 +29,30 @@ class ComponentView:
 
     Attributes:
         inherited: The descriptors from its parent that it still has open, by number.
+        lists_mounts: Whether it has the commands' view.
     """
 
-    __slots__ = ("_mounts", "_tree", "directories", "inherited", "is_root")
+    __slots__ = ("_mounts", "_tree", "directories", "inherited", "is_root", "lists_mounts")
 
     def __init__(
         self, tree: FileTree, mounts: Mounts, directories: Sequence[OpenDirectory], *, is_root: bool
     ) -> None:
         self._tree, self._mounts, self.directories, self.is_root = tree, mounts, directories, is_root
         self.inherited: dict[int, Descriptor] = {}
+        self.lists_mounts = not is_root
+
+    def mount_points(self, folder: Descriptor) -> Mapping[bytes, Stat]:
+        """Return the entries that the process sees in a folder, in addition to its own."""
+        return self._mounts.points_in(path) if (path := self._path_above_mount(folder)) else {}
+
+    def _path_above_mount(self, folder: Descriptor) -> str:
+        if not self.lists_mounts or folder.files is not self._tree:
+            return ""
+        return self._mounts.path_if_above_mount(self._tree.get_open_file(folder.number).node)
 
     def redirect(self, arguments: tuple[object, ...]) -> tuple[object, ...] | None:
         """Return other arguments for a failed call, or None if they would be the same. Raises `FileError`."""
-        if not self.directories and not self.inherited:
+        if not (self.directories or self.inherited or (self.lists_mounts and any(map(_is_bin, arguments)))):
             return None
         found: tuple[object, ...] = arguments
         match arguments:
@@ -52,13 +66,32 @@ class ComponentView:
         return None if found == arguments else found
 
     def _locate(self, at: Descriptor, path: str, *, follow: bool) -> tuple[Descriptor, str]:
-        if not at.is_root or COMMAND_PREFIX in path:
+        if COMMAND_PREFIX in path:
             return at, path
-        index = at.files.roots.index(at.number)
-        base = self._tree.places[index][0] if at.files is self._tree else self.directories[index].guest
+        if at.is_root:
+            index = at.files.roots.index(at.number)
+            base = self._tree.places[index][0] if at.files is self._tree else self.directories[index].guest
+        elif not path or not (base := self._path_above_mount(at)):
+            return at, path
         place = self._mounts.locate(f"/{base}/{path}", follow=follow)
+        if self.lists_mounts:
+            place = self._mounts.existing(place, follow=follow or path.endswith("/"))
         if place.descriptor is not None and place.descriptor in self.inherited:
             return self.inherited[place.descriptor], PATH_OF_OPEN_FILE
         if place[:3] == (at.files, at.number, path):
             return at, path
         return Descriptor(place.files, place.directory, at.flags), place.path
+
+
+def _is_bin(argument: object) -> bool:
+    return isinstance(argument, str) and argument.strip("./") == "bin"
+
+
+def list_mounts(caller: Caller) -> None:
+    """Give a Python process the commands' view. The caller holds the lock of its files."""
+    handles = caller.handles
+    if handles.shared is None:
+        directories = granted_directories(caller)
+        mounts = Mounts(handles.tree, handles.files, directories)
+        handles.shared = ComponentView(handles.tree, mounts, directories, is_root=True)
+    handles.shared.lists_mounts = True

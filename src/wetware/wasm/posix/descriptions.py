@@ -8,30 +8,32 @@ Invariants:
 
 from __future__ import annotations
 
-import contextlib
+import stat
 from typing import TYPE_CHECKING, Final, Self
 
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import DIRENT_HEADER, entries
-from wetware.wasm.wasi2.descriptors import Cursor
+from wetware.wasm.wasi2.descriptors import Cursor, Descriptor
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError
 from wetware.wasm.wasi2.pipes import CAPACITY_BYTES
 
 if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
-    from wetware.wasm.wasi2.descriptors import Descriptor
+    from wetware.wasm.wasi2.file_nodes import Node
     from wetware.wasm.wasi2.file_types import Stat
 
 __all__ = ["Description", "PipeEnd", "access_flags", "describe"]
 
 _MAX_OFFSET: Final = (1 << 63) - 1
 _SEEK_SET, _SEEK_CUR, _SEEK_END = range(3)
+_PLAIN_TYPES: Final = (abi.FILETYPE_REGULAR, abi.FILETYPE_DIRECTORY)
+_ACCESS_FLAGS: Final = tuple(map(frozenset[str], ((), ("read",), ("write",), ("read", "write"))))
 
 
 def access_flags(*, read: bool, write: bool) -> frozenset[str]:
     """Return the flags of a `Descriptor`."""
-    return frozenset(("read",) * read + ("write",) * write)
+    return _ACCESS_FLAGS[read + 2 * write]
 
 
 def describe(descriptor: Descriptor, path: str = "") -> Description:
@@ -55,11 +57,12 @@ class Description:
         descriptor: The open file in its store. A component may hold it too.
         path: The absolute path at which it was opened, or "".
         node: Its node, if it is in memory.
+        is_plain: Whether it is a folder for which `Mounts.is_plain_folder` holds; None until that is needed.
     """
 
     __slots__ = (
         *("_cursor", "_files", "_number", "_references", "append", "blocking", "descriptor", "filetype"),
-        *("node", "path", "reads", "writes"),
+        *("is_plain", "node", "path", "reads", "writes"),
     )
 
     def __init__(self, descriptor: Descriptor, path: str = "") -> None:
@@ -70,6 +73,7 @@ class Description:
         self.reads, self.writes = "read" in descriptor.flags, "write" in descriptor.flags
         self.append, self.blocking = False, descriptor.blocking
         self.node = None
+        self.is_plain: bool | None = None
         if isinstance(files, FileTree):
             self.node = files.get_open_file(number).node
             self.filetype = self.node.kind
@@ -97,8 +101,10 @@ class Description:
 
     def _released(self, *, last: bool) -> None:
         if last:
-            with contextlib.suppress(FileError):  # the process's other files must still be closed
+            try:  # noqa: SIM105 - `suppress` is slower
                 self.descriptor.drop()
+            except FileError:  # the process's other files must still be closed
+                pass
 
     # --- content
     def _check_access(self, *, allowed: bool) -> None:
@@ -113,8 +119,10 @@ class Description:
 
     def read(self, _waker: Waker, limit: int, /) -> bytes | None:
         """Read at most `limit` bytes. Return b"" at EOF."""
+        if not (self.reads and limit) or self.filetype == abi.FILETYPE_DIRECTORY:
+            return self.read_at(limit, 0)
         with self._files.lock:
-            content = self.read_at(limit, self._cursor.offset)
+            content = self._files.read(self._number, limit, _checked_offset(self._cursor.offset))
             self._cursor.offset += len(content)
             return content
 
@@ -177,15 +185,12 @@ class Description:
             if not isinstance(self._files, FileTree):
                 return self._files.entries(self._number, cookie)
             opened = self._files.get_open_file(self._number)
-            dots = (b".", opened.node), (b"..", opened.above[-1] if opened.above else opened.node)
-            raw = b"".join(
-                DIRENT_HEADER.pack(number, node.inode, len(name), node.kind) + name
-                for number, (name, node) in enumerate(dots, 1)
-            )
-            raw += self._files.entries(self._number, len(dots))[0]
+            parent, pack = opened.above[-1] if opened.above else opened.node, DIRENT_HEADER.pack
+            raw = pack(1, opened.node.inode, 1, self.filetype) + b"." + pack(2, parent.inode, 2, parent.kind)
+            raw += b".." + self._files.entries(self._number, 2)[0]
             if mount_points:
                 own = {raw[begin:end] for _, _, begin, end in entries(raw)}
-                numbered = enumerate(mount_points.items(), len(dots) + len(opened.node.content) + 1)
+                numbered = enumerate(mount_points.items(), len(opened.node.content) + 3)
                 raw += b"".join(
                     DIRENT_HEADER.pack(number, found.number, len(name), found.filetype) + name
                     for number, (name, found) in numbered
@@ -203,6 +208,30 @@ class Description:
         """Return the metadata of a folder's entry, without resolving the folder's path again."""
         with self._files.lock:
             return self._files.stat_at(self._number, 0, name)
+
+    def stat_plain_entry(self, name: str) -> Stat | None:
+        """Like `stat_entry`, for a regular file or a folder. Otherwise return None. Requires the lock."""
+        if not isinstance(self._files, FileTree):
+            return self._files.stat_entry(self._number, name)
+        return None if (node := self._plain_node(name)) is None else node.stat()
+
+    def open_plain_entry(self, name: str, *, folder: bool) -> Description | None:
+        """Open a folder or else a regular file for reading, or return None. Requires the lock."""
+        files, number = self._files, None
+        if not isinstance(files, FileTree):
+            number = files.open_to_read(self._number, 0, name, folder=folder)
+        elif (node := self._plain_node(name)) and node.is_folder == folder and node.mode & stat.S_IRUSR:
+            number = files.open(self._number, 0, name, 0, read=True, write=False)
+        if number is None:
+            return None
+        new = Description(Descriptor(files, number, _ACCESS_FLAGS[1]), f"{self.path}/{name}")
+        new.is_plain = folder
+        return new
+
+    def _plain_node(self, name: str) -> Node | None:
+        assert self.node is not None
+        node: Node | None = self.node.content.get(name) if self.node.mode & stat.S_IXUSR else None
+        return node if node is not None and node.kind in _PLAIN_TYPES else None
 
     def sync(self) -> None:
         with self._files.lock:

@@ -38,20 +38,25 @@ class DescriptorTable:
 
     def get(self, number: int) -> Description:
         """Return a descriptor's description, without adding a reference."""
-        return self._entry(number)[0]
+        return (self._table.get(number) or self._entry(number))[0]
 
     def add(self, description: Description, minimum: int = 0, *, cloexec: bool = False) -> int:
         """Like `put`, at the lowest free number from `minimum` on."""
-        with self.sandbox.lock, description:
+        with self.sandbox.lock:
+            number, table = minimum, self._table
+            while number in table:
+                number += 1
             if not 0 <= minimum < MAX_DESCRIPTORS:
-                raise FileError(abi.EINVAL)
-            if not self.sandbox.charge_open_files():
-                raise FileError(abi.ENOMEM)
-            for number in range(minimum, MAX_DESCRIPTORS):
-                if number not in self._table:
-                    self._table[number] = description.retain(), cloexec
-                    return number
-            raise FileError(abi.EMFILE)
+                errno = abi.EINVAL
+            elif description.node is not None and not self.sandbox.charge_open_files():
+                errno = abi.ENOMEM
+            elif number >= MAX_DESCRIPTORS:
+                errno = abi.EMFILE
+            else:
+                table[number] = description, cloexec
+                return number
+            description.release()
+            raise FileError(errno)
 
     def put(self, number: int, description: Description, *, cloexec: bool = False) -> None:
         """Set or replace a descriptor. This takes over the caller's reference, even if it fails."""
@@ -65,10 +70,11 @@ class DescriptorTable:
 
     def close(self, number: int) -> None:
         with self.sandbox.lock:
-            description = self.get(number)
-            del self._table[number]
-            description.release()
-            self.sandbox.charge_open_files()
+            if (entry := self._table.pop(number, None)) is None:
+                raise FileError(abi.EBADF)
+            entry[0].release()
+            if entry[0].node is not None:
+                self.sandbox.charge_open_files()
 
     def dup(self, number: int, minimum: int = 0, *, cloexec: bool = False) -> int:
         with self.sandbox.lock:

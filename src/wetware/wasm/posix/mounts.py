@@ -10,9 +10,11 @@ Invariants:
 
 from __future__ import annotations
 
+import contextlib
 import posixpath
+import re
 import stat
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_nodes import (
@@ -32,8 +34,9 @@ if TYPE_CHECKING:
     from wetware.wasm.wasi.setup import OpenDirectory
     from wetware.wasm.wasi2.file_store import FileStore
     from wetware.wasm.wasi2.file_tree import FileTree
+    from wetware.wasm.wasi2.file_types import Stat
 
-__all__ = ["Mounts", "Place", "check_path", "check_permission"]
+__all__ = ["MAX_PLAIN_CHARACTERS", "Mounts", "Place", "check_path", "check_permission"]
 
 _DESCRIPTOR_FOLDER: Final[Node] = DEVICES.content["fd"]
 _FIRST_PARENT_INODE: Final = 1 << 39
@@ -47,6 +50,9 @@ _MAX_DISK_LOOKUPS: Final = 512
 _STEPS_PER_DISK_LOOKUP: Final = 64
 _MAX_LINK_BYTES: Final = 2 * MAX_PATH_BYTES
 """The total length of the links that one path may follow. A search of PATH resolves hundreds of paths."""
+MAX_PLAIN_CHARACTERS: Final = MAX_PATH_BYTES // 4
+_UNUSUAL_NAME: Final = re.compile(r"/\.{0,2}(?:/|\Z)")
+_PLAIN_TYPES: Final = (abi.FILETYPE_REGULAR, abi.FILETYPE_DIRECTORY)
 
 
 class Place(NamedTuple):
@@ -103,7 +109,17 @@ class Mounts:
         steps_taken: The cost of all lookups so far, in components of a path in memory.
     """
 
-    __slots__ = ("_bin_folder", "_parents", "_store", "_tree", "grants", "steps_taken")
+    __slots__ = (
+        "_bin_folder",
+        "_parents",
+        "_points",
+        "_prefixes",
+        "_separate_grants",
+        "_store",
+        "_tree",
+        "grants",
+        "steps_taken",
+    )
 
     def __init__(self, tree: FileTree, store: FileStore | None, directories: Sequence[OpenDirectory]) -> None:
         self._tree, self._store = tree, store
@@ -112,6 +128,15 @@ class Mounts:
         self.grants = {} if store is None else dict(zip(paths, store.roots, strict=True))
         # The folders above grants, each with the descriptor of its empty stand-in once that is needed.
         self._parents = {path[:at]: 0 for path in self.grants for at, char in enumerate(path) if char == "/"}
+        self._prefixes = tuple(f"{path}/" for path in self.grants)
+        self._separate_grants = [
+            each
+            for each in self._prefixes
+            if each[:-1] not in self._parents and sum(map(each.startswith, self._prefixes)) == 1
+        ]
+        self._points: dict[str, list[str]] = {}
+        for path in sorted({*_LISTED_SYSTEM_PATHS, *self.grants, *self._parents} - {""}):
+            self._points.setdefault(posixpath.dirname(path), []).append(path)
 
     def locate(self, path: str, *, follow: bool, physical: bool = False) -> Place:
         """Resolve a path. Raises `FileError`.
@@ -121,8 +146,10 @@ class Mounts:
             follow: Whether to follow a link in the last component.
             physical: Whether `Place.absolute` must be free of links also in granted directories.
         """
-        check_path(path)
         top = self._tree.get_open_file(self._tree.roots[0]).node
+        if (place := self._locate_plain(top, path, physical=physical)) is not None:
+            return place
+        check_path(path)
         steps = [_Step("", top, "" if "" in self.grants else None)]
         pending = [name for name in reversed(path.split("/")) if name]
         # Otherwise, a store follows the links in its directories itself, which takes one call for all.
@@ -166,6 +193,46 @@ class Mounts:
             return place
         return Place(*place[:4], steps[-1].node, steps[-2:][0].node, _descriptor_named(steps))
 
+    def _locate_plain(self, top: Node, path: str, *, physical: bool) -> Place | None:
+        """Resolve the usual kind of path in one pass, with the result of `locate`. Return None for any other.
+
+        It is short and normalized, and leads through searchable folders to an ordinary file in memory, or
+        into a grant that nothing overlaps. There, a name need not be UTF-8 to be read.
+        """
+        if len(path) > MAX_PLAIN_CHARACTERS or path[:1] != "/" or "\0" in path or _UNUSUAL_NAME.search(path):
+            return None
+        grant = None
+        if path.startswith(self._prefixes):
+            grant = next((each for each in self._separate_grants if path.startswith(each)), None)
+            if grant is None or physical:
+                return None
+        elif not path.isascii() or path in self.grants or path in self._parents:
+            return None
+        names = (path if grant is None else grant[:-1]).split("/")[1:]
+        self.steps_taken += path.count("/")
+        folder, node = top, cast("Node | None", top)
+        for name in names:
+            if node is None:
+                if grant is None:
+                    return None
+                break
+            if node.kind != abi.FILETYPE_DIRECTORY or not node.mode & stat.S_IXUSR:
+                return None
+            folder, node = node, node.content.get(name)
+        if grant is not None:
+            if node is not None or self._store is None:  # the tree shows through
+                return None
+            self.steps_taken += _STEPS_PER_DISK_LOOKUP
+            return Place(self._store, self.grants[grant[:-1]], path[len(grant) :], path)
+        if folder is _DESCRIPTOR_FOLDER or (node is not None and node.kind not in _PLAIN_TYPES):
+            return None
+        return Place(self._tree, self._tree.roots[0], path[1:], path, node, folder)
+
+    def is_plain_folder(self, path: str) -> bool:
+        """Return whether no mount affects the paths below a folder, so that its store can resolve them."""
+        top = self._tree.get_open_file(self._tree.roots[0]).node
+        return path not in self._points and self._locate_plain(top, f"{path}/x", physical=False) is not None
+
     def existing(self, place: Place, *, follow: bool) -> Place:
         """Return the place to use for a call that creates nothing. See invariant 4."""
         if place.absolute != "/bin" or place.folder is None or place.node or "/bin" in self._parents:
@@ -175,10 +242,26 @@ class Mounts:
         self._bin_folder = self._bin_folder or self._stand_in(_BIN_LINK.inode - 1, {"bin": _BIN_LINK})
         return Place(self._tree, self._bin_folder, "bin", place.absolute)
 
-    def points_in(self, folder: str) -> list[str]:
-        """Return the paths of a folder's mount points, and of its folders that lead to a grant."""
-        paths = {*_LISTED_SYSTEM_PATHS, *self.grants, *self._parents}
-        return sorted(path for path in paths if path and posixpath.dirname(path) == folder)
+    def points_in(self, folder: str) -> dict[bytes, Stat]:
+        """Return an in-memory folder's mount points, and its folders that lead to a grant, by name."""
+        found = {}
+        for path in self._points.get(folder, ()):
+            with contextlib.suppress(FileError):
+                place = self.existing(self.locate(path, follow=False), follow=False)
+                name = posixpath.basename(path).encode(errors="replace")
+                found[name] = place.files.stat_at(place.directory, 0, place.path)
+        return found
+
+    def path_if_above_mount(self, node: Node) -> str:
+        """Return the path of a folder that has entries in `points_in`, or "" for any other node."""
+        for path in self._points:
+            with contextlib.suppress(FileError):
+                place = self.locate(path, follow=False)
+                if place.files is self._tree and node is (
+                    place.node or self._tree.get_open_file(place.directory).node
+                ):
+                    return path
+        return ""
 
     def _stand_in(self, inode: int, content: dict[str, Node]) -> int:
         folder = Node(SYSTEM_FILES_SPACE, inode, abi.FILETYPE_DIRECTORY, content, PROGRAM_MTIME_NS)

@@ -1,22 +1,20 @@
 """A process's access to its sandbox's files by path, with the results and errors of Linux.
 
 A path is absolute, or relative to the descriptor `at`, or without one to the working directory. Both are
-remembered by their paths, so they do not follow a folder that is renamed.
+remembered by their paths, so they need not follow a folder that is renamed.
 
 The owner's permission bits apply. They are not a boundary, because every process can change them.
 """
 
 from __future__ import annotations
 
-import contextlib
-import posixpath
 import stat
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, TypedDict, Unpack
 
 from wetware.wasm.posix.descriptions import Description, PipeEnd, access_flags, describe
 from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS, DescriptorTable
-from wetware.wasm.posix.mounts import Place, check_path, check_permission
+from wetware.wasm.posix.mounts import MAX_PLAIN_CHARACTERS, Place, check_path, check_permission
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import entries
 from wetware.wasm.wasi2.descriptors import Descriptor
@@ -50,11 +48,12 @@ class _OpenOptions(TypedDict, total=False):
 class ProcessFiles(DescriptorTable):
     """The descriptors, working directory and umask of one process. Methods raise `FileError`."""
 
-    __slots__ = ("_opening", "cwd", "user")
+    __slots__ = ("_opening", "cwd", "reported", "user")
 
     def __init__(self, sandbox: SandboxFiles, cwd: str = "/", umask: int = DEFAULT_UMASK) -> None:
         super().__init__(sandbox)
         self.cwd = cwd
+        self.reported: set[str] = set()  # see `wasi2/limit_reports.py`
         self.user = FileUser(umask & _FOLDER_MODE)
         self._opening: PipeEnd | None = None
 
@@ -82,19 +81,34 @@ class ProcessFiles(DescriptorTable):
                 self.close(number)
 
     def _locate(self, path: str, at: int | None, *, follow: bool = False, physical: bool = False) -> Place:
-        if path and not path.startswith("/"):
-            if at is not None and (self.get(at).filetype != abi.FILETYPE_DIRECTORY or not self.get(at).path):
-                raise FileError(abi.ENOTDIR)
-            path = f"{self.cwd if at is None else self.get(at).path}/{path}"
+        if path and path[0] != "/":
+            start = self.cwd
+            if at is not None:
+                folder = self.get(at)
+                if folder.filetype != abi.FILETYPE_DIRECTORY or not (start := folder.path):
+                    raise FileError(abi.ENOTDIR)
+            path = f"/{path}" if start == "/" else f"{start}/{path}"
         place = self.sandbox.mounts.locate(path, follow=follow, physical=physical)
         place.files.user = self.user
         return place
 
     def _find(self, path: str, at: int | None, *, follow: bool, physical: bool = False) -> Place:
         """Like `_locate`, for a call that creates nothing."""
-        return self.sandbox.mounts.existing(
-            self._locate(path, at, follow=follow, physical=physical), follow=follow
-        )
+        place = self._locate(path, at, follow=follow, physical=physical)
+        return self.sandbox.mounts.existing(place, follow=follow) if place.absolute == "/bin" else place
+
+    def _plain_folder(self, name: str, at: int | None) -> Description | None:
+        """Return the folder `at` if a path is one of its names, as when a tool walks a tree."""
+        if at is None or "/" in name or name in ("", ".", ".."):
+            return None
+        folder = self.get(at)
+        if folder.is_plain is None:
+            is_folder = folder.filetype == abi.FILETYPE_DIRECTORY and bool(folder.path)
+            folder.is_plain = is_folder and self.sandbox.mounts.is_plain_folder(folder.path)
+        if not folder.is_plain or len(folder.path) + len(name) > MAX_PLAIN_CHARACTERS:
+            return None
+        folder.descriptor.files.user = self.user
+        return folder
 
     def _prepare_creation(self, place: Place) -> None:
         check_permission(place.folder, stat.S_IWUSR)
@@ -128,6 +142,10 @@ class ProcessFiles(DescriptorTable):
         exclusive = oflags & CREATE and oflags & EXCLUSIVE
         follow = not oflags & CREATE if path.endswith("/") else follow and not exclusive
         with self.sandbox.lock:
+            folder = self._plain_folder(path, at) if read and not (write or oflags & ~DIRECTORY) else None
+            if folder is not None and (new := folder.open_plain_entry(path, folder=bool(oflags))) is not None:
+                new.append, new.blocking = append, blocking
+                return new
             place = (self._locate if oflags & CREATE else self._find)(path, at, follow=follow)
             files, directory, inside, absolute, node, _, named = place
             if named is not None:
@@ -138,14 +156,21 @@ class ProcessFiles(DescriptorTable):
                 self._prepare_creation(place)
             elif not exclusive:
                 check_permission(node, stat.S_IRUSR * read | stat.S_IWUSR * bool(write or oflags & TRUNCATE))
-            number = files.open(directory, follow, inside, oflags, read=read, write=write)
-            with describe(Descriptor(files, number, access_flags(read=read, write=write)), absolute) as new:
+            number, store = None, self.sandbox.store
+            if store is files and store is not None and oflags == DIRECTORY and read and not write:
+                number = store.open_to_read(directory, follow, inside, folder=True)
+            number = number or files.open(directory, follow, inside, oflags, read=read, write=write)
+            new = describe(Descriptor(files, number, access_flags(read=read, write=write)), absolute)
+            try:
                 if oflags & CREATE and mode != _FILE_MODE:
                     files.set_creation_mode(number, mode & _MODE_BITS)
                 if isinstance(new, PipeEnd) and new.opened.awaits_peer and write and not blocking:
                     raise FileError(ENXIO)
-                new.append, new.blocking = append, blocking
-                return new.retain()
+            except BaseException:
+                new.release()
+                raise
+            new.append, new.blocking = append, blocking
+            return new
 
     def open_descriptor(
         self, waker: Waker, path: str, oflags: int = 0, **options: Unpack[_OpenOptions]
@@ -170,6 +195,7 @@ class ProcessFiles(DescriptorTable):
 
     def open_executable(self, path: str) -> Description:
         """Open a file that may be run as a program."""
+        check_path(path)
         with self.sandbox.lock:
             found = self.stat(path)  # first, because opening a named pipe would release its waiting writer
             if found.filetype != abi.FILETYPE_REGULAR or not (found.mode or 0) & 0o111:
@@ -183,9 +209,13 @@ class ProcessFiles(DescriptorTable):
     def stat(self, path: str, *, at: int | None = None, follow: bool = True) -> Stat:
         follow = follow or path.endswith("/")
         with self.sandbox.lock:
+            if (folder := self._plain_folder(path, at)) and (found := folder.stat_plain_entry(path)):
+                return found
             place = self._find(path, at, follow=follow)
             if place.descriptor is not None:
                 return self._named_description(place.descriptor).stat()
+            if place.node is not None and place.path[-1] not in "/.":  # or the tree checks for a folder
+                return place.node.stat()
             return place.files.stat_at(place.directory, follow, place.path)
 
     def chmod(self, path: str, mode: int, *, at: int | None = None) -> None:
@@ -226,11 +256,10 @@ class ProcessFiles(DescriptorTable):
     # --- names
     def mount_points(self, folder: Description) -> dict[bytes, Stat]:
         """Return the entries that commands see in an in-memory folder, in addition to its own."""
-        found = {}
-        for path in self.sandbox.mounts.points_in(folder.path) if folder.node is not None else ():
-            with contextlib.suppress(FileError):
-                found[posixpath.basename(path).encode(errors="replace")] = self.stat(path, follow=False)
-        return found
+        if folder.node is None:
+            return {}
+        with self.sandbox.lock:
+            return self.sandbox.mounts.points_in(folder.path)
 
     def list_folder(self, path: str) -> Iterator[tuple[str, int]]:
         """Yield the name and type of each entry of a folder. Links among them are not followed."""

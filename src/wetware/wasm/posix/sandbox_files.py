@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 __all__ = ["SandboxFiles"]
 
 _OPEN_FILE_BYTES: Final = 2 << 10
+_OPEN_FILES_PER_CHARGE: Final = 8
 
 
 class SandboxFiles:
@@ -39,7 +40,7 @@ class SandboxFiles:
     """
 
     __slots__ = (
-        *("_memory", "_waiters", "directories", "grants", "listings"),
+        *("_charged_files", "_memory", "_waiters", "directories", "grants", "listings"),
         *("lock", "mounts", "root", "store", "tree"),
     )
 
@@ -51,14 +52,22 @@ class SandboxFiles:
         self.directories = granted_directories(root)
         self.mounts = Mounts(tree, self.store, self.directories)
         self.grants = [path or "/" for path in self.mounts.grants]
-        self._memory = HostMemory(root)
+        self._memory, self._charged_files = HostMemory(root), 0
         self.listings = PagedListings(self._memory)
         self._waiters = Waiters(root)
-        root.handles.shared = ComponentView(tree, self.mounts, self.directories, is_root=True)
+        view = ComponentView(tree, self.mounts, self.directories, is_root=True)
+        with self.lock:
+            view.lists_mounts = root.handles.shared is not None and root.handles.shared.lists_mounts
+            root.handles.shared = view
 
     def charge_open_files(self) -> bool:
         """Update the charge for open pipes and in-memory files, under the lock. Return False if refused."""
-        return self._memory.hold("open files", _OPEN_FILE_BYTES * self.tree.count_open_files())
+        # In steps, because a charge takes longer than opening a file.
+        if (count := self.tree.count_open_files() | _OPEN_FILES_PER_CHARGE - 1) != self._charged_files:
+            if not self._memory.hold("open files", _OPEN_FILE_BYTES * count):
+                return False
+            self._charged_files = count
+        return True
 
     def open_pipe(self) -> int:
         """Create a pipe, and return the tree's descriptor for its read end. Requires the lock."""

@@ -105,12 +105,12 @@ class Listings:
         listing = self._open.get(descriptor)
         chunk = None if listing is None else listing.read_chunk(cookie, length)
         if chunk is not None and len(chunk) < length:
-            self._forget(descriptor)
+            self.forget(descriptor)
         return chunk
 
     def cache_listing(self, descriptor: int, listing: Listing) -> None:
         """Keep a listing that has just been read. Raises `EndOfProcess` if it exceeds the memory limit."""
-        self._forget(descriptor)
+        self.forget(descriptor)
         size = listing.size + _LISTING_OBJECT_BYTES
         # The pages into which the router has read it stay in use.
         self._memory.require(Listings, listing.size, "directory listings")
@@ -118,10 +118,11 @@ class Listings:
             sum(kept.size for kept in self._open.values()) + listing.size > MAX_CACHED_BYTES
             or not self._memory.hold(descriptor, size)
         ):
-            self._forget(next(iter(self._open)))
+            self.forget(next(iter(self._open)))
         self._memory.require(descriptor, size, "directory listings")
         self._open[descriptor] = listing
 
-    def _forget(self, descriptor: int) -> None:
-        self._open.pop(descriptor, None)
-        self._memory.hold(descriptor, 0)
+    def forget(self, descriptor: int) -> None:
+        """Drop a descriptor's listing, if it has one."""
+        if self._open.pop(descriptor, None) is not None:
+            self._memory.hold(descriptor, 0)

@@ -15,13 +15,14 @@ from wetware.wasm.wasi2.io import InputStream, OutputStream
 from wetware.wasm.wasi2.pipes import PipeInput, PipeOutput
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from wetware.wasm.caller import Caller
     from wetware.wasm.host_memory import HostMemory
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.wasi.setup import OpenDirectory
     from wetware.wasm.wasi2.file_store import FileStore
+    from wetware.wasm.wasi2.file_types import Stat
 
 __all__ = ["TYPE_NAMES", "Cursor", "Descriptor", "Entries", "granted_directories", "tree_of"]
 
@@ -261,9 +262,12 @@ class _FileOutput:
 class Entries:
     """The entries of a directory, read in chunks. The current chunk is charged to `memory`."""
 
-    __slots__ = ("_complete", "_cookie", "_descriptor", "_found", "_memory", "_raw")
+    __slots__ = ("_complete", "_cookie", "_descriptor", "_found", "_memory", "_mount_points", "_raw")
 
-    def __init__(self, descriptor: Descriptor, memory: HostMemory) -> None:
+    def __init__(
+        self, descriptor: Descriptor, memory: HostMemory, mount_points: Mapping[bytes, Stat] | None = None
+    ) -> None:
+        self._mount_points = {name: found.filetype for name, found in (mount_points or {}).items()}
         self._memory = memory
         self._descriptor = descriptor
         self._raw = b""
@@ -275,13 +279,17 @@ class Entries:
         while True:
             for following, kind, begin, end in self._found:
                 self._cookie = following
-                name = self._raw[begin:end].decode(errors="replace")
+                self._mount_points.pop(encoded := self._raw[begin:end], None)
+                name = encoded.decode(errors="replace")
                 if name not in {".", ".."}:
                     return TYPE_NAMES.get(kind, "unknown"), name
             self._raw = b""
             self._memory.hold(self, 0)
             if self._complete:
-                return None
+                if not self._mount_points:
+                    return None
+                encoded, kind = self._mount_points.popitem()
+                return TYPE_NAMES.get(kind, "unknown"), encoded.decode()
             files, number = self._descriptor.files, self._descriptor.number
             raw, complete = files.entries(number, self._cookie)
             if not isinstance(files, FileTree):  # the pages into which the store has read it stay in use

@@ -14,6 +14,8 @@ Invariants:
 4. One call transfers at most `MAX_TRANSFER_BYTES`, which the store converts to or from text, or reads at most
    `MAX_LISTING_BYTES` bytes of directory entries. Unused memory costs only address space.
 5. Every change by path passes `_changing`, and every change of metadata by descriptor `_check_unprotected`.
+6. A file that is only read is opened without the engine, if the kernel can confine its path
+   (`kernel_stat.py`). The engine opens it too once a call needs that, and must find the same file.
 """
 
 from __future__ import annotations
@@ -23,9 +25,10 @@ import os
 import struct
 import threading
 import time
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError
+from wetware.wasm.component.bytes_as_text import text_of
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.file_threads import FILE_THREADS
 from wetware.wasm.hostcall import CURRENT_FIBERS
@@ -44,6 +47,7 @@ from wetware.wasm.wasi2.file_store_wrappers import (
 )
 from wetware.wasm.wasi2.file_types import (
     DEFAULT_UMASK,
+    EILSEQ,
     ENOLCK,
     MAX_PATH_BYTES,
     MAX_TRANSFER_BYTES,
@@ -52,7 +56,15 @@ from wetware.wasm.wasi2.file_types import (
     Stat,
 )
 from wetware.wasm.wasi2.host_files import HostFiles, as_file_error
-from wetware.wasm.wasi2.kernel_stat import KernelStatLookup
+from wetware.wasm.wasi2.kernel_stat import (
+    VISIBLE_MODE_BITS,
+    KernelStatLookup,
+    file_number,
+    open_entry,
+    stat_entry,
+    stat_fields,
+)
+from wetware.wasm.wasi2.limit_reports import report_limit
 from wetware.wasm.wasi2.lock_directories import LockDirectories
 from wetware.wasm.wasi2.nested_grants import NestedGrants
 from wetware.wasm.wasi2.tree_paths import MAX_LINKS
@@ -70,6 +82,7 @@ __all__ = ["FileStore", "FileStores"]
 _CREATE_FLAG, _DIRECTORY_FLAG, _EXCLUSIVE_FLAG, _TRUNCATE_FLAG = 1, 2, 4, 8
 _IS_ROOT: Final = os.geteuid() == 0
 _FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
+_FIRST_KERNEL_FD: Final = 1 << 30  # the descriptors from here on are unknown to the engine
 
 _STAT_LAYOUT: Final = struct.Struct("<QQBxxxxxxxQQQQQ")
 _STAT_REUSE_NS: Final = 1_000_000
@@ -109,10 +122,10 @@ class FileStore:
 
     __slots__ = (
         "_created",
+        "_engine_copies",
         "_free",
         "_functions",
         "_host",
-        "_inodes_verified",
         "_instance",
         "_kernel_stat",
         "_last_stat",
@@ -134,7 +147,7 @@ class FileStore:
         self._functions: dict[str, HelperFunction] = {}
         self._free = limit - _FIRST_DIRECTORY_FD - len(directories)
         self._kernel_stat: KernelStatLookup | None = KernelStatLookup(directories)
-        self._inodes_verified = False
+        self._engine_copies: dict[int, int] = {}  # see invariant 6
         self._paths: dict[int, tuple[int, str]] = {}  # of open files: directory and path
         self._locks = LockDirectories(self._paths)
         self._created: set[int] = set()  # the descriptors whose `open` created the file
@@ -162,6 +175,8 @@ class FileStore:
         self._check_locked()
         if self._region is None:
             raise FileError(abi.EIO)
+        if name.startswith("fd_") and arguments[0] >= _FIRST_KERNEL_FD:
+            arguments = self._in_engine(arguments[0]), *arguments[1:]
         self._last_stat = None
         function = self._functions.get(name)
         if function is None:
@@ -177,7 +192,10 @@ class FileStore:
             raise FileError(errno)
 
     def _copy_path_in(self, path: str, at: int = PATH_ADDRESS) -> tuple[int, int]:
-        encoded = path.encode(errors="replace")
+        try:
+            encoded = path.encode()
+        except UnicodeError:  # the engine accepts only UTF-8
+            raise FileError(EILSEQ) from None
         if len(encoded) > MAX_PATH_BYTES:
             raise FileError(37)
         self._memory.write(at, encoded)
@@ -196,6 +214,7 @@ class FileStore:
         With nested grants, those are the open folder that was checked, and a name that is not followed. If
         the engine resolved the path again, another sandbox could replace a link in between.
         """
+        directory = self._in_engine(directory)
         if not self._nested.protected:
             yield directory, lookup, path
             return
@@ -235,8 +254,67 @@ class FileStore:
     # --- descriptors ---
     def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
         """Open a file or directory by its path below an open directory; the flags are WASI's `oflags`."""
+        if (
+            read
+            and not (write or flags)
+            and (number := self.open_to_read(directory, lookup, path, folder=False))
+        ):
+            return number
+        return self._open_in_engine(self._in_engine(directory), lookup, path, flags, read=read, write=write)
+
+    def open_to_read(self, directory: int, lookup: int, path: str, *, folder: bool) -> int | None:
+        """Open a folder or else a regular file without the engine, or return None if that is not possible.
+
+        Once such a folder has been renamed, paths that start at its descriptor may not be found.
+        """
+        self._check_locked()
+        if self._free <= 0 or (kernel := self._kernel_stat) is None:
+            return None
+        self._last_stat = found = None
+        if directory >= _FIRST_KERNEL_FD:
+            found = open_entry(self._host.host_descriptor(directory), path, folder=folder)
+            directory, parent = self._paths[directory]
+            path = f"{parent}/{path}"
+        elif directory in self.roots:
+            found = kernel.open_to_read(
+                directory - _FIRST_DIRECTORY_FD, path, follow=bool(lookup), folder=folder
+            )
+            if found is None and kernel.is_missing:
+                raise FileError(abi.ENOENT)
+        if found is None:
+            return None
+        self._free -= 1
+        self._host.adopt(number := _FIRST_KERNEL_FD + found[0], directory, found[0], found[1], self.user)
+        self._paths[number] = directory, path
+        if folder:
+            self.folders.add(number)
+        return number
+
+    def _in_engine(self, descriptor: int) -> int:
+        """Return the engine's descriptor for an open file."""
+        if descriptor < _FIRST_KERNEL_FD:
+            return descriptor
+        if self._region is None:
+            raise FileError(abi.EIO)
+        if descriptor not in self._engine_copies:
+            directory, path = self._paths[descriptor]
+            self._free += 1  # it does not count against the guest's limit
+            try:
+                copy = self._open_in_engine(directory, 1, path, 0, read=True, write=False)
+            except FileError:
+                self._free -= 1
+                raise
+            self._engine_copies[descriptor] = copy
+        if self.stat(copy := self._engine_copies[descriptor]).number != self.stat(descriptor).number:
+            raise FileError(abi.ENOENT)  # another file has taken its name
+        return copy
+
+    def _open_in_engine(
+        self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool
+    ) -> int:
         if self._free <= 0:
             self.refused += 1
+            report_limit("descriptors")
             raise FileError(abi.EMFILE)
         kind = self._type_of_openable_file(directory, lookup, path)
         rights = (abi.RIGHT_FD_READ if read else 0) | (abi.RIGHT_FD_WRITE if write else 0)
@@ -302,44 +380,52 @@ class FileStore:
             self._unwritten.discard(descriptor)
             self.folders.discard(descriptor)
             self._host.close(descriptor, keep_locks=keep_locks)
-            self._call("fd_close", descriptor)
+            if descriptor < _FIRST_KERNEL_FD:
+                self._call("fd_close", descriptor)
+            elif (copy := self._engine_copies.pop(descriptor, None)) is not None:
+                self._free -= 1
+                self.close(copy, keep_locks=True)
 
     def stat(self, descriptor: int) -> Stat:
+        self._check_locked()
+        if (fields := self._host.stat(descriptor)) is not None:
+            return self._cache_stat(Stat(fields), descriptor, 0, None)
         self._call("fd_filestat_get", descriptor, RESULT_ADDRESS)
         return self._read_stat_result(descriptor, 0, None)
 
+    def stat_entry(self, folder: int, name: str) -> Stat | None:
+        """Describe a regular file or a folder in a folder from `open_to_read`. Otherwise return None."""
+        self._check_locked()
+        if folder < _FIRST_KERNEL_FD or self._region is None:
+            return None
+        found = stat_entry(self._host.host_descriptor(folder), name)
+        fields = None if found is None else stat_fields(found)
+        return None if fields is None or fields[2] == abi.FILETYPE_SYMBOLIC_LINK else Stat(fields)
+
     def stat_at(self, directory: int, lookup: int, path: str) -> Stat:
-        if directory in self.roots and (kernel_stat := self._kernel_stat):
-            fields = kernel_stat.stat_at(directory - _FIRST_DIRECTORY_FD, path, follow=bool(lookup))
+        if directory >= _FIRST_KERNEL_FD and (found := self.stat_entry(directory, path)) is not None:
+            return self._cache_stat(found, directory, None, path)
+        if directory in self.roots and (kernel := self._kernel_stat):
+            fields = kernel.stat_at(directory - _FIRST_DIRECTORY_FD, path, follow=bool(lookup))
             if fields is not None:
-                if self._inodes_verified or self._inode_matches_wasmtime(fields, directory, lookup, path):
-                    return self._cache_stat(
-                        Stat(fields), directory, lookup if kernel_stat.followed else None, path
-                    )
-                self._kernel_stat = None
-        return self._stat_via_engine(directory, lookup, path)
-
-    def _inode_matches_wasmtime(
-        self, fields: tuple[Any, ...], directory: int, lookup: int, path: str
-    ) -> bool:
-        """Return whether the fast `stat` path reports the same inode number as the engine.
-
-        The comparison is made only once.
-        """
-        self._inodes_verified = self._stat_via_engine(directory, lookup, path).number == fields[1]
-        return self._inodes_verified
-
-    def _stat_via_engine(self, directory: int, lookup: int, path: str) -> Stat:
+                return self._cache_stat(Stat(fields), directory, lookup if kernel.followed else None, path)
+            if kernel.is_missing:
+                self._last_stat = None
+                raise FileError(abi.ENOENT)
+        directory = self._in_engine(directory)
         self._call("path_filestat_get", directory, lookup, *self._copy_path_in(path), RESULT_ADDRESS)
         return self._read_stat_result(directory, lookup, path)
 
     def _read_stat_result(self, descriptor: int, lookup: int, path: str | None) -> Stat:
-        fields = _STAT_LAYOUT.unpack(self._memory.read(RESULT_ADDRESS, 64))
+        device, number, *fields = _STAT_LAYOUT.unpack(self._memory.read(RESULT_ADDRESS, 64))
         if path is None:
-            mode = self._host.verify_same_file(descriptor, fields[1])
+            found = self._host.verify_same_file(descriptor, number)
         else:
-            mode = self._host.mode_at(descriptor, path, fields[1], follow=bool(lookup))
-        return self._cache_stat(Stat((*fields, mode)), descriptor, lookup, path)
+            found = self._host.stat_at(descriptor, path, number, follow=bool(lookup))
+        mode = None
+        if found is not None:
+            number, mode = file_number(found), found.st_mode & VISIBLE_MODE_BITS
+        return self._cache_stat(Stat((device, number, *fields, mode)), descriptor, lookup, path)
 
     def _cache_stat(self, found: Stat, descriptor: int, lookup: int | None, path: str | None) -> Stat:
         """Cache a file's metadata for `stat_for_identity`.
@@ -401,7 +487,10 @@ class FileStore:
 
     def read_text(self, descriptor: int, length: int, offset: int) -> bytes:
         """Like `read`, but return the bytes encoded as text."""
-        self._call("read_text", descriptor, min(length, MAX_TRANSFER_BYTES), offset)
+        length = min(length, MAX_TRANSFER_BYTES)
+        if (content := self._host.read(descriptor, length, offset)) is not None:
+            return text_of(content)
+        self._call("read_text", self._in_engine(descriptor), length, offset)
         length = self._memory.read_u32(RESULT_ADDRESS + 4)
         return self._memory.read(TEXT_ADDRESS, length)
 
@@ -409,7 +498,7 @@ class FileStore:
         """Like `write`, for bytes encoded as text."""
         self._prepare_write(descriptor)
         self._memory.write(TEXT_ADDRESS, text)
-        self._call("write_text", descriptor, len(text), offset)
+        self._call("write_text", self._in_engine(descriptor), len(text), offset)
         return self._read_integer_result()
 
     def append(self, descriptor: int, content: bytes, *, as_text: bool) -> int:
@@ -546,7 +635,7 @@ class FileStore:
     def read_link(self, directory: int, path: str) -> str:
         self._call(
             "path_readlink",
-            directory,
+            self._in_engine(directory),
             *self._copy_path_in(path),
             DATA_ADDRESS,
             MAX_PATH_BYTES,

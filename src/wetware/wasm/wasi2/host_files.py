@@ -1,6 +1,7 @@
 """Permission bits and locks of files in granted directories, which WASI does not have.
 
 The engine does not reveal its descriptors. So each file that it opens is opened a second time here.
+A file that `kernel_stat.py` has opened for reading has only the descriptor here.
 
 Invariants:
 
@@ -27,9 +28,10 @@ from wetware.base.range_locks import F_OFD_GETLK, F_OFD_SETLK, range_lock_reques
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import ENOLCK, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError, FileUser
 from wetware.wasm.wasi2.kernel_stat import (
-    VISIBLE_MODE_BITS,
+    file_number,
     open_beneath,
     read_entries,
+    stat_fields,
     wasmtime_inode_number,
 )
 
@@ -67,7 +69,7 @@ class _HostFileDescriptor:
 
     Attributes:
         descriptor: The node's descriptor.
-        number: The file's `wasmtime_inode_number`.
+        number: Its `file_number`.
         grant: The granted directory in which the file was opened.
         writes: Whether it is open for writing.
         user: The process that opened it.
@@ -98,7 +100,7 @@ def as_file_error() -> Iterator[None]:
         raise FileError(_WASI_ERRNO_BY_HOST_ERRNO.get(error.errno or 0, abi.EIO)) from None
 
 
-def _file_number_of(found: os.stat_result) -> int:
+def _engine_number_of(found: os.stat_result) -> int:
     return wasmtime_inode_number(found.st_dev, found.st_ino)
 
 
@@ -130,9 +132,7 @@ class HostFiles:
             grant = self._roots[descriptor]
             with contextlib.suppress(OSError):
                 opened = os.open(".", os.O_RDONLY | os.O_DIRECTORY, dir_fd=grant.descriptor)
-                self._files[descriptor] = _HostFileDescriptor(
-                    opened, _file_number_of(os.fstat(opened)), grant
-                )
+                self._files[descriptor] = _HostFileDescriptor(opened, file_number(os.fstat(opened)), grant)
         return self._files.get(descriptor)
 
     def open(self, descriptor: int, directory: int, path: str, user: FileUser, *, write: bool) -> None:
@@ -149,9 +149,16 @@ class HostFiles:
                 opened = open_beneath(base.descriptor, path, access | os.O_NONBLOCK | os.O_NOCTTY)
                 found = os.fstat(opened)
                 self._files[descriptor] = _HostFileDescriptor(
-                    opened, _file_number_of(found), base.grant, write, user, found.st_mode
+                    opened, file_number(found), base.grant, write, user, found.st_mode
                 )
                 return
+
+    def adopt(self, descriptor: int, root: int, opened: int, found: os.stat_result, user: FileUser) -> None:
+        """Take over a descriptor for reading, which the kernel has confined to the grant `root`."""
+        self._files[descriptor] = _HostFileDescriptor(
+            opened, file_number(found), self._roots[root], False, user, found.st_mode
+        )
+        self._verified.add(descriptor)
 
     def close(self, descriptor: int, *, keep_locks: bool = False) -> None:
         """Close a file. As on Linux, that releases all of the process's range locks on it."""
@@ -160,14 +167,17 @@ class HostFiles:
         if file is None:
             return
         # Closing alone would keep the locks while a child that the node is starting shares the descriptor.
-        with contextlib.suppress(OSError):
-            if not keep_locks and (holder := self._range_holders.pop((file.user, file.number), None)):
-                holder.ranges.clear()
-                _set_range_lock(holder, UNLOCKED, 0, 0)
-            if file.flocked:
-                fcntl.flock(file.descriptor, fcntl.LOCK_UN)
-        with contextlib.suppress(OSError):
+        if self._range_holders or file.flocked:
+            with contextlib.suppress(OSError):
+                if not keep_locks and (holder := self._range_holders.pop((file.user, file.number), None)):
+                    holder.ranges.clear()
+                    _set_range_lock(holder, UNLOCKED, 0, 0)
+                if file.flocked:
+                    fcntl.flock(file.descriptor, fcntl.LOCK_UN)
+        try:  # noqa: SIM105 - `suppress` would double the time
             os.close(file.descriptor)
+        except OSError:
+            pass
 
     def release(self) -> None:
         """Close all files, because the process has ended."""
@@ -180,8 +190,10 @@ class HostFiles:
         The engine hands each read to another thread, which takes several times as long.
         """
         if descriptor in self._verified and not (file := self._files[descriptor]).writes:
-            with contextlib.suppress(OSError, OverflowError):
+            try:
                 return os.pread(file.descriptor, length, offset)
+            except (OSError, OverflowError):
+                pass
         return None
 
     def write(self, descriptor: int, content: bytes, offset: int) -> int | None:
@@ -193,35 +205,45 @@ class HostFiles:
 
     def entries(self, descriptor: int, cookie: int, limit: int) -> bytes | None:
         """List a directory, or return None to leave the call to the engine."""
-        with contextlib.suppress(OSError, UnicodeError):
-            return read_entries(self.host_descriptor(descriptor), cookie, limit)
-        return None
+        try:
+            return read_entries(self._files[descriptor].descriptor, cookie, limit)
+        except OSError:
+            return None
 
     def host_descriptor(self, descriptor: int) -> int:
         """Return the host's descriptor for a verified file."""
         return self._files[descriptor].descriptor
 
-    def verify_same_file(self, descriptor: int, number: int) -> int | None:
-        """Check that the host and the engine have opened the same file, and return its permission bits.
+    def stat(self, descriptor: int) -> tuple[int, ...] | None:
+        """Return a verified file's `stat_fields`, or None to leave the call to the engine."""
+        try:
+            return (
+                stat_fields(os.fstat(self._files[descriptor].descriptor))
+                if descriptor in self._verified
+                else None
+            )
+        except OSError:
+            return None
+
+    def verify_same_file(self, descriptor: int, number: int) -> os.stat_result | None:
+        """Check that the host and the engine have opened the same file, and return its metadata.
 
         `number` is the engine's `wasmtime_inode_number` for the file. Return None if the files differ.
         """
         file = self._find_host_descriptor(descriptor)
-        if file is None or file.number != number:
-            return None
-        self._verified.add(descriptor)
-        try:
-            return os.fstat(file.descriptor).st_mode & VISIBLE_MODE_BITS
-        except OSError:
-            return None
+        with contextlib.suppress(OSError):
+            if file is not None and _engine_number_of(found := os.fstat(file.descriptor)) == number:
+                self._verified.add(descriptor)
+                return found
+        return None
 
     def is_verified(self, descriptor: int) -> bool:
         """Return whether `verify_same_file` has succeeded. Changing a file's mode or locks requires that."""
         return descriptor in self._verified
 
     # --- modes
-    def mode_at(self, directory: int, path: str, number: int, *, follow: bool) -> int | None:
-        """Return the permission bits of the file at a path.
+    def stat_at(self, directory: int, path: str, number: int, *, follow: bool) -> os.stat_result | None:
+        """Return the metadata of the file at a path, which unlike the engine's has the permission bits.
 
         Return None if it is not the expected file, that is, if its `wasmtime_inode_number` differs from
         `number`.
@@ -237,7 +259,7 @@ class HostFiles:
                 os.close(opened)
         except (OSError, ValueError):
             return None
-        return found.st_mode & VISIBLE_MODE_BITS if _file_number_of(found) == number else None
+        return found if _engine_number_of(found) == number else None
 
     def set_mode(self, descriptor: int, mode: int) -> None:
         """Change a file's permission bits, except for changes that are unsafe for the host.

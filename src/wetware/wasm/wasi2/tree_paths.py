@@ -31,6 +31,14 @@ def resolve(start: OpenFile, path: str, *, follow: bool) -> tuple[list[Node], st
     above = [*start.above, start.node]
     parts = path.split("/")[::-1]
     links = 0
+    # The usual case first: folders that lead on, and a last component that needs nothing more.
+    while above[-1].kind == abi.FILETYPE_DIRECTORY and (node := above[-1].content.get(parts[-1])) is not None:
+        if len(parts) == 1 and node.kind != abi.FILETYPE_SYMBOLIC_LINK:
+            return above, parts[0], node
+        if node.kind != abi.FILETYPE_DIRECTORY or not parts[-2] or len(above) > MAX_DEPTH:
+            break
+        above.append(node)
+        parts.pop()
     while parts:
         part = parts.pop()
         folder = above[-1]

@@ -17,6 +17,7 @@ from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.changed_files import ChangedFiles
 from wetware.wasm.wasi2.file_nodes import Node, StorageSpace
 from wetware.wasm.wasi2.file_types import DEFAULT_UMASK, FILETYPE_FIFO, MAX_PATH_BYTES, FileError
+from wetware.wasm.wasi2.limit_reports import report_limit
 from wetware.wasm.wasi2.tree_paths import MAX_DEPTH
 
 if TYPE_CHECKING:
@@ -94,6 +95,7 @@ class TreeStorage:
 
     def _grow(self, size: int) -> None:
         if size > 0 and self.has_room is not None and not self.has_room(self._charged, size):
+            report_limit("memory")
             raise FileError(abi.ENOSPC)
         self.charge(size)
 
@@ -200,6 +202,8 @@ class TreeStorage:
         """Account for a change of a range, which makes a file `more` bytes longer. Raises `FileError`."""
         space = node.space
         if more > 0 and space.size is not None and space.used + more > space.size:
+            if space is self.top.space:
+                report_limit("files")
             raise FileError(abi.ENOSPC)
         if node in self.changed.unsent:
             self.changed.preserve(node)

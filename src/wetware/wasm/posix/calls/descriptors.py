@@ -15,6 +15,7 @@ from wetware.wasm.wasi.abi import MAX_TRANSFER_BYTES, SUCCESS
 from wetware.wasm.wasi.listing import Listing
 from wetware.wasm.wasi.poll import EVENT_LAYOUT, NO_CLOCK, REPORTED_WRITABLE_BYTES, parse_subscriptions
 from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError
+from wetware.wasm.wasi2.limit_reports import report_limit
 
 if TYPE_CHECKING:
     from wetware.wasm.hostcall import Attempt
@@ -30,7 +31,9 @@ _ALL_RIGHTS: Final = (1 << 28) - 1
 _RIGHT_FD_READDIR: Final = 1 << 14
 _MAX_TIME_NS: Final = (1 << 64) - 1
 _ALL_TIME_FLAGS: Final = 15
+_MAX_UNCACHED_LISTING_BYTES: Final = 4096
 _DUP_EXACTLY, _DUP_CLOSE_ON_EXEC = 1, 2
+_FIFO_MODE: Final = stat.S_IFIFO | 0o600
 _MODE_BY_FILETYPE: Final = {
     abi.FILETYPE_CHARACTER_DEVICE: stat.S_IFCHR | 0o666,
     abi.FILETYPE_DIRECTORY: stat.S_IFDIR | 0o755,
@@ -46,13 +49,17 @@ def _wasi_filetype(filetype: int) -> int:
 
 def encode_stat(found: Stat) -> bytes:
     """Encode a `filestat`. The padding after its type holds Linux's `st_mode`."""
-    mode = _MODE_BY_FILETYPE.get(found.filetype, stat.S_IFIFO | 0o600)
+    mode = _MODE_BY_FILETYPE.get(found.filetype, _FIFO_MODE)
     if found.mode is not None:
-        mode = stat.S_IFMT(mode) | found.mode
+        mode = mode & ~0o7777 | found.mode
+    accessed, modified, changed = found.accessed, found.modified, found.changed
+    if (accessed | modified | changed) >> 64:  # a file on disk can be dated before 1970, unlike in WASI
+        accessed, modified, changed = (
+            min(max(each, 0), _MAX_TIME_NS) for each in (accessed, modified, changed)
+        )
+    kind = _wasi_filetype(found.filetype)
     return _FILESTAT.pack(
-        *(found.device, found.number, _wasi_filetype(found.filetype), mode, found.links, found.size),
-        # A file on disk can be dated before 1970, which WASI cannot express.
-        *[min(max(each, 0), _MAX_TIME_NS) for each in (found.accessed, found.modified, found.changed)],
+        found.device, found.number, kind, mode, found.links, found.size, accessed, modified, changed
     )
 
 
@@ -99,7 +106,15 @@ def _file_offset(value: int) -> int:
 
 
 def fd_read(call: Invocation, fd: int, vectors: int, count: int, done: int) -> int | None:
-    description = call.files.get(fd)
+    description, memory = call.files.get(fd), call.memory
+    if count == 1:  # the usual case, with the checks of `_buffers`
+        pointer, size = _VECTOR.unpack(memory.read(vectors, 8))
+        if 0 < size <= MAX_TRANSFER_BYTES and max(pointer + size, done + 4) <= memory.size:
+            if (content := description.read(call.fiber, size)) is None:
+                return call.wait()
+            memory.write(pointer, content)
+            memory.write_u32(done, len(content))
+            return SUCCESS
     buffers, size = _buffers(call, vectors, count, done)
     content = description.read(call.fiber, size) if size else b""
     return call.wait() if content is None else _scatter(call, content, buffers, done)
@@ -125,6 +140,7 @@ def fd_pread(call: Invocation, fd: int, vectors: int, count: int, offset: int, d
 
 
 def fd_write(call: Invocation, fd: int, vectors: int, count: int, done: int) -> int | None:
+    call.has_used_stderr |= fd == 2
     try:
         taken = call.files.get(fd).write(call.fiber, _gather(call, vectors, count, done))
     except FileError as error:
@@ -158,8 +174,12 @@ def fd_readdir(call: Invocation, fd: int, pointer: int, length: int, cookie: int
     chunk = call.listings.read_chunk(fd, cookie, length) if cookie else None
     if chunk is None:
         raw, complete = description.entries(cookie, call.files.mount_points(description))
-        call.listings.cache_listing(fd, Listing(cookie, raw, complete=complete))
-        chunk = call.listings.read_chunk(fd, cookie, length)
+        if complete and not cookie and len(raw) < min(length, _MAX_UNCACHED_LISTING_BYTES):
+            call.listings.forget(fd)
+            chunk = raw
+        else:
+            call.listings.cache_listing(fd, Listing(cookie, raw, complete=complete))
+            chunk = call.listings.read_chunk(fd, cookie, length)
     if chunk is None:  # the buffer is larger than any listing, and a short result would mean the end
         return abi.EINVAL
     call.memory.write(pointer, chunk)
@@ -261,6 +281,9 @@ def fd_prestat_dir_name(call: Invocation, fd: int, pointer: int, length: int) ->
 
 # --- the table of descriptors ---
 def fd_close(call: Invocation, fd: int) -> int:
+    # GNU's tools close stderr as they exit, which is before their exit reason could be printed there.
+    if fd == 2 and call.has_used_stderr and call.fiber.refused_memory:
+        report_limit("memory")
     call.files.close(fd)
     call.preopens.pop(fd, None)
     return SUCCESS

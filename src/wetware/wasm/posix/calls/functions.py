@@ -22,6 +22,7 @@ from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.functions import proc_raise, random_get, sched_yield
 from wetware.wasm.wasi.long_arguments import write_sizes, write_strings
 from wetware.wasm.wasi2.file_types import FileError
+from wetware.wasm.wasi2.limit_reports import report_limit, report_once
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -56,10 +57,26 @@ def _clock_res_get(call: Invocation, clock: int, result: int) -> int:
     return abi.SUCCESS
 
 
+def _naming_its_limit(fork: Attempt) -> Attempt:
+    def handler(call: Invocation, *arguments: int) -> int | None:
+        try:
+            errno = fork(call, *arguments)
+        except FileError:
+            if call.process.hint:
+                report_once("fork", call.process.hint)
+            raise
+        if errno == abi.ENOMEM:
+            report_limit("memory")
+        return errno
+
+    return handler
+
+
 HANDLERS: Final[dict[str, Attempt]] = {
     **descriptors.HANDLERS,
     **paths.HANDLERS,
     **processes.HANDLERS,
+    **{name: _naming_its_limit(processes.HANDLERS[name]) for name in ("proc_fork", "proc_vfork")},
     "args_get": lambda call, *results: write_strings(call.memory, call.process.argv, *results),
     "args_sizes_get": lambda call, *results: write_sizes(call.memory, call.process.argv, *results),
     "environ_get": lambda call, *results: write_strings(call.memory, call.process.env, *results),

@@ -46,7 +46,7 @@ class Invocation:
 
     __slots__ = (
         *("can_fork", "fiber", "files", "is_forked", "listings", "memory", "preopens", "process"),
-        *("launch", "quick_until", "signal_flag"),
+        *("has_used_stderr", "launch", "quick_until", "signal_flag"),
     )
 
     def __init__(self, fiber: Caller, process: SandboxProcess, *, can_fork: bool) -> None:
@@ -61,6 +61,7 @@ class Invocation:
         self.listings = Listings(HostMemory(fiber, is_subprocess=True))
         self.launch: Launch | None = None
         self.quick_until = 0
+        self.has_used_stderr = False
 
     def act_as(self, process: SandboxProcess) -> None:
         """Make the following calls act for `process`."""
