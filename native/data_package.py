@@ -24,6 +24,7 @@ from builder.recipe import NATIVE, read_recipes, with_dependencies
 from builder.steps import build, is_up_to_date, wheels_of
 from builder.system import BuildError, exit_on_failure, say
 from builder.workspace import Workspace
+from python_wheels import pack_of
 
 from wetware import __version__
 from wetware.errors import WetwareError
@@ -36,6 +37,7 @@ from wetware.wasm.python.data_package import (
     WHEELS_FOLDER,
 )
 from wetware.wasm.python.guest_pip import GUEST_ENVIRONMENT_MARKERS
+from wetware.wasm.python.shipped_wheels import PACK_NAME
 from wetware.wasm.python.wheels import normalize_package_name
 
 if TYPE_CHECKING:
@@ -156,6 +158,8 @@ def write_shell(folder: Path, recipes: list[Recipe], workspace: Workspace) -> No
     for old in folder.glob(f"wetware_{SHELL_GROUP}-*.whl"):
         old.unlink()
     files, licenses = program_files(recipes, workspace), program_licenses(recipes, workspace)
+    wheels = [path for recipe in recipes if recipe.kind == "wheel" for path in wheels_of(recipe, workspace)]
+    files[f"{PACKAGE_NAME}/{SHELL_GROUP}/{PACK_NAME}"] = pack_of(wheels, workspace)
     path = write_wheel(folder, files, f"wetware-{SHELL_GROUP}", description=DESCRIPTION, licenses=licenses)
     say(f"{path}: {path.stat().st_size / 1e6:.0f} MB")
 

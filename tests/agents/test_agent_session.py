@@ -116,3 +116,4 @@ def test_failed_setup_is_reported_in_the_next_step_only():
 def test_description_offers_no_package_that_cannot_be_installed():
     assert "can add only tabulate." in describe_sandbox({"installable": ["PyArrow>=1", "tabulate"]})
     assert "cannot add packages" in describe_sandbox({"installable": ["torch"]})
+    assert "can add any package" in describe_sandbox({"installable": ["*"]})

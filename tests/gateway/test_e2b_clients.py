@@ -2,11 +2,15 @@
 
 import asyncio
 import re
+import shutil
 from pathlib import Path
 
 import pytest
 from certificates import make_certificate
 from gateways import client_environment, node_project, running_gateway
+from git_server import GitBackend, on_host
+from tiny_wheels import make_wheel
+from web_server import WebServer
 
 from wetware.wasm.python.command_files import shell_commands
 
@@ -64,6 +68,38 @@ same([box.kill(), box.kill(), box.is_running()], [True, False, False])
 print("done")
 """
 
+REPOSITORY = """
+git init -qb main tea; cd tea; mkdir -p src/tea tests; echo '*.egg-info' >.gitignore
+printf '[project]\\nname = "tea"\\nversion = "1"\\ndependencies = ["leaf"]\\n' >pyproject.toml
+printf 'import leaf\\nCUPS = leaf.N - 1\\n' >src/tea/__init__.py
+cat >tests/test_tea.py <<END
+import tea, unittest
+class Test(unittest.TestCase):
+    def test_cups(self): self.assertEqual(tea.CUPS, 8)
+END
+git add .; git commit -qm start
+"""
+
+CODING_AGENT = r"""
+from unittest import TestCase
+from e2b import CommandExitException
+from e2b_code_interpreter import Sandbox
+
+def run(command):
+    return box.commands.run(command, cwd="/home/user/tea", timeout=0)
+
+box = Sandbox.create("coding", timeout=3000, request_timeout=250)
+box.commands.run("git clone http://git.test/tea/.git tea", timeout=0)
+run("pip install -e .")
+with TestCase().assertRaisesRegex(CommandExitException, "6 != 8"):
+    run("python -m unittest discover tests")
+box.files.write(path := "tea/src/tea/__init__.py", box.files.read(path).replace("-", "+"))
+box.pause()
+box = Sandbox.connect(box.sandbox_id, timeout=3000)
+print(run("python -m unittest discover tests").stderr.split()[-1], box.run_code("import tea; tea.CUPS").text)
+print(run("git commit -qam fix && git status -s && git log --format=%s").stdout.split())
+"""
+
 RESOLVER = """
 import socket
 resolve = socket.getaddrinfo
@@ -114,6 +150,20 @@ console.log(await box.isRunning());
 async def test_python_client(gateway):
     python = await asyncio.to_thread(client_environment, "e2b", *ENVIRONMENTS["e2b"])
     assert await gateway.run_client(python, "-c", PYTHON, "isolated") == "done\n"
+
+
+@pytest.mark.skipif(not shutil.which("git"), reason="needs git on the host")
+async def test_agent_clones_installs_fixes_and_commits_a_project(tmp_path, monkeypatch):
+    python = await asyncio.to_thread(client_environment, "e2b", *ENVIRONMENTS["e2b"])
+    on_host(REPOSITORY, tmp_path)
+    monkeypatch.setenv("PIP_NO_INDEX", "1")
+    monkeypatch.setenv("PIP_FIND_LINKS", str(make_wheel(tmp_path, "leaf", files={"leaf.py": "N = 7"})))
+    async with (
+        WebServer(GitBackend(tmp_path)) as web,
+        running_gateway(tmp_path, http=[f"git.test={web.at}"]) as gateway,
+    ):
+        await gateway.admin.set_template("coding", {"accounts": "all", "network": True, "installable": ["*"]})
+        assert await gateway.run_client(python, "-c", CODING_AGENT) == "OK 8\n['fix', 'start']\n"
 
 
 async def test_older_python_client_finds_its_sandbox_by_host_name(tmp_path):

@@ -72,18 +72,12 @@ def test_each_spelling_reaches_pip(guest, pip_calls, command):
 
 
 @pytest.mark.parametrize(
-    ("command", "installed"),
-    [
-        ([""], []),
-        ("pip freeze > file", []),
-        ("pip list | grep a", []),
-        ("cat <<'END' > README\npip install a\nEND\npip install b", ["b"]),
-        ("pip install a 2> log && python a.py", ["a"]),
-    ],
+    "command",
+    [[""], "pip freeze > file", "pip list | grep a", "pip install a && python a.py", "v/bin/pip install a"],
 )
-def test_other_lines_need_a_process_after_their_packages_are_installed(guest, pip_calls, command, installed):
+def test_other_lines_need_a_process(guest, pip_calls, command):
     assert complete(guest, command) is None
-    assert pip_calls == [["install", name] for name in installed]
+    assert not pip_calls
 
 
 def test_failed_pip_stops_a_chain(guest, pip_calls, capsys):

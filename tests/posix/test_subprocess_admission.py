@@ -95,7 +95,7 @@ async def test_worker_that_computes_instead_of_killing_a_subprocess_is_ended(con
     root = SimpleNamespace(end=reasons.append, cpu_ns=0)
     own, worker = socket.socketpair()
     with worker:
-        server = SandboxServer(root, own, SimpleNamespace())
+        server = SandboxServer(root, own, SimpleNamespace(close=list))
         server._subprocesses[43] = None
         server._control(ToWorker.KILL, 43, None)
         await asyncio.sleep(0.02)
@@ -183,7 +183,7 @@ async def test_invalid_message_about_a_sandbox_ends_its_worker(case):
     own, worker = socket.socketpair()
     with worker:
         worker.setblocking(False)
-        server = SandboxServer(root, own, SimpleNamespace())
+        server = SandboxServer(root, own, SimpleNamespace(close=list))
         requests = asyncio.gather(
             server.file(FileRequest("list", "/")),
             server.start(CommandRequest(("sh",), {}, ""), CLOSED_INPUT, NULL_OUTPUT, NULL_OUTPUT),

@@ -135,7 +135,29 @@ async def test_nothing_is_installable_by_default(node, fetched):
 async def test_host_fetches_only_listed_packages(fetched, text):
     with pytest.raises((PermissionError, ValueError), match=r"not installable|invalid requirement"):
         await Installer(["tree"]).fetch(["tree", text], [])
+    with pytest.raises((PermissionError, ValueError), match=r"not installable|invalid requirement"):
+        await Installer(["tree"]).fetch_wheels([text], [], [])
     assert not fetched
+
+
+async def test_claimed_dependency_only_constrains_versions(monkeypatch):
+    calls = []
+    monkeypatch.setattr(
+        installer, "fetch_index_wheels", lambda *each, **named: calls.append((*each, named)) or []
+    )
+    await Installer(["tree<2"]).fetch_wheels(["tree", "other[all]>1"], ["leaf<2"], [])
+    assert (calls[0][0], calls[0][1]["constraints"]) == (["tree", "tree<2"], ["leaf<2", "other>1"])
+    with pytest.raises(ValueError, match="invalid requirement"):
+        await Installer(["tree"]).fetch_wheels(["tree"], ["--pre"], [])
+
+
+async def test_wildcard_allows_any_name_but_no_file_or_option(fetched):
+    host = Installer(["*", "tree<2"])
+    await host.fetch(["tree", "other[all]>1", "a.whl"], [])
+    assert fetched == [["a-whl", "other[all]>1", "tree", "tree<2"]]
+    for text in ("./tree", "--pre", "tree@file:///tree.whl", "*"):
+        with pytest.raises(ValueError, match="invalid requirement"):
+            await host.fetch_wheels([text], [], [])
 
 
 @pytest.mark.parametrize("installable", ["tree", ["./tree"], ["--pre"], [1]])
@@ -236,9 +258,15 @@ async def test_errors_of_the_index_stay_on_the_host(monkeypatch, caplog):
     ("line", "code", "text"),
     [
         ("-q install -qU --no-cache-dir --progress-bar off Leaf", 0, "already satisfied: leaf (1.0)"),
-        ("install leaf==2", 0, "==2 was not applied"),
+        ("install leaf==2", 1, "cannot replace leaf 1.0 with leaf==2"),
+        ("install leaf>=0.9,!=1.1.*,~=1.0,<1.0.1a1", 0, "already satisfied"),
+        ("install leaf>1", 1, "cannot replace"),
+        ("install leaf==1.0rc1", 1, "cannot replace"),
+        ("install leaf==2;python_version<'3.9'or(os_name=='nt')", 0, "Ignoring leaf"),
+        ("install leaf==2;python_version>='3.9'and'o'in(os_name)", 1, "cannot replace"),
+        ("install leaf;unknown=='1'", 1, "cannot evaluate"),
         ("install --upgrade pip wheel sqlite3", 0, "standard library"),
-        ("install -r good.txt", 0, "skipped other"),
+        ("install -r good.txt", 0, "Ignoring other"),
         ("install -r loop.txt", 1, "nested too deeply"),
         ("install -r absent.txt", 1, "absent.txt"),
         ("install -r", 1, "needs a value"),
@@ -285,6 +313,27 @@ async def test_subprocess_has_the_installed_package(node, fetched):
         await python.run("%pip install tree")
         result = await python.run("!python -c 'import tree; print(tree.N)'")
         assert result.stdout == "7\n", result.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("isolation", ["shared", "process"])
+async def test_subprocess_can_call_the_installer_but_no_other_capability(node, fetched, isolation):
+    child = """import asyncio
+from wetware.guest import host, pip_command
+print(pip_command.run(["install", "tree"]), host.call_object(1, "record", "", "[[],{}]", 0, None))"""
+    calls = []
+    spec = {"installable": ["tree"], "capabilities": {"record": lambda: calls.append(1)}}
+    async with node.interpreter(isolation=isolation, **spec) as python:
+        result = await python.commands.run(["python", "-c", child], timeout=300)
+        assert result.stdout == "(0, 'Successfully installed leaf-1.0 tree-1.0\\n') None\n", result.stderr
+        assert ((await python.run("import tree; tree.N")).value, calls) == (7, [])
+
+
+@pytest.mark.slow
+async def test_snippet_installs_without_subprocesses(node, fetched):
+    async with node.interpreter(installable=["tree"], limits={"subprocesses": 0}) as python:
+        assert (await python.run("%pip install --no-deps tree\nimport tree\ntree.N")).value == 7
+        assert "The full pip needs" in (await python.run("%pip install -e .")).stderr
 
 
 @pytest.mark.slow

@@ -160,6 +160,8 @@ async def test_e2b_interpreter_has_the_extras_unless_the_operator_decides_otherw
     assert await listed() is None
     await world.admin.set_template("base", {**SHARED, "installable": ["NumPy>1", "other"]})
     assert await listed("base", "installable") == ["NumPy>1"]
+    await world.admin.set_template("base", {**SHARED, "installable": ["*"]})
+    assert await listed("base", "installable") == ["numpy"]
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, cast
 
 from wetware.agents.answers import MAX_PROMPT_CHARACTERS, encodable
 from wetware.agents.tool_signatures import ToolSignature
+from wetware.base.installation import ANY_PACKAGE
 from wetware.base.limit_table import non_default, resolve
 from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.base.units import format_duration, format_size
@@ -98,18 +99,24 @@ def describe_sandbox(
     given += [f"network connections to {place.partition('=')[0]}" for place in hosts]
     given += () if objects else _capabilities(spec)
     given += [f"the function {signature}" for signature in (*tools, *objects)]
-    installable = ", ".join(
-        each for each in spec.get("installable") or () if package_name_of(each) not in ALTERNATIVES
-    )
     lines = [
         "The code runs in Python 3.14 in a sandbox, which has only:",
         *(f"- {each}" for each in ("the standard library", *given)),
         *([] if hosts else ["It has no network access."]),
-        f"`pip install` can add only {installable}." if installable else "`pip install` cannot add packages.",
+        _installable(spec),
         "Files in the current directory and in /mnt/data can be read and written.",
         _limits(spec),
     ]
     return encodable("\n".join(lines))
+
+
+def _installable(spec: SessionSpec) -> str:
+    listed = [each for each in spec.get("installable") or () if package_name_of(each) not in ALTERNATIVES]
+    if ANY_PACKAGE in listed:
+        return "`pip install` can add any package that has a pure-Python wheel."
+    if listed:
+        return f"From an index, `pip install` can add only {', '.join(listed)}."
+    return "`pip install` cannot add packages from an index."
 
 
 def describe_methods(name: str, thing: object) -> list[str]:

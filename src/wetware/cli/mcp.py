@@ -25,7 +25,7 @@ __all__ = ["mcp"]
 @click.command(epilog="Example: ww mcp --memory 128MiB --package jinja2")
 @click.option("--package", multiple=True, help="A package that snippets may import. Repeatable.")
 @click.option(
-    "--installable", multiple=True, help="A package that snippets may add with pip install. Repeatable."
+    "--installable", multiple=True, help="A package that pip install may add, or * for any. Repeatable."
 )
 @click.option("--import", "imports", multiple=True, help="A module to preload for all snippets. Repeatable.")
 @click.option("--keep", is_flag=True, help="Save sessions and resume them after a restart (see ww session).")

@@ -1,33 +1,54 @@
-"""The `pip` command of snippets: `install`, `list`, `show` and `freeze`.
+"""The `pip` command. It is the real pip (`real_pip.py`) in a subprocess, if the shell package is installed.
 
-Missing packages come from the host, which decides what may be installed (`sandbox/installer.py`). A package
-that is present keeps its version, because its modules may already be loaded.
+Otherwise, and in a snippet's own process, a built-in pip has `install NAME`, `list`, `show` and `freeze`. It
+passes all other work to the real one. Missing packages come from the host, which decides what may be
+installed (`sandbox/installer.py`).
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import fcntl
 import importlib
 import io
 import json
+import os
 import re
 import shlex
 import shutil
+import subprocess
 import sys
+import sysconfig
 import threading
 import zipfile
 from concurrent.futures import ThreadPoolExecutor
 from importlib import metadata
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from wetware.base.installation import INSTALLER_NAME, SHIPPED_WHEELS, command_scripts
 from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError, WetwareError
 from wetware.guest import host
-from wetware.guest.runner.package_patches import SITE_PACKAGES, use_site_packages
+from wetware.guest.requirements import marker_holds, version_matches
+from wetware.guest.runner.site_packages import SITE_PACKAGES, use_site_packages
 
-__all__ = ["FAILED_PACKAGES", "run"]
+if TYPE_CHECKING:
+    from collections.abc import Container
 
+__all__ = [
+    "FAILED_PACKAGES",
+    "RUN_PIP_SOURCE",
+    "NotInstallableError",
+    "download",
+    "is_read_only",
+    "main",
+    "normalized",
+    "run",
+]
+
+RUN_PIP_SOURCE: Final = "import sys, wetware.guest.pip_command as it; sys.exit(it.main(sys.argv[1:]))"
 FAILED_PACKAGES: Final[set[str]] = set()
 """The packages that the host has refused, which hints must not recommend installing again."""
 
@@ -44,24 +65,94 @@ _OPTION_WITH_VALUE: Final = re.compile(
     r"-r|--(requirement|format|progress-bar|root-user-action|upgrade-strategy|only-binary|retries"
     r"|(default-)?timeout)"
 )
-_REQUIREMENT: Final = re.compile(r"([a-z0-9][a-z0-9._-]*)(\[[a-z0-9._,-]+\])?([=!~<>][^;@/]*)?(;.*)?")
+_REPLACING_FLAG: Final = re.compile(r"-[qv]*[UI][qvUI]*|--(upgrade|force-reinstall|ignore-installed)")
+_REQUIREMENT: Final = re.compile(r"([a-z0-9][a-z0-9._-]*)(?:\[([a-z0-9._,-]+)\])?\(?([=!~<>][^;@/)]*)?\)?")
 _ARCHIVE_SUFFIXES: Final = (".whl", ".zip", ".tar.gz", ".tgz", ".tar.bz2")
 _INSTALLATION_TOOLS: Final = ("pip", "setuptools", "wheel")
 _MAX_NESTED_FILES: Final = 8
 
-_installing: Final = threading.Lock()
-"""The host keeps only one archive at a time."""
+_DOWNLOAD_LOCK: Final = "/tmp/.local/download.lock"  # noqa: S108 - the sandbox's own
+"""The host keeps only one archive at a time, for all processes of the sandbox."""
+
+
+class NotInstallableError(LocalError):
+    """The operator has not allowed a package."""
+
+
+class _UnsupportedError(LocalError):
+    """Only the real pip can do this."""
+
+
+def main(arguments: list[str]) -> int:
+    """Run pip as this process's program, and return its exit code."""
+    folder = _real_pip_folder()
+    if folder is None or ("install" in arguments and asyncio.run(_has_old_host())):
+        code, text = run(arguments)
+        if folder is None or not code:
+            (sys.stderr if code else sys.stdout).write(text)
+            return code
+    # A checkout of pip, or a module of the working directory, must not replace one of its modules.
+    sys.path[:] = [str(folder), *(each for each in sys.path if each not in {"", str(Path.cwd())})]
+    sys.argv[0] = "pip"
+    from wetware.guest import real_pip
+
+    return real_pip.main(arguments)
+
+
+async def _has_old_host() -> bool:
+    """Return whether the host's installer serves only the built-in pip."""
+    from wetware.guest.session import granted
+
+    try:
+        await granted(INSTALLER_NAME).fetch_wheels([], [], [])
+    except (AttributeError, PermissionError, WetwareError) as error:
+        return isinstance(error, AttributeError)
+    return False
 
 
 def run(arguments: list[str]) -> tuple[int, str]:
-    """Run pip with the words that follow its name, and return its exit code and its output."""
+    """Run the built-in pip with the words that follow its name, and return its exit code and its output."""
+    has_real_pip = not host.IN_SUBPROCESS and _real_pip_folder() is not None
     try:
-        return 0, "".join(f"{line}\n" for line in _run(arguments))
+        try:
+            lines = _run(arguments, is_exact=has_real_pip)
+        except _UnsupportedError:
+            if not has_real_pip:
+                raise
+            with contextlib.suppress(OSError):  # subprocesses are turned off
+                return _run_real_pip(arguments)
+            lines = _run(arguments, is_exact=False)
+    except _UnsupportedError as error:
+        return 1, f"ERROR: {error}. The full pip needs wetware's extra `shell`, and subprocesses.\n"
     except (WetwareError, OSError, ValueError) as error:
         return 1, f"ERROR: {error}\n"
+    return 0, "".join(f"{line}\n" for line in lines)
 
 
-def _run(arguments: list[str]) -> list[str]:
+def _real_pip_folder() -> Path | None:
+    wheels = Path(SHIPPED_WHEELS).glob("pip-*.whl") if sys.platform == "wasi" else ()
+    return next((each.with_suffix("") for each in wheels), None)
+
+
+def _run_real_pip(arguments: list[str]) -> tuple[int, str]:
+    done = subprocess.run(  # noqa: S603 - `-m pip` would come back here
+        ["/usr/bin/python3", "-P", "-c", RUN_PIP_SOURCE, *arguments],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        check=False,
+    )
+    importlib.invalidate_caches()
+    return done.returncode, done.stdout.decode(errors="replace")
+
+
+def is_read_only(folder: str) -> bool:
+    """Return whether a folder of `sys.path` has packages that came with the sandbox."""
+    is_program = not folder.endswith("site-packages") and Path(folder, "__main__.py").is_file()
+    return is_program or folder.startswith(SHIPPED_WHEELS)
+
+
+def _run(arguments: list[str], *, is_exact: bool) -> list[str]:
     if arguments in (["--version"], ["-V"]):
         return [f"pip of the wetware sandbox (python {sys.version_info.major}.{sys.version_info.minor})"]
     words, style = _parse(arguments)
@@ -69,15 +160,17 @@ def _run(arguments: list[str]) -> list[str]:
         case ["install", *requirements]:
             if arguments[-1] == "install":
                 raise LocalError("name at least one package to install")
-            with _installing:
-                return _install(requirements)
+            if is_exact and {"--no-deps", "--pre"}.intersection(arguments):
+                raise _UnsupportedError
+            replaces = any(map(_REPLACING_FLAG.fullmatch, arguments))
+            return _install(requirements, replaces=replaces, is_exact=is_exact)
         case ["list"]:
             return _list(style)
         case ["freeze"]:
             return _list("freeze")
         case ["show", *names] if names:
             return _show(names)
-    raise LocalError("this pip has only the commands `install NAME`, `show NAME`, `list` and `freeze`")
+    raise _UnsupportedError("this pip has only the commands `install NAME`, `show NAME`, `list` and `freeze`")
 
 
 def _parse(arguments: list[str], depth: int = 0) -> tuple[list[str], str]:
@@ -95,7 +188,9 @@ def _parse(arguments: list[str], depth: int = 0) -> tuple[list[str], str]:
             elif option == "--format":
                 style = value
         elif not _IGNORED_FLAG.fullmatch(word):
-            raise LocalError(f"this pip has no option {option}: leave it out, and give only package names")
+            raise _UnsupportedError(
+                f"this pip has no option {option}: leave it out, and give only package names"
+            )
     return words, style
 
 
@@ -112,14 +207,15 @@ def _read_requirements(path: str, depth: int) -> list[str]:
     return _parse(words, depth + 1)[0]
 
 
-def _normalized(name: str) -> str:
+def normalized(name: str) -> str:
+    """Return the normalized form of a package's name."""
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
 def _present() -> dict[str, metadata.Distribution]:
     """Return the installed packages by normalized name. Of two with one name, imports find the first."""
     found = reversed(list(metadata.distributions()))
-    return {_normalized(each.name): each for each in found if "Name" in each.metadata}
+    return {normalized(each.name): each for each in found if "Name" in each.metadata}
 
 
 def _list(style: str) -> list[str]:
@@ -135,11 +231,11 @@ def _list(style: str) -> list[str]:
 
 def _show(names: list[str]) -> list[str]:
     present, lines = _present(), []
-    if missing := [name for name in names if _normalized(name) not in present]:
+    if missing := [name for name in names if normalized(name) not in present]:
         if missing == names:
             raise LocalError(f"Package(s) not found: {', '.join(missing)}")
         lines += [f"WARNING: Package(s) not found: {', '.join(missing)}"]
-    for found in (present[_normalized(name)] for name in names if name not in missing):
+    for found in (present[normalized(name)] for name in names if name not in missing):
         lines += [
             f"{field}: {found.metadata.json.get(field.lower(), '')}"
             for field in ("Name", "Version", "Summary")
@@ -149,67 +245,134 @@ def _show(names: list[str]) -> list[str]:
     return lines[:-1]
 
 
-def _install(requirements: list[str]) -> list[str]:
+def _parse_requirement(given: str) -> tuple[str, list[str], str, str]:
+    """Return a requirement's name, extras, versions and marker."""
+    named, _, marker = given.partition(";")
+    text = "".join(named.lower().split())
+    if (found := _REQUIREMENT.fullmatch(text)) is None or text.endswith(_ARCHIVE_SUFFIXES):
+        raise _UnsupportedError(
+            f"cannot install {given!r}: give a package's name, not a URL, a file or a folder"
+        )
+    name, extras, versions = found.groups("")
+    return name, list(filter(None, extras.split(","))), versions, marker
+
+
+def _lacks_extras(package: metadata.Distribution, extras: list[str], present: Container[str]) -> bool:
+    return any(
+        normalized(name) not in present and marker_holds(marker, extra)
+        for extra in extras
+        for name, _, _, marker in map(_parse_requirement, package.requires or ())
+    )
+
+
+def _install(requirements: list[str], *, replaces: bool, is_exact: bool) -> list[str]:
+    """Add the missing packages. With `is_exact`, leave to the real pip what this one only approximates."""
     present, lines, missing = _present(), [], []
-    for given in requirements:
-        text = "".join(given.lower().split())
-        if (found := _REQUIREMENT.fullmatch(text)) is None or text.endswith(_ARCHIVE_SUFFIXES):
-            raise LocalError(
-                f"cannot install {given!r}: give a package's name, not a URL, a file or a folder"
-            )
-        name, extras, versions, marker = found.groups("")
-        if (package := present.get(_normalized(name))) is not None:
+    for name, extras, versions, marker in map(_parse_requirement, requirements):
+        text = name + f"[{','.join(extras)}]" * bool(extras) + versions
+        package = present.get(normalized(name))
+        is_granted = package is not None and is_read_only(str(package.locate_file("")))
+        if not marker_holds(marker):
+            lines.append(f"Ignoring {name}: its condition does not hold here")
+        elif package is not None and not version_matches(package.version, versions):
+            if is_granted:
+                raise LocalError(
+                    f"cannot install {text}: snippets always import {name} {package.version}, with which the "
+                    f"session has started. {_HOW_TO_GRANT}"
+                )
+            raise _UnsupportedError(f"cannot replace {name} {package.version} with {text}")
+        elif is_exact and (replaces and not is_granted if package else name in _INSTALLATION_TOOLS[1:]):
+            raise _UnsupportedError
+        elif package is not None and not _lacks_extras(package, extras, present):
             lines.append(f"Requirement already satisfied: {name} ({package.version})")
-            if extras or versions not in {"", f"=={package.version}"}:
-                lines.append(f"WARNING: {name} stays as it is; {extras}{versions} was not applied")
         elif name in sys.stdlib_module_names:
             lines.append(f"Requirement already satisfied: {name} (standard library)")
-        elif marker:
-            lines.append(f"WARNING: skipped {name}, because of its condition: install it by name if needed")
         elif name in _INSTALLATION_TOOLS and "pip" in (name, *requirements):  # `pip install -U pip wheel`
             lines.append(f"Skipped {name}: it is not needed to install packages here")
         else:
             missing.append(text)
-    if missing and host.IN_SUBPROCESS:  # it has none of the session's capabilities
-        raise LocalError(
-            f"a subprocess cannot download packages: run `%pip install {shlex.join(missing)}` as Python code "
-            f"of the session. {_HOW_TO_GRANT}"
-        )
     if missing:
-        _unpack(_download(missing, list(present)))
-        added = [f"{each.name}-{each.version}" for name, each in _present().items() if name not in present]
+        _unpack(download("fetch", missing, list(present)))
+        added = [each for name, each in _present().items() if name not in present]
         if not added:  # the operator's entry has a condition that does not hold here
             raise LocalError(f"the host sent nothing for {', '.join(missing)}. {_HOW_TO_GRANT}")
-        lines.append(f"Successfully installed {' '.join(sorted(added))}")
+        for package in added:
+            _add_commands(package)
+        if (conflicts := _conflicts(added, present)) and is_exact and not all(conflicts.values()):
+            raise _UnsupportedError
+        lines += conflicts
+        names = sorted(f"{each.name}-{each.version}" for each in added)
+        lines.append(f"Successfully installed {' '.join(names)}")
     return lines
 
 
-def _download(missing: list[str], present: list[str]) -> io.BytesIO:
-    loop: asyncio.AbstractEventLoop | None = asyncio._get_running_loop()  # noqa: SLF001 - as asyncio.run does
-    abandoned = threading.Event()
-    work = _receive(missing, present, abandoned)
-    if loop is None or not loop.is_running():
-        return asyncio.run(work)
-    # This call blocks the event loop, so only another thread can reach the host (`relay.py`).
-    pool = ThreadPoolExecutor(1, "pip")
-    outcome = pool.submit(asyncio.run, work)
-    try:
-        pool.shutdown()
-    finally:
-        abandoned.set()  # after an interrupt, the thread would take the archive from the next attempt
-    return outcome.result()
+def _conflicts(
+    added: list[metadata.Distribution], present: dict[str, metadata.Distribution]
+) -> dict[str, bool]:
+    """Return a warning for each present package that does not suit a new one, and whether it was granted."""
+    found = {}
+    for package in added:
+        for text in package.requires or ():
+            with contextlib.suppress(LocalError, ValueError, KeyError):
+                name, _, versions, marker = _parse_requirement(text)
+                other = present[normalized(name)]
+                if marker_holds(marker) and not version_matches(other.version, versions):
+                    warning = f"WARNING: {package.name} needs {name}{versions}, but {other.version} stays"
+                    found[warning] = is_read_only(str(other.locate_file("")))
+    return found
 
 
-async def _receive(missing: list[str], present: list[str], abandoned: threading.Event) -> io.BytesIO:
+def _add_commands(package: metadata.Distribution) -> None:
+    folder, site = Path(sysconfig.get_path("scripts")), Path(str(package.locate_file("")))
+    scripts = command_scripts(
+        package.read_text("entry_points.txt") or "", sys.executable or "/usr/bin/python3"
+    )
+    for name, text in scripts.items():
+        folder.mkdir(parents=True, exist_ok=True)
+        (folder / name).unlink(missing_ok=True)  # writing would follow a link
+        (folder / name).write_text(text)
+        (folder / name).chmod(0o755)
+    for record in (each for each in package.files or () if each.match("*.dist-info/RECORD") and scripts):
+        with (site / record).open("a") as file:
+            file.writelines(f"{os.path.relpath(folder / name, site)},,\n" for name in scripts)
+
+
+def download(method: str, missing: list[str], *more: list[str]) -> io.BytesIO:
+    """Call a method of the host's installer, and return its archive. Raises `LocalError`."""
+    Path(_DOWNLOAD_LOCK).parent.mkdir(parents=True, exist_ok=True)
+    with Path(_DOWNLOAD_LOCK).open("wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        loop: asyncio.AbstractEventLoop | None = asyncio._get_running_loop()  # noqa: SLF001 - as asyncio.run does
+        abandoned = threading.Event()
+        work = _receive(method, missing, more, abandoned)
+        if loop is None or not loop.is_running():
+            return asyncio.run(work)
+        # This call blocks the event loop, so only another thread can reach the host (`relay.py`).
+        pool = ThreadPoolExecutor(1, "pip")
+        outcome = pool.submit(asyncio.run, work)
+        try:
+            pool.shutdown()
+        finally:
+            abandoned.set()  # after an interrupt, the thread would take the archive from the next attempt
+        return outcome.result()
+
+
+async def _receive(
+    method: str, missing: list[str], more: tuple[list[str], ...], abandoned: threading.Event
+) -> io.BytesIO:
     from wetware.guest.session import NotGrantedError, granted
 
-    installer, archive = granted("_installer"), io.BytesIO()
+    installer, archive = granted(INSTALLER_NAME), io.BytesIO()
     try:
-        size = await installer.fetch(missing, present)
-    except NotGrantedError:
-        raise _refusal(missing, f"{', '.join(missing)} is not installable here") from None
+        size = await getattr(installer, method)(missing, *more)
+    except AttributeError:
+        raise LocalError("the host's wetware is too old to send wheels: upgrade it") from None
     except (PermissionError, LookupError, RuntimeError) as error:
         raise _refusal(missing, str(error)) from None
+    except WetwareError as error:  # a subprocess without an installer has no connection either
+        if not isinstance(error, NotGrantedError) and not host.IN_SUBPROCESS:
+            raise
+        raise _refusal(missing, f"{', '.join(missing)} is not installable here") from None
     while archive.tell() < size and not abandoned.is_set():
         if not archive.write(await installer.read(archive.tell())):
             raise LocalError("an interrupted `pip install` has taken the download: try again")
@@ -218,17 +381,18 @@ async def _receive(missing: list[str], present: list[str], abandoned: threading.
 
 def _refusal(missing: list[str], why: str) -> LocalError:
     """Return the error for a refused installation, and record which packages caused it."""
-    names = [_normalized(re.split(r"[^\w.-]", text)[0]) for text in missing]
+    names = [normalized(re.split(r"[^\w.-]", text)[0]) for text in missing]
+    kind = NotInstallableError if "is not installable" in why else LocalError
     if unavailable := [name for name in names if name in ALTERNATIVES]:  # a grant would not help
         rest = " Nothing was installed: install the others separately." if names != unavailable else ""
-        return LocalError(f"{why}; {'; '.join(ALTERNATIVES[name] for name in unavailable)}.{rest}")
-    blamed = re.findall(r"[\w-]+", _normalized(why.partition(";")[0]))  # the rest lists what is installable
+        return kind(f"{why}; {'; '.join(ALTERNATIVES[name] for name in unavailable)}.{rest}")
+    blamed = re.findall(r"[\w-]+", normalized(why.partition(";")[0]))  # the rest lists what is installable
     FAILED_PACKAGES.update(set(names).intersection(blamed) or names)
-    return LocalError(f"{why}. {_HOW_TO_GRANT}")
+    return kind(f"{why}. {_HOW_TO_GRANT}")
 
 
 def _unpack(content: io.BytesIO) -> None:
-    target = Path(SITE_PACKAGES)
+    target = Path(sysconfig.get_path("purelib") if host.IN_SUBPROCESS else SITE_PACKAGES)
     target.mkdir(parents=True, exist_ok=True)
     before = set(target.iterdir())
     try:
@@ -241,5 +405,8 @@ def _unpack(content: io.BytesIO) -> None:
             else:
                 path.unlink()
         raise
-    use_site_packages()
+    if not host.IN_SUBPROCESS:
+        use_site_packages()
+    elif str(target) not in sys.path:
+        sys.path.append(str(target))
     importlib.invalidate_caches()

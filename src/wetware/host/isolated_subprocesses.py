@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
+import itertools
 import socket
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from wetware.base.installation import INSTALLER_NAME
 from wetware.errors import ClosedError, LocalError
 from wetware.wasm.isolation.guest import IsolatedGuest
 from wetware.wasm.isolation.sandbox_server import SandboxServer, WorkerSubprocess
@@ -12,11 +15,16 @@ from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.python.program import PythonProgram
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from wetware.host.process import Process
     from wetware.wasm.loading.loader import Loader
     from wetware.wasm.posix.command_program import CommandRecipe
 
 __all__ = ["sandbox_server_of"]
+
+_REFUSED: Final = "f0the sandbox has no installer, or too many calls to it"
+"""The reply of a failed call (`guest.wit`)."""
 
 
 def sandbox_server_of(root: Process) -> SandboxServer:
@@ -46,6 +54,17 @@ class _Host:
         self._root, self._loader = root, loader
         self.server = SandboxServer(guest, connection, self)
         self._count_traffic = root.buffers.add_source(self.server.held_bytes)
+        self._installer: _InstallerCalls | None = None
+
+    def call_installer(self, method: str, arguments: bytes, reply: Callable[[str], None]) -> None:
+        if self._installer is None and (installer := self._root.installer) is not None:
+            self._installer = _InstallerCalls(self._root, installer)
+        if self._installer is None or not self._installer.send(method, arguments, reply):
+            reply(_REFUSED)
+
+    def close(self) -> None:
+        if self._installer is not None:
+            self._installer.close()
 
     def count_traffic(self, size: int) -> None:
         self._count_traffic(size)
@@ -57,3 +76,34 @@ class _Host:
         owner = self._root.entry.owner
         compiling = self._loader.worker_code_cache.compile_to_bytecode(program)
         return await on_behalf_of("" if owner is None else owner.name, compiling)
+
+
+class _InstallerCalls:
+    """Makes the calls of a worker's subprocesses at their root's cost. It is their `Waker` too."""
+
+    def __init__(self, root: Process, installer: object) -> None:
+        from wetware.host.direct_calls import DirectCalls  # loads the RPC layer, which most runs do not need
+
+        self._calls = DirectCalls({INSTALLER_NAME: installer}, root.usages)
+        root.charge_for(self._calls)
+        self._numbers = itertools.count()
+        self._replies: dict[int, Callable[[str], None]] = {}
+
+    def send(self, method: str, arguments: bytes, reply: Callable[[str], None]) -> bool:
+        if not self._calls.send(self, number := next(self._numbers), INSTALLER_NAME, method, arguments):
+            return False
+        self._replies[number] = reply
+        self.wake()
+        return True
+
+    def close(self) -> None:
+        self._calls.close()
+        self._calls.sender.on_cpu = None  # a reference cycle
+        self._replies.clear()
+
+    def wake(self) -> None:
+        while (number := self._calls.oldest_answered_call(self)) is not None:
+            self._replies.pop(number)(self._calls.take_reply(self, number) or "")
+
+    def call_on_loop(self, callback: Callable[[], object]) -> None:
+        asyncio.get_running_loop().call_soon(callback)

@@ -6,6 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING, Protocol, Self, TypeVar, cast, overload
 
 from wetware.base.completed import COMPLETED, CompletedAwaitable
+from wetware.base.installation import INSTALLER_NAME
 from wetware.base.steps import Place
 from wetware.errors import LocalError
 from wetware.host.bootstrap import Offer
@@ -84,6 +85,7 @@ class Process:
             "executor",
             "fiber",
             "handle_charge",
+            "installer",
             "launch",
             "logs",
             "lineage",
@@ -127,6 +129,7 @@ class Process:
         self.executor = executor
         self.connection = None
         self.direct_calls: DirectCalls | None = None
+        self.installer: object = (plan.get("capabilities") or {}).get(INSTALLER_NAME)  # for its subprocesses
         self.site = None
         self.launch = plan.get("launch")
         self.lineage = plan.get("lineage")
@@ -216,12 +219,16 @@ class Process:
         """Start adding this process's resource usage to the usage counters of its ancestors."""
         for usage in self.above:
             usage.begun(self.fiber)
-        for source in (self.direct_calls, cast("GuestNetwork | None", self.fiber.network)):
-            if source is not None:
-                source.on_traffic = self.buffers.add_source(source.held_bytes)
-        if (calls := self.direct_calls) is not None:
-            calls.sender.on_growth, calls.sender.on_cpu = calls.on_traffic, self.charge_cpu
-            calls.sender.account = self.account_name
+        if self.direct_calls is not None:
+            self.charge_for(self.direct_calls)
+        if (network := cast("GuestNetwork | None", self.fiber.network)) is not None:
+            network.on_traffic = self.buffers.add_source(network.held_bytes)
+
+    def charge_for(self, calls: DirectCalls) -> None:
+        """Charge this process for the memory and the CPU time of these calls."""
+        calls.on_traffic = self.buffers.add_source(calls.held_bytes)
+        calls.sender.on_growth, calls.sender.on_cpu = calls.on_traffic, self.charge_cpu
+        calls.sender.account = self.account_name
 
     @property
     def account_name(self) -> str | None:
@@ -262,9 +269,12 @@ class Process:
         fiber.suspended = root.entry.state == PAUSED  # or its first slice could run before it is paused
         if network is not None and fiber.program.is_component:
             fiber.network = network.for_subprocess(self.usages)
+        if root.installer is not None and fiber.program.is_component:
+            fiber.calls = self.open_direct_calls({INSTALLER_NAME: root.installer})
 
     def ended(self) -> None:
         """Record the process's final resource usage, after the process has stopped executing."""
+        self.installer = None
         if self.direct_calls is not None:
             self.direct_calls.close()
             self.direct_calls.sender.on_cpu = None  # a reference cycle

@@ -4,7 +4,8 @@ Invariants:
 
 1. In the process table, every subprocess is a child of the sandbox's root. So it counts against the root's
    `children`, budgets and account, it outlives the subprocess that started it, and it ends with the root.
-2. A subprocess has no channel to the host, and so no capability. Its sockets use the root's network grants.
+2. A subprocess has no channel to the host. It can call the root's installer, but no other capability.
+   Its sockets use the root's network grants.
 3. A program among the sandbox's files is compiled under the limits for programs from elsewhere.
 4. The event loop takes the sandbox's lock only through its `LockQueue`.
 """

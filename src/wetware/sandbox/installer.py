@@ -1,9 +1,10 @@
-"""Fetches the packages that an interpreter's snippets ask for with `pip install` (`guest/pip_command.py`).
+"""Fetches the packages that a sandbox asks for with `pip install` (`guest/pip_command.py`).
 
 Invariants:
 
 1. A snippet chooses only among the operator's requirements, and can only narrow their versions. Nothing else
-   that it sends reaches pip. Dependencies come along, as with `packages`.
+   that it sends reaches pip. Dependencies come along, as with `packages`. The host resolves them itself,
+   so a package that the sandbox merely claims to be a dependency is never looked up.
 2. An interpreter has one download at a time, of bounded size, and a bounded number in total.
 3. The snippet unpacks the files itself, so they count as its memory and are saved with its session.
 4. The unread archives of all interpreters share one bound. Beyond it, the least recently used are dropped.
@@ -13,6 +14,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import csv
 import io
 import logging
 import re
@@ -22,39 +24,52 @@ import weakref
 import zipfile
 from collections import deque
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.base.installation import ANY_PACKAGE, INSTALLER_NAME
 from wetware.errors import WetwareError
 from wetware.wasm.python.data_package import package_name_of
 from wetware.wasm.python.index_wheels import check_requirements, fetch_index_wheels
 from wetware.wasm.python.wheels import NativeCodeError, is_library, merge, normalize_package_name
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Sequence
+
+    from wetware.wasm.python.wheels import Wheel
 
 __all__ = ["CAPABILITY_NAME", "Installer"]
 
 _log: Final = logging.getLogger(__name__)
 
-CAPABILITY_NAME: Final = "_installer"
-"""Saved sessions know this name, and the signatures of `Installer.fetch` and `Installer.read`."""
+CAPABILITY_NAME: Final = INSTALLER_NAME
+"""Saved sessions know this name, and the signatures of `Installer`'s methods."""
 MAX_DOWNLOADS: Final = 32
 MAX_INSTALL_BYTES: Final = 64 << 20
 MAX_UNREAD_BYTES: Final = 256 << 20
-MAX_REQUESTED: Final = 100
+MAX_REQUESTED: Final = 250
 MAX_PRESENT: Final = 2000
 CHUNK_BYTES: Final = 512 << 10
 
 _VERSION: Final = r"(?:[=!~<>]=|[<>])[0-9][0-9a-z.*+!]{0,40}"
 _REQUEST: Final = re.compile(
-    rf"(?P<name>[a-z0-9][a-z0-9._-]{{0,99}})(?:\[[a-z0-9._,-]{{1,100}}\])?"
-    rf"(?P<versions>(?:{_VERSION}(?:,{_VERSION}){{0,7}})?)"
+    rf"(?P<name>[a-z0-9][a-z0-9._-]{{0,99}})(?P<extras>(?:\[[a-z0-9._,-]{{1,100}}\])?)"
+    rf"(?P<versions>(?:{_VERSION}(?:,{_VERSION}){{0,15}})?)"
 )
+_METADATA: Final = re.compile(r"[^/]+\.dist-info/METADATA")
 _download_slots: Final = threading.Semaphore(2)
-_waiting: Final[deque[tuple[list[str], Collection[str], Future[_Archive | str]]]] = deque()
+_waiting: Final[deque[tuple[_Request, Future[_Archive | str]]]] = deque()
 _turns: Final = weakref.WeakValueDictionary[tuple[asyncio.AbstractEventLoop, str], asyncio.Lock]()
 _archives: Final[weakref.WeakSet[_Archive]] = weakref.WeakSet()
 _archives_lock: Final = threading.Lock()
+
+
+class _Request(NamedTuple):
+    """A download. With `as_wheels`, the archive has the wheel files, and otherwise their unpacked files."""
+
+    requirements: list[str]
+    constraints: list[str]
+    present: frozenset[str]
+    as_wheels: bool
 
 
 class _Archive:
@@ -78,24 +93,42 @@ class Installer:
     """Serves one interpreter's requests for packages. Raises `LocalError` for an invalid `installable`."""
 
     def __init__(self, installable: Sequence[str], account: str = "") -> None:
+        self._allows_any = ANY_PACKAGE in installable
+        installable = [each for each in installable if each != ANY_PACKAGE]
         check_requirements(installable)
         self._account = account
         self._installable = [(package_name_of(each), each) for each in installable]
         self._downloads = 0
-        self._request: tuple[list[str], frozenset[str]] | None = None
+        self._request: _Request | None = None
         self._download: asyncio.Future[_Archive | str] | None = None
         self._archive: _Archive | None = None
 
     async def fetch(self, requested: list[str], present: list[str]) -> int:
         """Prepare a zip file of packages and dependencies, except those `present`. Return its size."""
-        if len(requested) > MAX_REQUESTED or len(present) > MAX_PRESENT:
-            raise ValueError(
-                f"too many packages: at most {MAX_REQUESTED} at a time, and {MAX_PRESENT} in all"
-            )
-        request = (
-            sorted({each for text in requested for each in self._requirements(text)}),
-            frozenset(present),
-        )
+        _check_counts(len(requested), len(present))
+        requirements = {each for text in requested for each in self._requirements(text)}
+        return await self._prepare(_Request(sorted(requirements), [], frozenset(present), as_wheels=False))
+
+    async def fetch_wheels(self, requested: list[str], constraints: list[str], present: list[str]) -> int:
+        """Prepare a zip file of the wheels of packages and dependencies. Return its size.
+
+        A requested package that is not installable only constrains the versions, in case it is a dependency.
+        Wheels with native modules are left out, and must be `present`.
+        """
+        _check_counts(len(requested), len(present) + len(constraints))
+        requirements, refusals, pins = set(), [], set(map(_without_extras, constraints))
+        for text in requested:
+            try:
+                requirements.update(self._requirements(text))
+            except PermissionError as error:
+                refusals.append(str(error))
+                pins.add(_without_extras(text))
+        if not requirements:
+            raise PermissionError(refusals[0] if refusals else "name at least one package")
+        request = _Request(sorted(requirements), sorted(pins), frozenset(present), as_wheels=True)
+        return await self._prepare(request)
+
+    async def _prepare(self, request: _Request) -> int:
         # A thread cannot be cancelled. So a download outlives an interrupted step, and the next may take it.
         while self._download is not None and not self._download.done() and request != self._request:
             await asyncio.wait([self._download])
@@ -104,14 +137,14 @@ class Installer:
                 raise PermissionError(f"this session has used its {MAX_DOWNLOADS} downloads: start a new one")
             self._downloads += 1
             self._request, self._archive = request, None
-            self._download = asyncio.create_task(_download_in_turn(self._account, *request))
+            self._download = asyncio.create_task(_download_in_turn(self._account, request))
         outcome = await asyncio.shield(download := self._download)
         if self._download is download:
             self._download = None
         if isinstance(outcome, str):
             raise LookupError(outcome)  # noqa: TRY004 - the text is a refusal
         if outcome.content is None:  # it was dropped after an interrupted step
-            return await self.fetch(requested, present)
+            return await self._prepare(request)
         self._archive = outcome
         return outcome.size
 
@@ -128,14 +161,31 @@ class Installer:
 
     def _requirements(self, text: str) -> list[str]:
         """Return what pip gets for one request: the operator's entries, and the snippet's versions."""
-        if (found := _REQUEST.fullmatch(text)) is None:
-            raise ValueError(f'invalid requirement {text[:80]!r}: name a package, such as "jinja2>=3"')
+        found = _parse(text)
         name = normalize_package_name(found["name"])
         listed = [entry for known, entry in self._installable if known == name]
+        if self._allows_any:
+            return [*listed, name + found["extras"] + found["versions"]]
         if not listed or not _extras(text) <= {extra for entry in listed for extra in _extras(entry)}:
             entries = ", ".join(entry for _, entry in self._installable)
             raise PermissionError(f"{text} is not installable here; these are: {entries}")
         return [*listed, name + found["versions"]]
+
+
+def _check_counts(requested: int, present: int) -> None:
+    if requested > MAX_REQUESTED or present > MAX_PRESENT:
+        raise ValueError(f"too many packages: at most {MAX_REQUESTED} at a time, and {MAX_PRESENT} in all")
+
+
+def _parse(text: str) -> re.Match[str]:
+    if (found := _REQUEST.fullmatch(text)) is None:
+        raise ValueError(f'invalid requirement {text[:80]!r}: name a package, such as "jinja2>=3"')
+    return found
+
+
+def _without_extras(text: str) -> str:
+    found = _parse(text)
+    return normalize_package_name(found["name"]) + found["versions"]
 
 
 def _extras(requirement: str) -> set[str]:
@@ -143,18 +193,16 @@ def _extras(requirement: str) -> set[str]:
     return set(map(normalize_package_name, names))
 
 
-async def _download_in_turn(
-    account: str, requirements: list[str], present: Collection[str]
-) -> _Archive | str:
+async def _download_in_turn(account: str, request: _Request) -> _Archive | str:
     if not account:  # the program's own user
-        return await _start_download(requirements, present)
+        return await _start_download(request)
     async with _turns.setdefault((asyncio.get_running_loop(), account), asyncio.Lock()):
-        return await _start_download(requirements, present)
+        return await _start_download(request)
 
 
-def _start_download(requirements: list[str], present: Collection[str]) -> asyncio.Future[_Archive | str]:
+def _start_download(request: _Request) -> asyncio.Future[_Archive | str]:
     outcome: Future[_Archive | str] = Future()
-    _waiting.append((requirements, present, outcome))
+    _waiting.append((request, outcome))
     if _download_slots.acquire(blocking=False):
         # A program waits for the threads of a pool when it exits, which takes minutes if the index hangs.
         threading.Thread(target=_download_all, name="installer", daemon=True).start()
@@ -165,7 +213,7 @@ def _download_all() -> None:
     """Serve the waiting downloads, and then release the slot that the thread was started with."""
     while True:
         try:
-            requirements, present, outcome = _waiting.popleft()
+            request, outcome = _waiting.popleft()
         except IndexError:
             _download_slots.release()
             # A download that arrived just before the release found no slot, and would wait forever.
@@ -174,17 +222,23 @@ def _download_all() -> None:
             return
         if outcome.set_running_or_notify_cancel():
             try:
-                outcome.set_result(_archive_or_refusal(requirements, present))
+                outcome.set_result(_archive_or_refusal(request))
             except BaseException as error:  # noqa: BLE001 - it is for the caller
                 outcome.set_exception(error)
 
 
-def _archive_or_refusal(requirements: list[str], present: Collection[str]) -> _Archive | str:
+def _archive_or_refusal(request: _Request) -> _Archive | str:
     """Return the archive, or else the reason to give the snippet. This blocks."""
+    requirements, constraints, present, as_wheels = request
     try:
-        fetched = fetch_index_wheels(requirements, max_bytes=MAX_INSTALL_BYTES, warn=_log.warning)
+        fetched = fetch_index_wheels(
+            requirements, constraints=constraints, max_bytes=MAX_INSTALL_BYTES, warn=_log.warning
+        )
         wheels = [wheel for wheel in fetched if normalize_package_name(wheel.name) not in present]
-        files = merge({}, wheels)
+        if as_wheels:
+            files = {each.file_name: each.content for each in fetched if not _is_native(each)}
+        else:
+            files = merge({}, wheels) | dict(record for each in wheels for record in _records(each))
     except (WetwareError, OSError) as error:
         # pip's words can include the index's address and credentials.
         _log.warning("cannot install %s: %s", ", ".join(requirements), error)
@@ -194,7 +248,7 @@ def _archive_or_refusal(requirements: list[str], present: Collection[str]) -> _A
             else f"the index gave no matching pure-Python wheels within {MAX_INSTALL_BYTES >> 20} MiB"
         )
         return f"cannot install {', '.join(requirements)}: {why}; the host's log has the details"
-    if native := [each.name for each in wheels if any(is_library(*file) for file in each.files.items())]:
+    if native := [each.name for each in wheels if _is_native(each)]:
         return f"the native modules of {', '.join(native)} can only be granted when a session starts"
     if sum(map(len, files.values())) > MAX_INSTALL_BYTES:
         return f"the packages unpack to more than {MAX_INSTALL_BYTES >> 20} MiB: install fewer at a time"
@@ -202,3 +256,16 @@ def _archive_or_refusal(requirements: list[str], present: Collection[str]) -> _A
         for name, data in files.items():
             archive.writestr(name, data)
     return _Archive(content.getvalue())
+
+
+def _is_native(wheel: Wheel) -> bool:
+    return any(is_library(*file) for file in wheel.files.items())
+
+
+def _records(wheel: Wheel) -> list[tuple[str, bytes]]:
+    """Return the path and content of the list of files, without which pip cannot replace a package."""
+    folders = [name.partition("/")[0] for name in wheel.files if _METADATA.fullmatch(name)]
+    paths = [f"{folder}/RECORD" for folder in folders[:1]]
+    text = io.StringIO()
+    csv.writer(text).writerows((name, "", "") for name in (*wheel.files, *paths))
+    return [(path, text.getvalue().encode(errors="replace")) for path in paths]

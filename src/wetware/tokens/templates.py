@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, cast
 
+from wetware.base.installation import ANY_PACKAGE
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.limit_table import resolve
 from wetware.errors import LocalError
@@ -37,6 +38,7 @@ _JOB_KEYS: Final = (
     *("packages", "imports", "env", "limits", "isolation"),
     *("network", "dirs", "capabilities", "secrets", "secret_headers"),
 )
+_ANY_INSTALLABLE: Final = "installable", ANY_PACKAGE
 TEMPLATE_KEYS: Final = ("accounts", *_JOB_KEYS, "step_limits", "installable", "idle")
 
 
@@ -72,7 +74,7 @@ class Template:
         common = {key: given[key] for key in _JOB_KEYS if key in given}
         spec: dict[str, object] = stored_spec({"isolation": "process", **common}, JobSpec, "template")
         for key in given.keys() & {"packages", "installable"}:
-            check_requirements(_strings(given, key))
+            check_requirements([each for each in _strings(given, key) if (key, each) != _ANY_INSTALLABLE])
 
         check_values({"step_limits": given.get("step_limits")})
         step = checked_step_limits(cast("Mapping[str, object] | None", given.get("step_limits")))
@@ -112,7 +114,8 @@ class Template:
             spec["packages"] = extras
         if allowed is not None:
             listed = cast("list[str]", spec.get("installable", []))
-            spec["installable"] = [each for each in listed if package_name_of(each) in allowed]
+            named = [each for each in listed if package_name_of(each) in allowed]
+            spec["installable"] = [*named, *sorted(allowed)] if ANY_PACKAGE in listed else named
         return spec
 
     def permits(self, account: str, policy: Policy) -> bool:

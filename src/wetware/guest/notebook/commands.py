@@ -1,7 +1,6 @@
 """Runs a snippet's `!` lines, and its pip commands however it starts them.
 
-Only the session's own process can ask the host for packages. So a line that has only pip commands runs there.
-For any other line, its packages are installed first, and the subprocess then finds them present.
+A line that has only pip commands runs in the session's own process, so it needs no shell or subprocess.
 """
 
 from __future__ import annotations
@@ -16,7 +15,8 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from itertools import groupby, takewhile
+from itertools import groupby
+from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, Final
 
 from wetware.guest.processes import spawning
@@ -38,7 +38,6 @@ _IGNORED_PATTERN: Final = re.compile(
 _SEPARATOR_CHARACTERS: Final = ";&|\n"
 _SHELL_WORD_PATTERN: Final = re.compile(r"\d?[<>]|.*[$`]")
 """A redirection or a substitution. `pip install name>=1` means a version, although a shell would redirect."""
-_HERE_DOCUMENT_PATTERN: Final = re.compile(r"(?ms)<<-? *['\"]?(\w+).*?^\t*\1$")
 _QUOTED_PATTERN: Final = re.compile(r"'[^']*'|\"[^\"$`]*\"")
 
 
@@ -64,7 +63,15 @@ def _split(line: str) -> list[tuple[str, list[str]]]:
 
 def _pip_arguments(words: list[str]) -> list[str] | None:
     found = _PIP_PATTERN.match(" ".join([*words, ""]))
-    return None if found is None else words[found[0].count(" ") :]
+    if found is None or _is_in_venv(words[words[0] == "sudo"]):
+        return None
+    return words[found[0].count(" ") :]
+
+
+def _is_in_venv(command: str) -> bool:
+    if command.startswith("/"):
+        return (Path(command).parent.parent / "pyvenv.cfg").exists()
+    return "/" in command
 
 
 def _is_only_pip(parts: list[tuple[str, list[str]]]) -> bool:
@@ -74,17 +81,8 @@ def _is_only_pip(parts: list[tuple[str, list[str]]]) -> bool:
     )
 
 
-def install_ahead(command: str | list[str], directory: str = ".") -> None:
-    """Install the packages that a line's `pip install` commands name, and print any refusal."""
-    # The text of a here-document is not a command.
-    parts = _split(_HERE_DOCUMENT_PATTERN.sub("", command)) if isinstance(command, str) else [("", command)]
-    for _, words in parts:
-        if len(words) == 2 and words[0] == "cd":  # for requirements files
-            directory = os.path.join(directory, words[1])  # noqa: PTH118 - both are text
-        plain = list(takewhile(lambda word: not _SHELL_WORD_PATTERN.match(word), words))
-        if "install" in (_pip_arguments(plain) or [])[:-1]:
-            with contextlib.chdir(directory if os.path.isdir(directory) else "."):  # noqa: PTH112 - as above
-                sys.stderr.write(_run_pip([("", plain)])[2])
+def install_ahead(_command: str, _directory: str = ".") -> None:
+    """Do nothing. Hosts call this before a command, because an older interpreter's pip needs it."""
 
 
 def _run_pip(parts: list[tuple[str, list[str]]]) -> tuple[int, str, str]:
@@ -101,7 +99,6 @@ def _run_pip(parts: list[tuple[str, list[str]]]) -> tuple[int, str, str]:
 def system(line: str) -> int:
     """Run a shell line, and return a wait status, like `os.system`."""
     if not _is_only_pip(parts := _split(line)):
-        install_ahead(line)
         return spawning.system(line)
     code, output, errors = _run_pip(parts)
     sys.stdout.write(output)
@@ -159,7 +156,6 @@ def complete_process(process: object, options: Mapping[str, Any], *, needs_proce
     parts = _split(line) if isinstance(line, str) else [("", line)]
     directory = os.fsdecode(options.get("cwd") or ".")
     if needs_process or not _is_only_pip(parts):
-        install_ahead(line, directory)
         return False
     with contextlib.chdir(directory):
         code, output, errors = _run_pip(parts)

@@ -186,9 +186,7 @@ def _run_module(name: str) -> None:
     if name == "pip":
         from wetware.guest import pip_command
 
-        code, text = pip_command.run(sys.argv[1:])
-        (sys.stderr if code else sys.stdout).write(text)
-        raise SystemExit(code)
+        raise SystemExit(pip_command.main(sys.argv[1:]))
     if name != "ensurepip":  # `venv` runs it, but pip is built in
         vars(runpy)["_run_module_as_main"](name)
 

@@ -21,13 +21,6 @@ if TYPE_CHECKING:
 
 __all__ = ["MODULE_PATCHES", "STANDARD_LIBRARY_PATCHES", "patch_when_executed", "remove_stream_patches"]
 
-SITE_PACKAGES: Final = "/usr/local/lib/python3.14/site-packages"
-
-
-def use_site_packages() -> None:
-    """Call the function of this name in `site_packages.py`."""
-    import_module("wetware.guest.runner.site_packages").use_site_packages()
-
 
 def patch_when_executed(spec: ModuleSpec) -> None:
     """Make the loader of a source file apply the module's patch, if there is one."""

@@ -41,6 +41,7 @@ class ToNode(IntEnum):
     WRITE = auto()  # bytes
     CLOSE = auto()
     CONFIRMED = auto()
+    CALL = auto()  # a pid calls the installer: a method, NUL and the arguments
 
 
 class ToWorker(IntEnum):
@@ -56,6 +57,7 @@ class ToWorker(IntEnum):
     INPUT = auto()  # bytes; none at the end
     WRITTEN = auto()  # how many bytes the output has taken; -1 if it is closed
     CONFIRM = auto()  # asks for `CONFIRMED`, which shows that the preceding kill was handled
+    REPLY = auto()  # the reply to a pid's `CALL`, as `guest.wit` specifies it
 
 
 def decode_json(content: bytes) -> object:

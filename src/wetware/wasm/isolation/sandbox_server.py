@@ -21,6 +21,7 @@ import itertools
 import pickle
 import struct
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.errors import ClosedError, LimitError, LocalError, WetwareError
@@ -84,6 +85,12 @@ class SandboxHost(Protocol):
 
     async def compile(self, program: bytes) -> tuple[CommandRecipe, bytes]:
         """Compile a WASI program to bytecode. Raises `WetwareError`."""
+
+    def call_installer(self, method: str, arguments: bytes, reply: Callable[[str], None]) -> None:
+        """Call the sandbox's installer for a subprocess, and pass on the encoded reply or refusal."""
+
+    def close(self) -> None:
+        """Cancel the calls to the installer."""
 
     def count_traffic(self, size: int) -> None:
         """Note that `SandboxServer.held_bytes` may have grown by `size`."""
@@ -347,6 +354,10 @@ class SandboxServer:
             case ToNode.CONFIRMED if self._unconfirmed_kills:
                 self._unconfirmed_kills -= 1
                 self._watch_kills(self._root.cpu_ns)
+            case ToNode.CALL:
+                method, _, arguments = content.partition(b"\0")
+                reply = partial(self._send, ToWorker.REPLY, number)
+                self._host.call_installer(method.decode(errors="replace"), arguments, reply)
             case ToNode.PROGRAM_PART if self._compilation is None:
                 self._add_to_program(content)
             case ToNode.FILE_REPLY if is_asked and command is None:
@@ -408,6 +419,7 @@ class SandboxServer:
         if self._is_closed:
             return
         self._is_closed = True
+        self._host.close()
         self._loop.remove_writer(self._socket)
         self._unsent.clear()
         self._program.clear()

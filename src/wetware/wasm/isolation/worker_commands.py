@@ -17,6 +17,7 @@ from wetware.wasm import posix
 from wetware.wasm.engine import Engine, Module
 from wetware.wasm.posix.command_program import CommandEngine, CommandProgram, CommandRecipe
 from wetware.wasm.python.command_files import COMMAND_FOLDER, shell_commands
+from wetware.wasm.python.shipped_wheels import mapped_pack
 from wetware.wasm.unsafe.engine import RejectedCodeError
 
 if TYPE_CHECKING:
@@ -34,6 +35,7 @@ class WorkerCommands:
                 importlib.import_module(module.name)
         shell_commands()
         COMMAND_FOLDER.content.read()
+        mapped_pack()
         self._native = CommandEngine(engine)
         self._interpreter = Engine(interpreted=True, threads=False)
         self._interpreted = CommandEngine(self._interpreter)

@@ -16,6 +16,7 @@ import pickle
 import select
 import time
 from collections import deque
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LimitError, LocalError, WetwareError
@@ -23,6 +24,7 @@ from wetware.process.reasons import Exited, ExitReason, Killed, Trapped
 from wetware.wasm.fiber import BLOCKED, ENDED, Fiber
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.command_streams import WorkerStream
+from wetware.wasm.isolation.installer_calls import InstallerCalls
 from wetware.wasm.isolation.messages import U32, U64, MessageParser, encode_message
 from wetware.wasm.isolation.node_network import NodeNetwork, SubprocessNetwork
 from wetware.wasm.isolation.sandbox_messages import ToNode, ToWorker, encode_file_reply
@@ -233,6 +235,10 @@ class WorkerSandbox:
                 self._fibers[number].wake()
             case ToWorker.CONFIRM:
                 self._send(ToNode.CONFIRMED, number, b"")
+            case ToWorker.REPLY if (fiber := self._fibers.get(number)) is not None:
+                assert isinstance(fiber.calls, InstallerCalls)
+                fiber.calls.on_reply(value)
+                fiber.wake()
             case ToWorker.PROGRAM:
                 self._on_compiled(value)
             case ToWorker.FILE:
@@ -252,6 +258,7 @@ class WorkerSandbox:
         streams = CLOSED_INPUT, NULL_OUTPUT, NULL_OUTPUT
         fiber = Fiber(self._scheduler, program, self._sandbox.child_limits, *streams, None, None)
         fiber.has_own_data = True  # a worker cannot create the file for an image of its memory
+        fiber.calls = InstallerCalls(partial(self._send, ToNode.CALL, pid))
         if isinstance(self._root.network, NodeNetwork):
             fiber.network = SubprocessNetwork(self._root.network)
         try:

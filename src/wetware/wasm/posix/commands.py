@@ -28,7 +28,7 @@ __all__ = [
 ]
 
 ENOEXEC: Final = 45
-DEFAULT_PATH: Final = "/usr/bin:/bin"
+DEFAULT_PATH: Final = "/usr/local/bin:/usr/bin:/bin"
 MAX_PROGRAM_BYTES: Final = 64 << 20
 MAX_PATH_ENTRIES: Final = 256
 MAX_SEARCH_STEPS: Final = 16384
@@ -36,7 +36,6 @@ MAX_NESTED_SCRIPTS: Final = 4
 _FIRST_LINE_BYTES: Final = 256
 _OTHER_COMMAND_FOLDERS: Final = ("/bin", "/usr/local/bin")
 _ADVICE: Final = {
-    "git": "pass the repository's files to the sandbox, and compare them with `diff`",
     **dict.fromkeys(("curl", "wget"), "use Python's urllib or requests, with a host that was granted"),
     **dict.fromkeys(("apt", "apt-get", "sudo"), "system packages cannot be installed"),
 }

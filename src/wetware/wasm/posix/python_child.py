@@ -4,7 +4,7 @@ Invariants:
 
 1. A child starts from a memory image of the root's program, taken before that program ran. It has the same
    packages, but nothing of the root's memory.
-2. It has no channel to the host, and so no capabilities.
+2. It has no channel to the host, and no capability but the sandbox's installer.
 """
 
 from __future__ import annotations

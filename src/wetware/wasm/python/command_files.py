@@ -1,24 +1,32 @@
-"""The folder `/usr/bin`: the interpreter's commands, and those of the shell package if it is installed.
+"""The folder `/usr/bin`: the commands of the interpreter, the shell package and the program's packages.
 
-Its files are scripts that name themselves as their interpreter, so a copy of one still runs the command.
+The built-in ones are scripts that name themselves as their interpreter, so a copy still runs the command.
 """
 
 from __future__ import annotations
 
 import json
-from functools import cache
+from functools import cache, partial
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.installation import command_scripts
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_nodes import PROGRAM_MTIME_NS, SYSTEM_FILES_SPACE, LazyEntries, Node
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-__all__ = ["COMMAND_FOLDER", "PYTHON_COMMANDS", "command_in", "shell_commands"]
+__all__ = ["COMMAND_FOLDER", "PYTHON_COMMANDS", "command_folder", "command_in", "shell_commands"]
 
 PYTHON_COMMANDS: Final = ("pip", "pip3", "pytest", "python", "python3", "python3.14")
+MAX_PACKAGE_COMMANDS: Final = 1000
+MAX_ENTRY_POINTS_BYTES: Final = 256 << 10
+"""The most that is read of all `entry_points.txt` files of a program."""
+_ACTIVE_PYTHON: Final = "/usr/bin/env python3"
+"""A virtual environment has the granted packages too, so their commands run in the active one."""
 _FOLDER_INODE: Final = 1 << 38
+_FIRST_PACKAGE_INODE: Final = _FOLDER_INODE + (1 << 20)
 _PREFIX, _SUFFIX = b"#!/usr/bin/", b"\n# This command is built into the sandbox.\n"
 
 
@@ -44,15 +52,37 @@ def command_in(content: bytes) -> str | None:
     return name if name in PYTHON_COMMANDS or name in shell_commands() else None
 
 
+def _script_node(inode: int, content: bytes) -> Node:
+    node = Node(SYSTEM_FILES_SPACE, inode, abi.FILETYPE_REGULAR, content, PROGRAM_MTIME_NS)
+    node.mode = 0o755
+    return node
+
+
 def _command_nodes() -> dict[str, Node]:
-    nodes = {}
-    for inode, name in enumerate(sorted({*PYTHON_COMMANDS, *shell_commands()}), _FOLDER_INODE + 1):
-        content = _PREFIX + name.encode() + _SUFFIX
-        nodes[name] = Node(SYSTEM_FILES_SPACE, inode, abi.FILETYPE_REGULAR, content, PROGRAM_MTIME_NS)
-        nodes[name].mode = 0o755
-    return nodes
+    names = enumerate(sorted({*PYTHON_COMMANDS, *shell_commands()}), _FOLDER_INODE + 1)
+    return {name: _script_node(inode, _PREFIX + name.encode() + _SUFFIX) for inode, name in names}
 
 
 COMMAND_FOLDER: Final = Node(
     SYSTEM_FILES_SPACE, _FOLDER_INODE, abi.FILETYPE_DIRECTORY, LazyEntries(_command_nodes), PROGRAM_MTIME_NS
 )
+
+
+def command_folder(program_files: Node) -> Node:
+    """Return `COMMAND_FOLDER` with the commands of the packages among a program's files."""
+    entries = LazyEntries(partial(_with_package_commands, program_files))
+    return Node(SYSTEM_FILES_SPACE, _FOLDER_INODE, abi.FILETYPE_DIRECTORY, entries, PROGRAM_MTIME_NS)
+
+
+def _with_package_commands(program_files: Node) -> dict[str, Node]:
+    scripts: dict[str, str] = {}
+    left = MAX_ENTRY_POINTS_BYTES
+    for name, folder in program_files.content.items():
+        file = folder.content.get("entry_points.txt") if folder.is_folder else None
+        if name.endswith(".dist-info") and file is not None and 0 < file.size <= left:
+            left -= file.size
+            scripts |= command_scripts(file.decoded_content().decode("latin-1"), _ACTIVE_PYTHON)
+    nodes = {}
+    for inode, name in enumerate(islice(scripts, MAX_PACKAGE_COMMANDS), _FIRST_PACKAGE_INODE):
+        nodes[name] = _script_node(inode, scripts[name].encode())
+    return nodes | dict(COMMAND_FOLDER.content.items())

@@ -56,6 +56,7 @@ def check_allowed(requirements: Iterable[str], allowed: Collection[str] | None) 
 def fetch_index_wheels(
     requirements: Sequence[str],
     *,
+    constraints: Sequence[str] = (),
     allowed: Collection[str] | None = None,
     max_bytes: int = MAX_BUNDLE_BYTES,
     warn: Callable[[str], object] | None = None,
@@ -64,6 +65,7 @@ def fetch_index_wheels(
 
     Args:
         requirements: Names with optional versions, such as "jinja2>=3".
+        constraints: Versions for packages that are fetched only if they are dependencies.
         allowed: The normalized names of the packages that may be used, including dependencies; None for all.
         max_bytes: The maximum size of the downloads.
         warn: Called for each package of which an older version had to be chosen.
@@ -74,6 +76,7 @@ def fetch_index_wheels(
         BrokenError: The package index is unreachable.
     """
     check_requirements(requirements)
+    check_requirements(constraints)
     check_allowed(requirements, allowed)
     if not requirements:
         return []
@@ -83,11 +86,14 @@ def fetch_index_wheels(
         "max_memory": MAX_PIP_MEMORY_BYTES,
         "deadline": time.monotonic() + MAX_FETCH_SECONDS,
     }
-    options = guest_pip.INDEX_ONLY_OPTION, "--no-cache-dir", guest_pip.BOUNDS_OPTION + json.dumps(bounds)
+    options = [guest_pip.INDEX_ONLY_OPTION, "--no-cache-dir", guest_pip.BOUNDS_OPTION + json.dumps(bounds)]
     wheels, size = [], 0
     with scratch_folder() as empty, scratch_folder() as downloads:
+        if constraints:
+            (pins := Path(downloads, "constraints.txt")).write_text("\n".join(constraints), encoding="utf-8")
+            options += "--constraint", str(pins)
         # In any other working directory, pip might find a file with a requirement's name.
-        needed = DeclaredDependencies(None, Path(empty), tuple(requirements), (), pip_options=options)
+        needed = DeclaredDependencies(None, Path(empty), tuple(requirements), (), pip_options=tuple(options))
         for path in fetch(needed, Path(downloads), links=(), say=lambda _line: None, warn=warn):
             wheels.append(wheel := read_wheel(path))
             check_allowed([wheel.name], allowed)  # the extras' wheels are found without pip

@@ -27,12 +27,14 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
+from wetware.base.installation import SHIPPED_WHEELS
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm.component.program import ComponentProgramBase
 from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES, MemoryCopy, idle_memory_of
 from wetware.wasm.memory_maps import MAPS_PER_MEMORY
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, SHELL_SOURCE_PREFIX
-from wetware.wasm.python.command_files import COMMAND_FOLDER
+from wetware.wasm.python.command_files import COMMAND_FOLDER, command_folder
+from wetware.wasm.python.shipped_wheels import WHEELS_FOLDER
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.traps import UNCAUGHT_EXCEPTION
 from wetware.wasm.unsafe.component import Export
@@ -162,7 +164,16 @@ class PythonProgram(ComponentProgramBase):
 
     __slots__ = (
         *("_image", "_loaded", "_loads", "_own_files", "_preloaded", "_source", "_cid_text"),
-        *("_by_name", "_to_load", "encoded", "modules", "pending_imports", "reads_first", "runner"),
+        *(
+            "_by_name",
+            "_commands",
+            "_to_load",
+            "encoded",
+            "modules",
+            "pending_imports",
+            "reads_first",
+            "runner",
+        ),
     )
 
     def __init__(
@@ -196,6 +207,7 @@ class PythonProgram(ComponentProgramBase):
         self._source: ModuleSource | None = self.modules
         self.reads_first = _is_snippet_runner(files.get(MAIN_FILE_NAME, b""))
         self._own_files: Node | None = None
+        self._commands = COMMAND_FOLDER
         self._to_load: list[tuple[bytes, bytes]] | None = None
         self._by_name: dict[bytes, bytes] | None = None
 
@@ -222,6 +234,7 @@ class PythonProgram(ComponentProgramBase):
         if self._own_files is None:
             files = ((name.decode(), packed) for name, packed in self.encoded if name != _IMPORTS_FILE_NAME)
             self._own_files = folder_of(files)
+            self._commands = command_folder(self._own_files)
         own, name = self._own_files, self.traceback_name(caller)
         sends_files = _is_snippet_runner(main := own.content[MAIN_FILE_NAME].decoded_content())
         tree = FileTree(
@@ -234,7 +247,8 @@ class PythonProgram(ComponentProgramBase):
             tree.mount(name, own.content[MAIN_FILE_NAME])
         tree.mount("dev", DEVICES)
         tree.mount("usr/share/zoneinfo", time_zones())
-        tree.mount("usr/bin", COMMAND_FOLDER)
+        tree.mount(SHIPPED_WHEELS, WHEELS_FOLDER)
+        tree.mount("usr/bin", self._commands)
         tree.mount("tmp", tree.new_folder(StorageSpace()))
         tree.mount("usr/local", LOCAL_LINK)
         tree.add_standard_folder("tmp/.local/bin")

@@ -18,7 +18,7 @@ import hashlib
 import io
 import re
 import zipfile
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -80,12 +80,15 @@ class Wheel:
         name, version: The package name and version from the wheel's file name.
         sha256: The hash of the wheel file, in hexadecimal.
         files: The files to include in a bundle, by name.
+        file_name, content: The wheel file itself.
     """
 
     name: str
     version: str
     sha256: str
     files: dict[str, bytes]
+    file_name: str = ""
+    content: bytes = field(default=b"", repr=False)
 
     def __str__(self) -> str:
         return f"{self.name} {self.version}"
@@ -165,7 +168,7 @@ def read_wheel(path: Path) -> Wheel:
     machine = next(native, None)
     if machine is not None:
         raise NativeCodeError(f"{name} {version} has native code ({machine}): {NATIVE_CODE_EXPLANATION}")
-    return Wheel(name, version, hashlib.sha256(content).hexdigest(), files)
+    return Wheel(name, version, hashlib.sha256(content).hexdigest(), files, path.name, content)
 
 
 def _unpack(content: bytes) -> dict[str, bytes]:

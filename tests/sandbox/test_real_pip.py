@@ -1,0 +1,126 @@
+"""The pip of the shell package, on local projects. The host's index is a local folder."""
+
+import contextlib
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from memory_cluster import Cluster
+from test_installing import fetched, index  # noqa: F401 - fixtures
+from tiny_wheels import make_wheel
+
+from wetware.sandbox import installer
+from wetware.wasm.python.command_files import shell_commands
+
+needs_shell = pytest.mark.skipif(not shell_commands(), reason="the shell package is not installed")
+pytestmark = [*PYTHON_GUESTS, needs_shell, pytest.mark.slow]
+
+BACK_ENDS = {
+    "setuptools": "setuptools.build_meta",
+    "flit_core": "flit_core.buildapi",
+    "hatchling": "hatchling.build",
+    "poetry-core": "poetry.core.masonry.api",
+}
+COMMAND = "[console_scripts]\nleaf = leaf:main\n"
+
+
+def project(back_end, *dependencies, name="tea"):
+    return {
+        "w/pyproject.toml": f"""
+[build-system]
+requires = ["{back_end}"]
+build-backend = "{BACK_ENDS[back_end]}"
+[project]
+name = "{name}"
+version = "3.0"
+description = "x"
+dependencies = {list(dependencies)}
+scripts = {{tea = "{name}:main"}}
+""",
+        f"w/src/{name}/__init__.py": "def main(): print('old')\n",
+    }
+
+
+async def sh(session, command, *, ok=True):
+    result = await session.commands.run(command, merge_stderr=True, timeout=600)
+    assert result.ok == ok, result.stdout
+    return result.stdout
+
+
+@pytest.fixture
+def leaf(index):  # noqa: F811 - a fixture
+    for version in ("1.0", "2.0"):
+        code = f"N = 7\ndef main(): print('leaf {version}')"
+        files = {"leaf/__init__.py": code, f"leaf-{version}.dist-info/entry_points.txt": COMMAND}
+        make_wheel(index, "leaf", version, files=files)
+
+
+@pytest.mark.parametrize(
+    ("back_end", "option", "printed"),
+    [
+        *((each, "-e", "new") for each in BACK_ENDS),
+        *(pytest.param(each, "", "old", marks=pytest.mark.nightly) for each in BACK_ENDS),
+    ],
+)
+async def test_local_project_installs_without_a_grant(node, back_end, option, printed):
+    async with node.interpreter(files=project(back_end)) as python:
+        said = await sh(
+            python, f"cd /w && pip install -q {option} . && sed -i s/old/new/ src/tea/*.py && tea"
+        )
+        assert said == f"{printed}\n"
+        result = await python.run("import tea, importlib.metadata as m\ntea.main(); m.version('tea')")
+        assert (result.stdout, result.value) == (said, "3.0"), result.stderr
+
+
+@pytest.mark.usefixtures("leaf")
+async def test_host_resolves_the_dependencies_of_a_project_in_a_venv(node):
+    async with node.interpreter(files=project("flit_core", "leaf<2", "tree"), installable=["tree"]) as python:
+        said = await sh(python, "python -m venv /v && . /v/bin/activate && pip install -q /w && tea && leaf")
+        assert said == "old\nleaf 1.0\n"
+        assert await sh(python, "which tea || ls /v/bin/tea") == "/v/bin/tea\n"
+        assert not (await python.run("import tree")).ok
+
+
+@pytest.mark.parametrize("where", ["process", pytest.param("remote", marks=pytest.mark.nightly)])
+@pytest.mark.usefixtures("leaf")
+async def test_script_installs_only_what_is_installable(node, fetched, where):  # noqa: F811 - a fixture
+    async with contextlib.AsyncExitStack() as stack:
+        host, spec = node, {"isolation": where}
+        if where == "remote":
+            host, spec = (await (await stack.enter_async_context(Cluster())).client()).node, {}
+        async with host.interpreter(installable=["tree"], **spec) as python:
+            said = await sh(python, "echo 'pip install leaf' > s && bash s", ok=False)
+            assert "leaf is not installable here; these are: tree" in said
+            assert not fetched
+            assert await sh(python, "echo 'pip install -q tree' > s && bash s && leaf") == "leaf 1.0\n"
+
+
+@pytest.mark.usefixtures("leaf")
+async def test_granted_package_has_its_command_and_yields_to_another_version(node, index):  # noqa: F811 - a fixture
+    async with node.interpreter(packages=["leaf==1.0", index], installable=["*"]) as python:
+        assert await sh(python, "leaf") == "leaf 1.0\n"
+        assert "read-only" in await sh(python, "pip uninstall -y leaf", ok=False)
+        assert "snippets always import leaf 1.0" in (await python.run("%pip install leaf==2.0")).stderr
+        assert await sh(python, "pip install -q leaf==2.0 && leaf") == "leaf 2.0\n"
+
+
+@pytest.mark.usefixtures("leaf", "fetched")
+async def test_snippet_passes_the_rest_to_the_real_pip(node):
+    async with node.interpreter(installable=["tree"]) as python:
+        await python.run("%pip install tree")
+        assert await sh(python, "leaf") == "leaf 1.0\n"
+        assert "Successfully uninstalled leaf-1.0" in (await python.run("%pip uninstall -y leaf")).stdout
+        assert "not found" in await sh(python, "leaf", ok=False)
+        assert await sh(python, "pip install -q tree && leaf") == "leaf 1.0\n"
+
+
+@pytest.mark.usefixtures("leaf", "fetched")
+async def test_older_host_still_serves_a_subprocess(node, monkeypatch):
+    monkeypatch.delattr(installer.Installer, "fetch_wheels")
+    async with node.interpreter(installable=["tree"]) as python:
+        assert (await sh(python, "pip install -q tree && leaf")).endswith("leaf 1.0\n")
+
+
+@pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.nightly)])
+async def test_pip_fails_if_nothing_is_installable(node, isolation):
+    async with node.interpreter(isolation=isolation) as python:
+        assert "tree is not installable here" in await sh(python, "pip install tree", ok=False)
