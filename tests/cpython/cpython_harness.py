@@ -29,7 +29,7 @@ def emit(outcome, name, details="", write=os.write, dumps=json.dumps):
 class Reporter(unittest.TestResult):
     def startTest(self, test):  # noqa: N802 - unittest's names
         emit("start", test.id())
-        if hasattr(signal, "setitimer"):  # natively; the sandbox has its own CPU limit
+        if sys.platform != "wasi":  # the sandbox has its own CPU limit
             signal.setitimer(signal.ITIMER_PROF, MAX_NATIVE_TEST_SECONDS)
 
     def addSuccess(self, test):  # noqa: N802

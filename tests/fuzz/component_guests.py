@@ -43,6 +43,16 @@ BYTES = {"bool": 1, "u8": 1, "u16": 2, "u32": 4, "s32": 4, "char": 4, "u64": 8, 
 STDIN, READ = ("wasi:cli/stdin", "get-stdin"), ("wasi:io/streams", "[method]input-stream.blocking-read")
 DROP = (THREADS_INTERFACE, "drop-handle")
 CONNECT, WAIT = ("wasi:sockets/tcp", "[method]tcp-socket.start-connect"), ("ww:guest/host", "wait")
+LOOPBACK_CALLS = [
+    ("wasi:sockets/instance-network", "instance-network"),
+    ("wasi:sockets/tcp-create-socket", "create-tcp-socket"),
+    *(
+        ("wasi:sockets/tcp", f"[method]tcp-socket.{step}-{name}")
+        for name in ("bind", "listen", "connect")
+        for step in ("start", "finish")
+    ),
+    ("wasi:sockets/tcp", "[method]tcp-socket.accept"),
+]
 DIRECTORIES = ("wasi:filesystem/preopens", "get-directories")
 OPEN = ("wasi:filesystem/types", "[method]descriptor.open-at")
 LIKELY_PATHS = ["file", "new", "a", "b", "folder", "tmp/a", "tmp/b", "tmp"]
@@ -348,6 +358,8 @@ class ComponentGuest:
             if flooded and len(self._entries) == 1:
                 self._provide(rng, script, flooded, port, depth=3)
                 self._call(rng, script, flooded, 0, port, huge=True)
+            if interfaces & {"wasi:sockets/tcp", "wasi:io/poll"} and rng.random() < 0.6:
+                self._connect_on_loopback(script, port)
             for _ in range(rng.choice([10, 40, 100])):
                 if script.is_full:
                     break
@@ -386,6 +398,25 @@ class ComponentGuest:
         script.repeat(9000 // len(keys) ** 2, lambda: [self._call(rng, script, key, 0, port) for key in keys])
         script.add(self.operations[WAIT], 0, 0, 0)
         return script.assemble()
+
+    def _connect_on_loopback(self, script, port):
+        """Fill the slots with a listener and both ends of a connection, which random calls rarely achieve."""
+        if script.is_full or any(
+            key not in self.functions or self._imported_name(key[1]) == self.wrong for key in LOOPBACK_CALLS
+        ):
+            return
+        network, create, bind, *listen, connect, finish, accept = LOOPBACK_CALLS
+        server, client = (Slot(first_slot("tcp-socket") + 4 * index) for index in (2, 1))
+        address = Slot(first_slot("network")), 0, port, 127, 0, 0, 1, *[0] * 6
+        for index, key, *operands in [
+            *((0, network), (2, create, 0), (0, bind, server, *address)),
+            *((0, key, server) for key in listen),
+            *((1, create, 0), (0, connect, client, *address), (1, finish, client), (0, accept, server)),
+        ]:
+            script.add(self.operations[key], *operands, RESULT)
+            for resource, at, conditions in self.handles[key]:
+                script.only_if(conditions, partial(script.add, COPY, first_slot(resource) + 4 * index, at, 4))
+        self._made.update(("network", "tcp-socket", "input-stream", "output-stream"))
 
     def _provide(self, rng, script, key, port, depth):
         """Add calls that create the handles that a function takes, unless the script has probably done so."""

@@ -127,6 +127,16 @@ CASES = {
         "held.append(s := socket.create_connection(('127.0.0.1', PORT))); s.sendall(chunk); s.recv(1)",
         first="chunk = bytes(250_000)",
     ),
+    "loopback buffers": python(
+        "held.append(pair := socket.socketpair()); pair[0].sendall(chunk)", first="chunk = bytes(250_000)"
+    ),
+    "short loopback writes": python(
+        "n % 3000 or held.append(pair := socket.socketpair()); pair[0].send(b'ab')", times=60_000
+    ),
+    "unaccepted connections": python(
+        "(s := socket.socket()).connect(server.getsockname()); s.close()",
+        first="server = socket.create_server(('127.0.0.1', 0))",
+    ),
     "instances": component(times=1, more=MANY_INSTANCES + "(core instance (instantiate $many))" * 400),
     "nested instances": component(
         times=1, more=f"(component $inner {MANY_INSTANCES})" + "(instance (instantiate $inner))" * 20

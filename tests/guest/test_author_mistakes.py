@@ -101,8 +101,8 @@ def test_importing_a_native_module_at_run_time_fails_with_a_hint(python):
 
 # --- 3: the network ---
 NETWORK = (
-    "hint: a guest can connect only to granted hosts, and cannot listen: --http HOST gives it HTTP, "
-    "--connect HOST:PORT any other connection"
+    "hint: a guest can connect only to granted hosts, and to servers on the sandbox's own loopback: "
+    "--http HOST gives it HTTP, --connect HOST:PORT any other connection"
 )
 
 
@@ -112,7 +112,7 @@ NETWORK = (
         "import socket; socket.create_connection(('example.com', 80))",
         "import urllib.request; urllib.request.urlopen('http://example.com')",
         "import asyncio; asyncio.run(asyncio.open_connection('127.0.0.1', 80))",
-        "import asyncio\nasync def main(): await asyncio.start_server(print, '::', 80)\nasyncio.run(main())",
+        "import socket; socket.create_connection(('localhost', 80))",
     ],
 )
 def test_network_use_without_a_grant_gets_a_hint(python, source):
@@ -156,10 +156,9 @@ def test_scrypt_hint_suggests_pbkdf2(python):
     assert hint.startswith("hint: a guest has no scrypt: hash passwords with PBKDF2")
 
 
-def test_signal_alarm_hint_suggests_a_timeout(python):
-    assert python("import signal; signal.alarm(1)") == (
-        "hint: a guest gets no signals and has no alarm: use asyncio.timeout() to limit an operation, and "
-        "--deadline to limit the program"
+def test_signal_mask_gets_a_hint(python):
+    assert python("import signal; signal.pthread_sigmask(0, [])") == (
+        "hint: a guest cannot block signals or wait for particular ones: use signal.signal and signal.pause"
     )
 
 

@@ -13,7 +13,7 @@ IMPORTABLE = (
     "bz2 ctypes ctypes.util ctypes.wintypes doctest lzma mmap multiprocessing.synchronize pdb pydoc readline "
     "sqlite3 ssl termios tty"
 )
-ABSENT = "curses grp pwd resource syslog _uuid"
+ABSENT = "curses syslog _uuid"
 
 
 async def test_stub_modules_can_be_imported_and_absent_modules_cannot(run_python):

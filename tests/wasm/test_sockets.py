@@ -32,11 +32,21 @@ class Network:
         return SimpleNamespace(ready=lambda _: self.is_ready, channel=channel, problem=self.problem)
 
 
+def new_caller(network):
+    return SimpleNamespace(
+        network=network,
+        handles=Handles(HostMemory()),
+        posix=None,
+        program=SimpleNamespace(has_loopback=True),
+        charge_memory=lambda _more: True,
+    )
+
+
 class Socket:
     """A socket whose methods are called by their WIT names."""
 
     def __init__(self, network=None, family="ipv4"):
-        self.caller = SimpleNamespace(network=network or Network(), handles=Handles(HostMemory()))
+        self.caller = new_caller(network or Network())
         made, self.socket = TCP_CREATE_SOCKET_FUNCTIONS["create-tcp-socket"]._attempt(self.caller, family)
         assert made
 
@@ -70,7 +80,18 @@ def test_bind_follows_the_wasi_socket_state_machine():
     known, (family, (port, address)) = socket("local-address")
     assert (known, family, address) == (True, "ipv4", V4)
     assert port >= 49_152, "how programs look for a free port"
-    assert socket("start-listen") == (False, "not-supported")
+    assert socket("accept") == (False, "invalid-state")
+    assert socket("finish-listen") == (False, "not-in-progress")
+    assert socket("start-listen") == socket("finish-listen") == (True, None)
+    assert socket("is-listening")
+    assert socket("accept") == (False, "would-block")
+    assert socket("start-listen") == socket.connect() == (False, "invalid-state")
+
+
+def test_unspecified_address_never_reaches_the_network():
+    socket = Socket()
+    assert socket.connect(("ipv4", (80, (0, 0, 0, 0)))) == (False, "connection-refused")
+    assert not socket.caller.network.asked
 
 
 @pytest.mark.parametrize(
@@ -116,7 +137,6 @@ def test_failed_connection_cannot_be_retried():
     ("family", "address"),
     [
         ("ipv4", ("ipv4", (0, V4))),
-        ("ipv4", ("ipv4", (80, (0, 0, 0, 0)))),
         ("ipv4", ("ipv4", (80, (255, 255, 255, 255)))),
         ("ipv4", ("ipv6", (80, 0, V6, 0))),
         ("ipv6", ("ipv6", (80, 0, (0, 0, 0, 0, 0, 0xFFFF, 0x7F00, 1), 0))),
@@ -136,5 +156,5 @@ def test_socket_options_can_be_set_to_a_positive_value_but_not_to_zero():
 
 
 def test_invalid_host_name_is_refused():
-    caller = SimpleNamespace(network=Network())
+    caller = new_caller(Network())
     assert NAME_LOOKUP_FUNCTIONS["resolve-addresses"]._attempt(caller, None, "no name") == INVALID

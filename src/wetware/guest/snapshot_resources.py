@@ -8,7 +8,7 @@ Invariants:
 1. `record_open_resources` records what is open without changing anything, so the original process can
    continue.
 2. `restore_resources` runs in the resumed process before anything else. It reopens in-memory files with the
-   same descriptors, offsets and locks, and pipes with their unread bytes.
+   same descriptors, offsets and locks, pipes with their unread bytes, and listening sockets.
 3. Connections and files in granted directories cannot be restored. Using one raises an error that names it.
 4. The number of a lost file stays reserved until its owner closes it. Native code would otherwise write to
    the next file that is opened.
@@ -18,6 +18,7 @@ Invariants:
 
 from __future__ import annotations
 
+import _socket
 import contextlib
 import errno
 import gc
@@ -46,7 +47,7 @@ _SEMAPHORES_MODULE: Final = "wetware.guest.multiprocess.semaphores"
 _BUFFERED_FILE_TYPES: Final = (io.BufferedReader, io.BufferedWriter, io.BufferedRandom)
 _SOCKET_CALLS: Final = (
     *("accept", "connect", "recv", "recv_into", "recvfrom", "send", "sendall", "sendto", "getpeername"),
-    *("getsockname", "getsockopt", "setsockopt", "shutdown"),
+    *("getsockname", "getsockopt", "setsockopt", "shutdown", "bind", "listen"),
 )
 
 
@@ -64,7 +65,16 @@ class _File(NamedTuple):
     version: tuple[int, int]  # its modification time and its size
 
 
+class _Listener(NamedTuple):
+    """A socket that listens on the sandbox's own loopback."""
+
+    family: int
+    address: tuple[object, ...]
+    blocking: bool
+
+
 _files: Final[list[_File]] = []
+_listeners: Final[dict[int, _Listener]] = {}
 _lost: Final[dict[int, str]] = {}
 """The names of the resources that cannot be restored, by descriptor, for use in error messages."""
 _lost_files: Final[set[int]] = set()
@@ -74,6 +84,7 @@ _lost_files: Final[set[int]] = set()
 def record_open_resources() -> Collection[str]:
     """Record the open files before a snapshot. Return the names of resources that cannot be restored."""
     _files.clear()
+    _listeners.clear()
     _lost.clear()
     _lost_files.clear()
     waiting.collect_exit_codes()
@@ -104,12 +115,38 @@ def record_open_resources() -> Collection[str]:
             number = int(file_control.run_command(descriptor, "number"))
             details = state.st_ino, lock, blocking, number, (state.st_mtime_ns, state.st_size)
             _files.append(_File(descriptor, f"/{path}", flags, offset, *details))
+        elif is_socket and (listener := _describe_listener(descriptor)) is not None:
+            _listeners[descriptor] = listener
         elif is_socket:
             _lost[descriptor] = "a connection"
         elif not stat.S_ISDIR(state.st_mode):
             _lost[descriptor] = "a file in a granted directory" if object_ is None else str(object_.name)
             _lost_files.add(descriptor)
     return _lost.values()
+
+
+def _describe_listener(descriptor: int) -> _Listener | None:
+    blocking = os.get_blocking(descriptor)
+    try:
+        socket = _socket.socket(fileno=descriptor)
+    except OSError:  # it is not bound
+        return None
+    try:
+        os.set_blocking(descriptor, blocking)  # a default timeout has changed it
+        is_listening = socket.getsockopt(_socket.SOL_SOCKET, _socket.SO_ACCEPTCONN)
+        return _Listener(socket.family, socket.getsockname(), blocking) if is_listening else None
+    finally:
+        socket.detach()
+
+
+def _listen_again(descriptor: int, listener: _Listener) -> bool:
+    """Put a listener in the place of a reserved descriptor. Return False if that is impossible."""
+    with contextlib.suppress(OSError), contextlib.closing(_socket.socket(listener.family)) as socket:
+        socket.bind(listener.address)
+        socket.listen()
+        socket.setblocking(listener.blocking)
+        return host.swap_descriptors(socket.fileno(), descriptor)
+    return False
 
 
 def restore_resources(loop: GuestLoop | None) -> None:
@@ -125,8 +162,13 @@ def restore_resources(loop: GuestLoop | None) -> None:
     descriptors.reset_standard_streams()
     if _SEMAPHORES_MODULE in sys.modules:
         sys.modules[_SEMAPHORES_MODULE].restore_values()
-    if _files or _lost or _lost_files:
+    if _files or _lost or _lost_files or _listeners:
         spare, missing = _reopen(_files)
+        for descriptor, listener in _listeners.items():
+            if descriptor in spare and _listen_again(descriptor, listener):
+                spare.remove(descriptor)
+            else:
+                _lost[descriptor] = "a listening socket"
         lost_files = _lost_files | {file.descriptor for file in missing}
         for descriptor in spare - lost_files:
             os.close(descriptor)
@@ -144,7 +186,7 @@ def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
         The reserved numbers, and the files that could not be reopened.
     """
     wanted = {file.descriptor: file for file in files}
-    last, descriptor = max((*wanted, *_lost_files), default=0), 0
+    last, descriptor = max((*wanted, *_lost_files, *_listeners), default=0), 0
     spare: set[int] = set()
     reopened: dict[int, int] = {}  # a descriptor for each open file, by its former number in the host
     while descriptor < last:

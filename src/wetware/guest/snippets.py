@@ -400,7 +400,11 @@ class SnippetRunner:
         survives_exit = (values := request["values"]) and values.pop("__survive_exit__", False)  # as on E2B
         interruption.begin()
         try:
-            return self.run(request)
+            try:
+                signals.resume_timer()
+                return self.run(request)
+            finally:
+                signals.pause_timer()
         except BaseException as error:
             interruption.active = False
             if isinstance(error, SystemExit):

@@ -104,6 +104,7 @@ class Program:
         uses_native_wasi: Whether a process needs wasmtime's WASI state (arguments, clocks and so on).
         is_component: Whether the program is a component, or runs in one.
         is_subprocess: Whether its processes are subprocesses, which get nothing for free (`allowances.py`).
+        has_loopback: Whether its processes can create sockets without a network (`wasi2/loopback.py`).
         gathers: Whether a process may buffer its output (`buffered_output.py`).
         counts: The maximum numbers of core instances, tables and memories per process; -1 for no limit.
         maps: The maximum number of memory maps that a process needs for its own memories.
@@ -120,6 +121,7 @@ class Program:
     given_arguments: ClassVar[bool] = False
     is_component: ClassVar[bool] = False
     is_subprocess: ClassVar[bool] = False
+    has_loopback: ClassVar[bool] = True
     # For compatibility with earlier versions, in which the engine could not measure every program's memory.
     memory: ClassVar[bytes | None] = None
     opaque: ClassVar[bool] = False

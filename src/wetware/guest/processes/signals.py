@@ -4,10 +4,13 @@ Invariants:
 
 1. The host is told of handlers only after `connect`, so a process without subprocesses pays nothing.
 2. The host triggers a handler as it does for an interrupt (`guest/interruption.py`), and ends any wait.
+3. A session's timer runs only during its snippets. Otherwise its signal would arrive in wetware's own code.
 """
 
 from __future__ import annotations
 
+import errno
+import math
 import operator
 import os
 import signal
@@ -26,8 +29,10 @@ __all__ = [
     "install",
     "kill",
     "killpg",
+    "pause_timer",
     "prepare_preemption",
     "raise_signal",
+    "resume_timer",
 ]
 
 CONNECTED: Final[list[None]] = []
@@ -37,8 +42,14 @@ _DEFAULT, _IGNORE, _CATCH = range(3)
 _PREEMPTION_SIGNAL: Final = 64
 _yielding: Final[list[None]] = []
 _NANOSECONDS: Final = 1_000_000_000
+_ITIMER_REAL, _ITIMER_VIRTUAL, _ITIMER_PROF = range(3)
 _native: Final = sys.modules["_signal"]
-_set_handler, _sleep, _monotonic = _native.signal, time.sleep, time.monotonic
+_set_handler, _sleep, _monotonic, _monotonic_ns = (
+    _native.signal,
+    time.sleep,
+    time.monotonic,
+    time.monotonic_ns,
+)
 
 
 def _tell_host(number: int) -> None:
@@ -108,7 +119,7 @@ def inherit(ignored: list[int]) -> None:
     _set_handler(_native.SIGINT, _native.default_int_handler)
     for number in {_native.SIGPIPE, *ignored} - {_PREEMPTION_SIGNAL}:
         _set_handler(number, _native.SIG_IGN)
-    vars(signal).update(alarm=alarm, pause=pause, raise_signal=raise_signal)
+    vars(signal).update(raise_signal=raise_signal)
     connect()
 
 
@@ -128,16 +139,102 @@ def raise_signal(number: int, /) -> None:
     kill(os.getpid(), number)
 
 
+class ItimerError(OSError):
+    """The error of `setitimer` and `getitimer`."""
+
+    __module__ = "signal"
+
+
+class _Timer:
+    """The timer of `alarm` and `setitimer`. Times are in nanoseconds.
+
+    Attributes:
+        deadline: The `time.monotonic_ns` time of its first signal, or None if it is not running.
+        paused: What was left when the last snippet ended.
+    """
+
+    def __init__(self) -> None:
+        self.deadline: int | None = None
+        self.interval = self.paused = 0
+
+    def set(self, delay: int, interval: int) -> tuple[int, int]:
+        """Start the timer, or stop it with a delay of 0. Return the previous time left and interval."""
+        if not delay and self.deadline is None:
+            return 0, 0
+        connect()
+        before, self.interval = self.interval, interval if delay else 0
+        self.deadline = _monotonic_ns() + delay if delay else None
+        return host.control_process(Operation.ALARM, delay, self.interval), before
+
+    def left(self) -> int:
+        """Return the time until the next signal, or 0."""
+        if self.deadline is None:
+            return 0
+        left = self.deadline - _monotonic_ns()
+        return left % self.interval or self.interval if left <= 0 and self.interval else max(left, 0)
+
+
+_timer: Final = _Timer()
+
+
+def _nanoseconds(seconds: float) -> int:
+    if seconds < 0:
+        raise ItimerError(errno.EINVAL, os.strerror(errno.EINVAL))
+    return math.ceil(seconds * _NANOSECONDS)
+
+
+def _check_timer(which: int) -> None:
+    if which not in (_ITIMER_REAL, _ITIMER_VIRTUAL, _ITIMER_PROF):
+        raise ItimerError(errno.EINVAL, os.strerror(errno.EINVAL))
+
+
+def setitimer(which: int, seconds: float, interval: float = 0.0, /) -> tuple[float, float]:
+    """Send this process SIGALRM after a time, and then at an interval. Return the previous two values."""
+    _check_timer(which)
+    delay, period = _nanoseconds(seconds), _nanoseconds(interval)
+    if which != _ITIMER_REAL and delay:
+        raise ItimerError(errno.ENOTSUP, "a guest has no timers for CPU time: use ITIMER_REAL")
+    left, before = _timer.set(delay, period) if which == _ITIMER_REAL else (0, 0)
+    return left / _NANOSECONDS, before / _NANOSECONDS
+
+
+def getitimer(which: int, /) -> tuple[float, float]:
+    """Return the seconds until a timer's next signal, and its interval."""
+    _check_timer(which)
+    left, interval = (_timer.left(), _timer.interval) if which == _ITIMER_REAL else (0, 0)
+    return left / _NANOSECONDS, interval / _NANOSECONDS
+
+
 def alarm(seconds: int, /) -> int:
     """Send this process SIGALRM after some seconds, and return the seconds left of the previous alarm."""
-    return -(-host.control_process(Operation.ALARM, operator.index(seconds) * _NANOSECONDS) // _NANOSECONDS)
+    return -(-_timer.set(max(0, operator.index(seconds)) * _NANOSECONDS, 0)[0] // _NANOSECONDS)
+
+
+def pause_timer() -> None:
+    """Stop the timer at the end of a snippet."""
+    if _timer.deadline is not None:
+        _timer.paused, _timer.interval = _timer.set(0, 0)
+
+
+def resume_timer() -> None:
+    """Continue the timer at the start of a snippet, which may run in a resumed process."""
+    if _timer.paused:
+        left, _timer.paused = _timer.paused, 0
+        _timer.set(left, _timer.interval)
 
 
 def pause() -> None:
     """Wait for a signal."""
+    connect()
     host.wait(0, None)
 
 
 def install() -> None:
-    """Make `signal.signal` inform the host."""
+    """Make `signal.signal` inform the host, and add the timers."""
     vars(_native)["signal"] = _signal
+    vars(signal).update(
+        {each.__name__: each for each in (alarm, getitimer, pause, setitimer, ItimerError)},
+        ITIMER_REAL=_ITIMER_REAL,
+        ITIMER_VIRTUAL=_ITIMER_VIRTUAL,
+        ITIMER_PROF=_ITIMER_PROF,
+    )

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final, NoReturn
 from wetware.base.process_calls import SAME_GROUP, Operation
 from wetware.guest import host
 from wetware.guest.processes import descriptors, signals, waiting
+from wetware.guest.runner.os_functions import user_id
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -132,8 +133,8 @@ def fork_exec(
         {*pass_fds}
     ):
         raise ValueError("bad value(s) in fds_to_keep")
-    if gid or uid or any(extra_groups or ()):
-        raise PermissionError(errno.EPERM, "a guest has only user 0 and group 0")
+    if {uid, gid, *(extra_groups or ())} - {own := user_id(), None}:
+        raise PermissionError(errno.EPERM, f"a guest has only user {own} and group {own}")
     if preexec_fn not in (None, os.setsid, os.setpgrp):
         raise OSError(
             errno.ENOTSUP,

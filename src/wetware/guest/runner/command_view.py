@@ -31,4 +31,6 @@ def restore() -> None:
     """Send the setting to the host of a resumed session."""
     if _is_requested:
         with contextlib.suppress(OSError):  # an older node lacks the command
+            run_command("/", "own-files")
+        with contextlib.suppress(OSError):
             run_command("/", "list-mounts")

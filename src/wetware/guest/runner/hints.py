@@ -35,6 +35,9 @@ _SOCKET_MODULE_PATTERN = re.compile(
 )
 _STUB_MODULE_PATTERN = re.compile(r"(^|/)runner/stubs/\w+\.py$")
 _FORK_CALLS = re.compile(r"module 'os' has no attribute '(fork|forkpty|spawn\w*)'")
+_SIGNAL_MASK_CALLS = re.compile(
+    r"module 'signal' has no attribute '(pthread_sigmask|sigpending|sig\w*wait\w*)'"
+)
 _THREAD_START_ERROR = "can't start new thread"
 _NULL_CAPABILITY_PATTERN = re.compile(r"^the capability (\w+) is null")
 _UNAWAITED_OBJECT_PATTERN = re.compile(r"'\w+_Promise' object|'coroutine' object")
@@ -54,17 +57,17 @@ _reader = ["shell", ""]
 _HintByAudience = dict[str, str]
 _ALL_HINT_AUDIENCES = ("shell", "python", "snippet", "agent")
 
+_NETWORK_MESSAGE = "can connect only to granted hosts, and to servers on the sandbox's own loopback"
 _NETWORK_HINTS: _HintByAudience = {
-    "shell": "a guest can connect only to granted hosts, and cannot listen: --http HOST gives it HTTP, "
+    "shell": f"a guest {_NETWORK_MESSAGE}: --http HOST gives it HTTP, "
     "--connect HOST:PORT any other connection",
-    "cluster": "a guest can connect only to granted hosts, and cannot listen: --network gives it the hosts "
+    "cluster": f"a guest {_NETWORK_MESSAGE}: --network gives it the hosts "
     "that its node grants you (`ww start --http HOST`, `--connect HOST:PORT`)",
     **dict.fromkeys(
         ("python", "snippet"),
-        'a guest can connect only to granted hosts, and cannot listen: http="HOST" gives it HTTP, '
-        'tcp="HOST:PORT" any other connection',
+        f'a guest {_NETWORK_MESSAGE}: http="HOST" gives it HTTP, tcp="HOST:PORT" any other connection',
     ),
-    "agent": "snippets can connect only to granted hosts, and cannot listen: `ww mcp --http HOST` "
+    "agent": f"snippets {_NETWORK_MESSAGE}: `ww mcp --http HOST` "
     "gives them HTTP, `ww mcp --connect HOST:PORT` any other connection",
 }
 _THREAD_LIMITS_MESSAGE = "each thread needs about 1 MiB of the memory limit, and a guest can have at most 512"
@@ -75,16 +78,10 @@ _THREAD_HINTS: _HintByAudience = {
     ),
     "agent": f"{_THREAD_LIMITS_MESSAGE}: start fewer threads, or use a ThreadPoolExecutor",
 }
-_SIGNAL_HINTS: _HintByAudience = {
-    "shell": "a guest gets no signals and has no alarm: use asyncio.timeout() to limit an operation, and "
-    "--deadline to limit the program",
-    **dict.fromkeys(
-        ("python", "snippet"),
-        "a guest gets no signals and has no alarm: use asyncio.timeout() to limit an operation, and "
-        'limits={"deadline": "10s"} to limit the whole run',
-    ),
-    "agent": "there are no signals and no alarm: use asyncio.timeout() to limit an operation",
-}
+_SIGNAL_HINTS: _HintByAudience = dict.fromkeys(
+    _ALL_HINT_AUDIENCES,
+    "a guest cannot block signals or wait for particular ones: use signal.signal and signal.pause",
+)
 _SCRYPT_HINTS: _HintByAudience = dict.fromkeys(
     _ALL_HINT_AUDIENCES,
     "a guest has no scrypt: hash passwords with PBKDF2 (hashlib.pbkdf2_hmac; Werkzeug's "
@@ -415,7 +412,13 @@ def _parquet_hint(error: BaseException, files: Collection[str]) -> str | None:
 
 
 def _network_hint(error: BaseException, files: Collection[str]) -> str | None:
+    if isinstance(error, ConnectionRefusedError):  # the author may have meant the host's loopback
+        addresses = (str(frame.f_locals.get("address")) for frame, _ in walk_tb(error.__traceback__))
+        is_loopback = any(each.startswith(("('127.", "('localhost'", "('::1'")) for each in addresses)
+        return _hint_for_audience(_NETWORK_HINTS, files) if is_loopback else None
     if not isinstance(error, OSError) or isinstance(error, ConnectionError | TimeoutError):
+        return None
+    if error.errno == errno.EADDRINUSE:
         return None
     if error.filename is None and _traceback_includes(error, _SOCKET_MODULE_PATTERN):
         return _hint_for_audience(_NETWORK_HINTS, files)
@@ -431,7 +434,7 @@ def _thread_hint(error: BaseException, files: Collection[str]) -> str | None:
 
 
 def _signal_hint(error: BaseException, files: Collection[str]) -> str | None:
-    missing = isinstance(error, AttributeError) and "module 'signal' has no attribute" in str(error)
+    missing = isinstance(error, AttributeError) and _SIGNAL_MASK_CALLS.search(str(error))
     return _hint_for_audience(_SIGNAL_HINTS, files) if missing else None
 
 

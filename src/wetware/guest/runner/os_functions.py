@@ -10,13 +10,17 @@ import stat
 import sys
 import warnings
 from functools import partial
+from pathlib import Path
 from typing import Any, Final
 
 from wetware.guest import host
+from wetware.guest.runner import command_view
 from wetware.guest.runner.file_control import open_descriptor_by_command, run_command
 
-__all__ = ["MODULE_PATCHES", "install", "restore_umask"]
+__all__ = ["MODULE_PATCHES", "install", "restore_umask", "user_id"]
 
+_COMMAND_USER_ID: Final = 1000
+"""The user of the shell's commands (`native/shell/layer.h`)."""
 _OPEN_MAX: Final = 1024
 _wasi_sysconf: Final = os.sysconf
 _BLOCK_BYTES: Final = 512
@@ -25,19 +29,33 @@ _C_LOCALES: Final = frozenset({"c", "posix", "c.utf-8", "c.utf8"})
 _wasi_open, _wasi_mkdir, _wasi_access, _wasi_set_blocking = os.open, os.mkdir, os.access, os.set_blocking
 
 
-def _root_user_id() -> int:
-    """Return 0, the user id and group id that own all of a program's files."""
-    return 0
+def user_id() -> int:
+    """Return the id of the process's user and group, which own all of its files."""
+    return _COMMAND_USER_ID if command_view.is_enabled() else 0
+
+
+def getlogin() -> str:
+    """Return the name of the process's user."""
+    import pwd
+
+    return pwd.getpwuid(user_id()).pw_name
+
+
+def _owner_name(path: Path, *, follow_symlinks: bool = True) -> str:
+    """Replace `Path.owner` and `Path.group`: `pathlib` is imported before there is a `pwd`."""
+    import pwd
+
+    return pwd.getpwuid(path.stat(follow_symlinks=follow_symlinks).st_uid).pw_name
 
 
 def chown(path: Any, uid: int, gid: int, *, dir_fd: int | None = None, follow_symlinks: bool = True) -> None:
-    """Emulate `os.chown` for a system whose only user is root.
+    """Emulate `os.chown` for a system with only one user.
 
     When run as root, `tarfile` calls `os.chown` for each member that it extracts.
     """
     os.stat(path, dir_fd=dir_fd, follow_symlinks=follow_symlinks)
-    if {uid, gid} - {0, -1}:
-        raise PermissionError(errno.EPERM, "a guest has only user 0 and group 0", path)
+    if {uid, gid} - {own := user_id(), -1}:
+        raise PermissionError(errno.EPERM, f"a guest has only user {own} and group {own}", path)
 
 
 # --- permission bits
@@ -131,19 +149,6 @@ def _statvfs(path: str | bytes | os.PathLike[str]) -> os.statvfs_result:
     return os.statvfs_result((_BLOCK_BYTES, _BLOCK_BYTES, total, free, free, 0, 0, 0, 0, 255))
 
 
-def _patch_getuser_fallback(module: Any) -> None:
-    """Make `getpass.getuser` fall back to "root", because a guest has no password database."""
-    from_environment = module.getuser
-
-    def getuser() -> str:
-        try:
-            return str(from_environment())
-        except OSError:
-            return "root"
-
-    module.getuser = getuser
-
-
 def _warn_about_locales(module: Any) -> None:
     """Make `locale.setlocale` warn if libc accepts a locale name for which it has no locale data."""
     set_locale = module._setlocale  # noqa: SLF001 - the function that `setlocale` wraps
@@ -158,14 +163,18 @@ def _warn_about_locales(module: Any) -> None:
     module._setlocale = setlocale  # noqa: SLF001 - as above
 
 
-MODULE_PATCHES: Final = {"getpass": _patch_getuser_fallback, "locale": _warn_about_locales}
+MODULE_PATCHES: Final = {"locale": _warn_about_locales}
 """Changes to standard modules that are applied when they are imported, by module name."""
 
 
 def install() -> None:
     """Add this module's emulated functions to the `os` module."""
     system: Any = os
-    system.getuid = system.geteuid = system.getgid = system.getegid = _root_user_id
+    system.getuid = system.geteuid = system.getgid = system.getegid = user_id
+    system.getlogin, system.getgroups = getlogin, lambda: [user_id()]
+    for name in ("owner", "group"):
+        setattr(Path, name, _owner_name)
+    vars(errno)["errorcode"][errno.EPIPE] = "EPIPE"  # instead of ESHUTDOWN, which has the same number
     system.statvfs, system.mkfifo, system.sysconf = _statvfs, mkfifo, sysconf
     system.umask, system.pipe, system.set_blocking = umask, pipe, set_blocking
     system.open, system.mkdir, system.access = _open, mkdir, access

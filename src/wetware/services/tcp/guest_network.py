@@ -7,6 +7,8 @@ Invariants:
 2. A DNS lookup by the process returns a placeholder address from `PLACEHOLDER_NETWORK`. When the process
    connects to that address, the capability resolves and checks the name.
 3. A connection that the TCP capability denies is proxied through the HTTP capability (`http/proxy.py`).
+   The exception is a loopback address that is known not to be granted: a program may be polling for its own
+   server there, and must not find the port open.
 4. Bytes written before a socket is closed are still sent.
 
 The named test is in `tests/guest/test_network.py`.
@@ -28,6 +30,7 @@ from wetware.schema.http_capnp import Requester
 from wetware.schema.tcp_capnp import Dialer
 from wetware.services.outbound.core.addresses import parse_ip_literal
 from wetware.services.outbound.core.hosts import normalize_host
+from wetware.services.outbound.scope import NetworkScope
 from wetware.services.tcp.channel_stream import ChannelStream
 from wetware.wasm.streams.channel import Channel
 
@@ -124,7 +127,7 @@ class _GuestSocket:
     async def _run(self, host: str, port: int) -> None:
         network = self._network
         connection, problem = await network.dial(host, port)
-        if connection is None and (network.http is None or problem != ACCESS_DENIED_CODE):
+        if connection is None and (problem != ACCESS_DENIED_CODE or not network.may_proxy(host, port)):
             self._finish_connecting(None, problem)
             return
         channel = Channel()
@@ -187,6 +190,7 @@ class GuestNetwork:
         "__weakref__",
         "_by_name",
         "_has_activity",
+        "_http_scope",
         "_lock",
         "_names",
         "_tcp",
@@ -205,6 +209,7 @@ class GuestNetwork:
         self._usages = usages
         self.loop = asyncio.get_running_loop()
         self.http = None if http is None else Requester(hook_of(http))
+        self._http_scope = scope if isinstance(scope := getattr(http, "scope", None), NetworkScope) else None
         self.open = 0
         self.streams: set[ChannelStream] = set()
         self.on_traffic: Callable[[int], None] | None = None
@@ -220,6 +225,7 @@ class GuestNetwork:
         network = GuestNetwork(self._tcp, self.http, usages)
         # A process may pass an address that it has looked up to another.
         network._lock, network._names, network._by_name = self._lock, self._names, self._by_name
+        network._http_scope = self._http_scope
         return network
 
     # --- from any thread
@@ -291,6 +297,16 @@ class GuestNetwork:
         """Count an HTTP request."""
         for usage in self._usages:
             usage.requests += 1
+
+    def may_proxy(self, host: str, port: int) -> bool:
+        """Return whether a connection that the TCP capability has denied goes to the HTTP proxy."""
+        address = parse_ip_literal(host)
+        if self._http_scope is not None and (host == "localhost" or (address and address.is_loopback)):
+            try:
+                self._http_scope.find_route(host, port)
+            except WetwareError:
+                return False
+        return self.http is not None
 
     async def dial(self, host: str, port: int) -> tuple[Connection | None, str]:
         """Open a TCP connection. Return `(connection, "")`, or `(None, WASI error code)` on failure.

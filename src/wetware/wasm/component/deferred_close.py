@@ -24,6 +24,8 @@ _SINGLE_DESCRIPTOR_FUNCTIONS: Final = {
     "read": 3,
     "write": 3,
     "connect": 3,
+    "accept": 3,
+    "accept4": 4,
     "recv": 4,
     "send": 4,
     "recvfrom": 6,

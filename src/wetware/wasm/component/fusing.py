@@ -202,7 +202,7 @@ class _ComponentMerger:
                 if libc >= 0 and name == libc_corrections.FORGET_INHERITED_HANDLES_IMPORT:
                     return ExportReference(len(linked), name)
                 if libc >= 0 and libc_corrections.is_wrapped_import(name) and instance == linked[libc]:
-                    return ExportReference(len(linked), name)
+                    return ExportReference(len(linked), libc_corrections.IMPORT_WRAPPER_PREFIX + name)
                 found = self._resolve_import(all_.core_instances[instance].items[module][1], name)
                 if self.shared is not None and module == _GOT_FUNCTION_MODULE:
                     self.shared.pointers[name] = found

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from wetware.wasm.wasi.setup import OpenDirectory
     from wetware.wasm.wasi2.file_store import FileStore
     from wetware.wasm.wasi2.file_tree import FileTree
+    from wetware.wasm.wasi2.loopback import Loopback, SocketEvents
 
 __all__ = ["MAX_HANDLES", "Handles"]
 
@@ -60,6 +61,8 @@ class Handles:
         user: The process's identity in `files` and `tree`.
         shared: None until the sandbox has subprocesses.
         snippet_input: See `wasi2/snippet_input.py`.
+        loopback: The ports of the sandbox whose root this process is; None until they are needed.
+        socket_events: The changes to its sockets on the loopback; None until it has one.
         memory: The charges for the resources and their buffers.
         on_files: If the files outlive the process, this gets the tree before each reply, and at the end.
     """
@@ -72,10 +75,12 @@ class Handles:
         "_types",
         "files",
         "lock",
+        "loopback",
         "memory",
         "on_files",
         "shared",
         "snippet_input",
+        "socket_events",
         "tree",
         "user",
     )
@@ -89,6 +94,8 @@ class Handles:
         self.tree: FileTree | None = None
         self.on_files: Callable[[FileTree], object] | None = None
         self.snippet_input: BytesInput | None = None
+        self.loopback: Loopback | None = None
+        self.socket_events: SocketEvents | None = None
         self._capacity = 0
         self._objects: dict[int, Any] = {}
         self._types: dict[int, str] = {}  # of the numbers that the guest may still use
@@ -159,6 +166,9 @@ class Handles:
     def close(self) -> None:
         """Close all objects and files, because the process has ended."""
         self.memory.close()
+        for each in (self.loopback, self.socket_events):
+            if each is not None:
+                each.close()
         self._dropped.clear()
         for resource in self._objects.values():
             _close_resource(resource)

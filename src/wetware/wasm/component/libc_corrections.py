@@ -20,7 +20,8 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.process_calls import SHARED_OFFSET, SHARED_OFFSET_SHIFT
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.types import FuncType
-from wetware.wasm.wasi2.file_control import COMMAND_PREFIX, PERMISSION_BITS_TAG
+from wetware.wasm.wasi2.file_control import COMMAND_PREFIX, OWNED_FLAG, PERMISSION_BITS_TAG
+from wetware.wasm.wasi2.sockets import ERRNO_TAG, SHUTDOWN_BACKLOG
 
 if TYPE_CHECKING:
     from wetware.wasm.loading.binary import Buffer
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 __all__ = [
     "FORGET_DIRECTORIES_IMPORT",
     "FORGET_INHERITED_HANDLES_IMPORT",
+    "IMPORT_WRAPPER_PREFIX",
     "INSTANCE_NETWORK_HANDLE_GLOBAL",
     "LIBC_MODULE_NAMES",
     "RESET_PREOPENS_FUNCTION",
@@ -59,10 +61,14 @@ METADATA_HASH_AT_IMPORT: Final = "[method]descriptor.metadata-hash-at"
 """The host function that supplies `st_ino` for `stat`. Its second parameter says whether to follow links."""
 METADATA_HASH_IMPORT: Final = "[method]descriptor.metadata-hash"
 """The same for `fstat`. The last parameter of both is the address of the result."""
+POLL_IMPORT: Final = "poll"
+IMPORT_WRAPPER_PREFIX: Final = "host:"
+"""Precedes the names of the wrappers of host functions, because libc has a `poll` too."""
 WRAPPED_FUNCTIONS: Final = frozenset(
     {
         *("lseek", "__wasilibc_tell", "read", "write", "close", "fcntl"),
         *("stat", "lstat", "fstat", "fstatat", "localtime_r"),
+        *("socket", "recv", "send", "accept", "accept4", "shutdown", "setsockopt", "poll", "select"),
     }
 )
 LIBC_MODULE_NAMES: Final = frozenset({"env", "libc.so"})
@@ -75,13 +81,19 @@ _EAGAIN: Final = 6
 _EINTR: Final = 27
 _EIO: Final = 29
 _ESPIPE: Final = 70
+_ETIMEDOUT: Final = 73
+_SOL_SOCKET, _SO_ACCEPTCONN = 0x7FFF_FFFF, 30
+_SOL_TCP, _TCP_KEEPCNT = 6, 6
+_SOL_IPV6, _IPV6_V6ONLY = 41, 26
+_SHUT_WR: Final = 2
 _FIRST_PREOPEN_FD: Final = 3
 _MAX_TIMEZONE_NAME_BYTES: Final = 128
 _EINVAL: Final = 28
 _SEEK_CURRENT: Final = 1
 _NO_FOLLOW_FLAG: Final = 1
 _ST_MODE_OFFSET: Final = 24
-"""The offset of `st_mode` in `struct stat`."""
+"""The offset of `st_mode` in `struct stat`. `st_uid` and `st_gid` follow."""
+_COMMAND_USER_ID: Final = 1000
 
 
 def _i32_const_from_text(text: bytes) -> str:
@@ -189,6 +201,96 @@ _FILE_CONTROL_WAT: Final = f"""
       (global.set $stack (i32.add (local.get $frame) (i32.const 448)))
       (local.get $tm))"""
 
+_SOCKETS_WAT: Final = f"""
+    ;; An integer option of a socket, or 0. This leaves errno unchanged.
+    (func $socket_option (param $socket i32) (param $level i32) (param $name i32) (result i32)
+      (local $frame i32) (local $before i32)
+      (local.set $before (i32.load (call $errno)))
+      (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 16))))
+      (i32.store (local.get $frame) (i32.const 0))
+      (i32.store offset=4 (local.get $frame) (i32.const 4))
+      (drop (call $getsockopt (local.get $socket) (local.get $level) (local.get $name)
+        (local.get $frame) (i32.add (local.get $frame) (i32.const 4))))
+      (global.set $stack (i32.add (local.get $frame) (i32.const 16)))
+      (i32.store (call $errno) (local.get $before))
+      (i32.load (local.get $frame)))
+    (func $has_failed_with (param $result i32) (param $error i32) (result i32)
+      (i32.and (i32.lt_s (local.get $result) (i32.const 0))
+        (i32.eq (i32.load (call $errno)) (local.get $error))))
+
+    ;; The directories get the first descriptors, as in a resumed process, which can then restore a listener.
+    (func (export "socket") (param i32 i32 i32) (result i32)
+      (call $open_directories)
+      (call $socket (local.get 0) (local.get 1) (local.get 2)))
+
+    ;; These wrappers and that of `shutdown` rely on invariant 5 of `wasi2/sockets.py`.
+    (func $with_socket_error (param $result i32) (param $socket i32) (result i32) (local $count i32)
+      (if (call $has_failed_with (local.get $result) (i32.const {_EIO})) (then
+        (local.set $count
+          (call $socket_option (local.get $socket) (i32.const {_SOL_TCP}) (i32.const {_TCP_KEEPCNT})))
+        (if (i32.gt_s (local.get $count) (i32.const {ERRNO_TAG})) (then
+          (i32.store (call $errno) (i32.sub (local.get $count) (i32.const {ERRNO_TAG})))))))
+      (local.get $result))
+    (func (export "recv") (param i32 i32 i32 i32) (result i32)
+      (call $with_socket_error
+        (call $recv (local.get 0) (local.get 1) (local.get 2) (local.get 3)) (local.get 0)))
+    (func (export "send") (param i32 i32 i32 i32) (result i32)
+      (call $with_socket_error
+        (call $send (local.get 0) (local.get 1) (local.get 2) (local.get 3)) (local.get 0)))
+
+    ;; Programs shut a listener down to end another thread's `accept`.
+    (func (export "shutdown") (param $socket i32) (param $how i32) (result i32)
+      (if (result i32) (i32.and (i32.ne (local.get $how) (i32.const {_SHUT_WR}))
+          (call $socket_option (local.get $socket) (i32.const {_SOL_SOCKET}) (i32.const {_SO_ACCEPTCONN})))
+        (then (call $listen (local.get $socket) (i32.const {SHUTDOWN_BACKLOG})))
+        (else (call $shutdown (local.get $socket) (local.get $how)))))
+
+    ;; WASI has no error for an interrupted wait, so the host reports a timeout.
+    (func (export "accept") (param i32 i32 i32) (result i32)
+      (call $accept (local.get 0) (local.get 1) (local.get 2) (i32.const 0)))
+    (func $accept (export "accept4") (param i32 i32 i32 i32) (result i32) (local $result i32)
+      (local.set $result (call $accept4 (local.get 0) (local.get 1) (local.get 2) (local.get 3)))
+      (if (call $has_failed_with (local.get $result) (i32.const {_ETIMEDOUT})) (then
+        (i32.store (call $errno) (i32.const {_EINTR}))))
+      (local.get $result))
+
+    ;; The host ends an interrupted wait by listing one pollable twice (`wasi2/io.py`).
+    (global $interrupted (mut i32) (i32.const 0))
+    (func $note_interruption (param $list i32)
+      (if (i32.eq (i32.load offset=4 (local.get $list)) (i32.const 2)) (then
+        (local.set $list (i32.load (local.get $list)))
+        (global.set $interrupted
+          (i32.eq (i32.load (local.get $list)) (i32.load offset=4 (local.get $list)))))))
+    (func $unless_interrupted (param $result i32) (result i32)
+      (if (i32.eqz (global.get $interrupted)) (then (return (local.get $result))))
+      (i32.store (call $errno) (i32.const {_EINTR}))
+      (i32.const -1))
+    (func (export "poll") (param i32 i32 i32) (result i32)
+      (global.set $interrupted (i32.const 0))
+      (call $unless_interrupted (call $poll (local.get 0) (local.get 1) (local.get 2))))
+    ;; The caller tries again with the same sets, in which libc has changed the count and the first entry.
+    (func $restore_set (param $set i32) (param $start i64)
+      (if (local.get $set) (then (i64.store (local.get $set) (local.get $start)))))
+    (func (export "select") (param i32 i32 i32 i32 i32) (result i32) (local $reads i64) (local $writes i64)
+      (global.set $interrupted (i32.const 0))
+      (local.set $reads (i64.load (local.get 1)))
+      (local.set $writes (i64.load (local.get 2)))
+      (call $unless_interrupted
+        (call $select (local.get 0) (local.get 1) (local.get 2) (local.get 3) (local.get 4)))
+      (if (global.get $interrupted) (then
+        (call $restore_set (local.get 1) (local.get $reads))
+        (call $restore_set (local.get 2) (local.get $writes)))))
+
+    ;; An IPv6 socket never takes IPv4 connections, but libc lacks the option that asks for this.
+    (func (export "setsockopt") (param i32) (param $level i32) (param $name i32) (param $value i32)
+        (param $size i32) (result i32)
+      (if (i32.and (i32.eq (local.get $size) (i32.const 4))
+            (i32.and (i32.eq (local.get $level) (i32.const {_SOL_IPV6}))
+              (i32.eq (local.get $name) (i32.const {_IPV6_V6ONLY})))) (then
+        (if (i32.load (local.get $value)) (then (return (i32.const 0))))))
+      (call $setsockopt
+        (local.get 0) (local.get $level) (local.get $name) (local.get $value) (local.get $size)))"""
+
 _MODULE_BODY_WAT: Final = f"""
     (import "env" "memory" (memory 0))
     (import "env" "__stack_pointer" (global $stack (mut i32)))
@@ -214,6 +316,17 @@ _MODULE_BODY_WAT: Final = f"""
     (import "libc" "strcpy" (func $strcpy (param i32 i32) (result i32)))
     (import "libc" "strtol" (func $strtol (param i32 i32 i32) (result i32)))
     (import "libc" "atoll" (func $atoll (param i32) (result i64)))
+    (import "libc" "__wasilibc_populate_preopens" (func $open_directories))
+    (import "libc" "socket" (func $socket (param i32 i32 i32) (result i32)))
+    (import "libc" "recv" (func $recv (param i32 i32 i32 i32) (result i32)))
+    (import "libc" "send" (func $send (param i32 i32 i32 i32) (result i32)))
+    (import "libc" "accept4" (func $accept4 (param i32 i32 i32 i32) (result i32)))
+    (import "libc" "listen" (func $listen (param i32 i32) (result i32)))
+    (import "libc" "shutdown" (func $shutdown (param i32 i32) (result i32)))
+    (import "libc" "getsockopt" (func $getsockopt (param i32 i32 i32 i32 i32) (result i32)))
+    (import "libc" "setsockopt" (func $setsockopt (param i32 i32 i32 i32 i32) (result i32)))
+    (import "libc" "poll" (func $poll (param i32 i32 i32) (result i32)))
+    (import "libc" "select" (func $select (param i32 i32 i32 i32 i32) (result i32)))
     (global $disowning (mut i32) (i32.const 0))
 
     ;; `stat` asks for the inode of a link, not of its target. Then `samefile` would be false for the two,
@@ -234,6 +347,10 @@ _MODULE_BODY_WAT: Final = f"""
       (global.set $permissions (i32.const -1))
       (global.set $following (i32.const 0))
       (if (i32.eqz (local.get $failed)) (then
+        (if (i32.ge_s (local.get $known) (i32.const {OWNED_FLAG})) (then
+          (local.set $known (i32.xor (local.get $known) (i32.const {OWNED_FLAG})))
+          (i32.store offset={_ST_MODE_OFFSET + 4} (local.get $found) (i32.const {_COMMAND_USER_ID}))
+          (i32.store offset={_ST_MODE_OFFSET + 8} (local.get $found) (i32.const {_COMMAND_USER_ID}))))
         (local.set $mode (i32.load offset={_ST_MODE_OFFSET} (local.get $found)))
         (local.set $type (i32.and (local.get $mode) (i32.const {0o170000})))
         (i32.store offset={_ST_MODE_OFFSET} (local.get $found) (i32.or (local.get $mode)
@@ -304,6 +421,7 @@ _MODULE_BODY_WAT: Final = f"""
 
     ;; libc reports every error of a stream as EIO; a call of fsync reveals the real error
     (func $reveal_error (param $descriptor i32)
+      (drop (call $with_socket_error (i32.const -1) (local.get $descriptor)))
       (if (i32.eq (i32.load (call $errno)) (i32.const {_EIO})) (then
         (if (call $fsync (local.get $descriptor)) (then
           (if (i32.eq (i32.load (call $errno)) (i32.const {_EINVAL})) (then  ;; it is not a file
@@ -377,10 +495,12 @@ def corrections_wat(libc: Buffer) -> str:
         call = f"(call $host{number} {' '.join(given)})"
         if each.name in (METADATA_HASH_IMPORT, METADATA_HASH_AT_IMPORT):
             call += f" (call $note_permissions {given[-1]})"
+        if each.name == POLL_IMPORT:
+            call += f" (call $note_interruption {given[-1]})"
         if each.name.startswith(RESOURCE_DROP_PREFIX):
             call = f"(if (i32.eqz (global.get $disowning)) (then {call}))"
-        functions.append(f'(func (export "{each.name}") {kind} {call})')
-    return f"(module {' '.join(imports)} {_MODULE_BODY_WAT} {_FILE_CONTROL_WAT} {' '.join(functions)})"
+        functions.append(f'(func (export "{IMPORT_WRAPPER_PREFIX}{each.name}") {kind} {call})')
+    return f"(module {' '.join((*imports, _MODULE_BODY_WAT, _FILE_CONTROL_WAT, _SOCKETS_WAT, *functions))})"
 
 
 def is_wrapped_import(name: str) -> bool:
@@ -388,5 +508,5 @@ def is_wrapped_import(name: str) -> bool:
     return (
         name.startswith(RESOURCE_DROP_PREFIX)
         or name in NETWORK_PARAMETER_INDEX
-        or name in (METADATA_HASH_IMPORT, METADATA_HASH_AT_IMPORT)
+        or name in (METADATA_HASH_IMPORT, METADATA_HASH_AT_IMPORT, POLL_IMPORT)
     )

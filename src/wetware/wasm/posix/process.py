@@ -43,6 +43,7 @@ _PROCESS_BYTES: Final = 64 << 10
 """The host's objects for a process, with a full descriptor table."""
 _STRING_BYTES: Final = 48
 _CANNOT_EXECUTE: Final = 126
+_MIN_ALARM_INTERVAL_NS: Final = 1_000_000
 _SHORT_OF_MEMORY: Final = ("memory", "total-memory", "node-memory")
 
 
@@ -240,6 +241,8 @@ class SandboxProcess:
         self.vfork_parent: SandboxProcess | None = None
         self.vfork_child: SandboxProcess | None = None
         self._alarm_at: int | None = None
+        self._alarm_interval = 0
+        self._is_alarm_unseen = False
 
     @property
     def acting(self) -> SandboxProcess:
@@ -391,6 +394,7 @@ class SandboxProcess:
     def set_dispositions(self, ignored: int, caught: int) -> None:
         with self.sandbox.lock:
             self.sandbox.perform(self.sandbox.tree.set_dispositions(self.member, ignored, caught))
+            self._repeat_alarm()
             self._end_if_killed()
 
     def _end_if_killed(self) -> None:
@@ -399,21 +403,32 @@ class SandboxProcess:
 
     def take_signals(self) -> int:
         with self.sandbox.lock:
+            self._repeat_alarm()
             return self.sandbox.tree.take_signals(self.member)
 
-    def set_alarm(self, nanoseconds: int) -> int:
-        """Send SIGALRM after a time, or cancel that with 0. Return what was left of the previous time."""
+    def set_alarm(self, nanoseconds: int, interval: int = 0) -> int:
+        """Send SIGALRM after a time and then at an interval, or cancel that with 0. Return what was left."""
         with self.sandbox.lock:
+            self._repeat_alarm()
             now, before = time.monotonic_ns(), self._alarm_at
             self._alarm_at = now + nanoseconds if nanoseconds > 0 else None
+            self._alarm_interval = max(interval, _MIN_ALARM_INTERVAL_NS) if interval > 0 else 0
             if self._alarm_at != before:
                 self.sandbox.launcher.set_timer(self.pid, self._alarm_at, self._on_alarm)
             return 0 if before is None else max(1, before - now)
 
+    def _repeat_alarm(self) -> None:
+        """Schedule an interval's next signal. Only a process that runs, and so pays, can cause that."""
+        if self._is_alarm_unseen and self._alarm_at is not None:
+            self._is_alarm_unseen, now = False, time.monotonic_ns()
+            self._alarm_at = now + self._alarm_interval - (now - self._alarm_at) % self._alarm_interval
+            self.sandbox.launcher.set_timer(self.pid, self._alarm_at, self._on_alarm)
+
     def _on_alarm(self) -> None:
         with self.sandbox.lock:
             if self._alarm_at is not None and self._alarm_at <= time.monotonic_ns():
-                self._alarm_at = None
+                self._is_alarm_unseen = bool(self._alarm_interval)
+                self._alarm_at = self._alarm_at if self._alarm_interval else None
                 self.sandbox.perform(self.sandbox.tree.signal([self.member], SIGALRM))
             else:  # the timer was early, or has just been replaced
                 self.sandbox.launcher.set_timer(self.pid, self._alarm_at, self._on_alarm)

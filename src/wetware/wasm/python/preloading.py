@@ -220,6 +220,7 @@ class PreloadedPrograms:
 class _PreloaderProgram(PythonProgram):
     """A program that preloads another program's modules, and writes its memory to a file."""
 
+    has_loopback = False  # libc would keep its network handle, for example after urllib3's test for IPv6
     __slots__ = ("_path",)
 
     def __init__(self, bytecode: BytecodeCache, program: PythonProgram, imports: bytes, path: Path) -> None:

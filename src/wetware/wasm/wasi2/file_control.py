@@ -31,11 +31,20 @@ from wetware.wasm.wasi2.local_time import local_time
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["COMMAND_PREFIX", "PERMISSION_BITS_TAG", "is_command", "open_descriptor_by_command", "run_command"]
+__all__ = [
+    "COMMAND_PREFIX",
+    "OWNED_FLAG",
+    "PERMISSION_BITS_TAG",
+    "is_command",
+    "open_descriptor_by_command",
+    "run_command",
+]
 
 COMMAND_PREFIX: Final = "\x01" * 256
 PERMISSION_BITS_TAG: Final = 0x6D6F6465
 """Marks the upper half of a `metadata-hash-value` as permission bits. Other hosts put a hash there."""
+OWNED_FLAG: Final = 1 << 16
+"""Follows those bits after the command `own-files`, which only a libc that knows this flag sends."""
 
 _HEX_NUMBER_PATTERN: Final = re.compile("[0-9a-f]{1,16}")
 _MAX_OFFSET: Final = (1 << 63) - 1
@@ -74,6 +83,10 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
             files.set_creation_mode(number, _parse_hex_number(mode, 0o7777), path)
         case ["umask", mask]:
             files.user.umask = _parse_hex_number(mask, 0o777)
+        case ["own-files"]:
+            files.user.owns_files = True
+        case ["usage"]:
+            return _describe_usage(caller)
         case ["mkfifo", mode]:
             files.make_named_pipe(number, path or ".", _parse_hex_number(mode, 0o7777))
         case ["pass" | "offer" | "seek" as name, *numbers]:
@@ -107,6 +120,12 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
         case _:
             raise FileError(abi.EINVAL)
     return _SUCCESS_REPLY
+
+
+def _describe_usage(caller: Caller) -> str:
+    """Return the size of the process's memory, its limit, and the CPU time of the children it waited for."""
+    size = 0 if caller.image_memory is None else caller.image_memory.mapping.loan.size
+    return f"{size} {caller.limits.memory} {0 if caller.posix is None else caller.posix.member.cpu_ns}"
 
 
 def _encode_reopen_state(at: Descriptor) -> str:

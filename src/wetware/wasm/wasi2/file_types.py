@@ -97,13 +97,15 @@ class FileUser:
     Attributes:
         umask: The permission bits that are cleared on its new files.
         pipe_changes: The number of changes to pipes that it has been told of.
+        owns_files: Whether `stat` names the commands' user as the owner of all files, instead of root.
     """
 
-    __slots__ = ("pipe_changes", "umask")
+    __slots__ = ("owns_files", "pipe_changes", "umask")
 
     def __init__(self, umask: int = DEFAULT_UMASK) -> None:
         self.umask = umask
         self.pipe_changes = 0
+        self.owns_files = False
 
 
 class Stat:

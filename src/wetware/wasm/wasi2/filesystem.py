@@ -270,6 +270,8 @@ def _metadata_hash_value(caller: Caller, found: Stat) -> tuple[int, int]:
     lower, upper = file_identity_hash(found)
     if found.mode is not None and caller.handles.tree is not None:
         upper = file_control.PERMISSION_BITS_TAG << 32 | found.mode
+        if caller.handles.user.owns_files:
+            upper |= file_control.OWNED_FLAG
         if found.filetype == FILETYPE_FIFO:  # libc does not translate WASI's type "fifo" to `S_IFIFO`
             upper |= stat.S_IFIFO
     return lower, upper

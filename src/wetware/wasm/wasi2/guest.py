@@ -105,6 +105,8 @@ def ready_events(caller: Caller, interest: int) -> int:
         ready |= CALL_REPLIES_READY
     if interest & SOCKETS_READY and caller.network is not None and caller.network.poll_activity(caller):
         ready |= SOCKETS_READY
+    if interest & SOCKETS_READY and (events := caller.handles.socket_events) and events.poll_activity():
+        ready |= SOCKETS_READY
     if interest & SOCKETS_READY and (tree := caller.handles.tree) is not None:
         with tree.lock:
             if tree.pipes.poll_activity(caller, caller.handles.user):

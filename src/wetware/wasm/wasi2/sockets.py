@@ -1,14 +1,16 @@
-"""`wasi:sockets`: outgoing TCP connections for a process that has been granted a network.
+"""`wasi:sockets`: TCP on the sandbox's own loopback, and outgoing connections through a granted network.
 
 Invariants:
 
-1. Without a network, every function that would create a socket fails, so the others are unreachable.
-2. The host's `Network` object resolves names and connects; this module does neither.
-3. A process can only open TCP connections: it can neither listen nor send datagrams.
-4. Each function behaves as the specification requires for the socket's state. The local address is only
-   recorded: no port of the host is bound.
-5. A connection is charged its whole receive buffer, which the peer can fill at any time, and as much of its
-   send buffer as the process has written.
+1. A process binds and listens only on its sandbox's loopback (`loopback.py`), and cannot send datagrams.
+2. A connection to a loopback address goes to the sandbox's own listener if there is one. All others go to
+   the host's `Network` object, which resolves names and connects, and fail without one.
+3. Each function behaves as the specification requires for the socket's state. As on Linux, a backlog can be
+   0, and connecting to the unspecified address reaches the sandbox's own listener.
+4. A connection through the network is charged its whole receive buffer, which the peer can fill at any time,
+   and as much of its send buffer as the process has written.
+5. libc turns every stream error into EIO, and cannot shut down a listener. Its wrappers fetch the real error
+   as the keep-alive count, and shut down with a special backlog (`component/libc_corrections.py`).
 
 Source: `wasi:sockets@0.2.9` (github.com/WebAssembly/WASI, `wasip2/sockets`).
 """
@@ -16,25 +18,31 @@ Source: `wasi:sockets@0.2.9` (github.com/WebAssembly/WASI, `wasip2/sockets`).
 from __future__ import annotations
 
 import errno
-import random
 from enum import Enum, auto
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.component.hostcall import ComponentFunction
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
+from wetware.wasm.wasi2.file_types import EINTR
 from wetware.wasm.wasi2.io import InputStream, OutputStream
+from wetware.wasm.wasi2.loopback import SocketError, loopback_of
 from wetware.wasm.wasi2.network import ConnectionAttempt, Network
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
     from wetware.wasm.host_memory import HostMemory
     from wetware.wasm.streams.channel import Channel
+    from wetware.wasm.streams.inputs import Input
+    from wetware.wasm.streams.outputs import Output
     from wetware.wasm.streams.waker import Waker
+    from wetware.wasm.wasi2.loopback import Address, End, Loopback, Port
 
 __all__ = [
+    "ERRNO_TAG",
     "INSTANCE_NETWORK",
     "NAME_LOOKUP_FUNCTIONS",
+    "SHUTDOWN_BACKLOG",
     "TCP_CREATE_SOCKET_FUNCTIONS",
     "TCP_FUNCTIONS",
     "UDP_CREATE_SOCKET_FUNCTIONS",
@@ -47,10 +55,14 @@ REPORTED_BUFFER_BYTES: Final = 64 << 10
 BUFFER_BYTES: Final = CHANNEL_BUFFER_BYTES + (64 << 10)
 """The maximum bytes buffered in each direction: a channel that is almost full takes one more chunk."""
 NANOSECONDS_PER_SECOND: Final = 1_000_000_000
-EPHEMERAL_PORT_RANGE: Final = (49_152, 65_536)
-"""The range of local ports for sockets that are bound to port 0."""
+ERRNO_TAG: Final = 1 << 16
+"""Marks a keep-alive count as the errno of a failed read or write (invariant 5)."""
+SHUTDOWN_BACKLOG: Final = 0x5A5A_5A5A
+_WASI_ERRNOS: Final[dict[int | None, int]] = {errno.EINTR: EINTR, errno.ECONNRESET: 15, errno.ENOBUFS: 42}
 _BROADCAST_ADDRESS: Final = IPv4Address("255.255.255.255")
-_WILDCARD_ADDRESSES: Final = {"ipv4": ("ipv4", (0, (0,) * 4)), "ipv6": ("ipv6", (0, 0, (0,) * 8, 0))}
+_LOOPBACK_ADDRESSES: Final[dict[int, Address]] = {4: IPv4Address("127.0.0.1"), 6: IPv6Address("::1")}
+_OWN_NAME: Final = "(none)"
+"""The host name that libc reports."""
 
 
 class _State(Enum):
@@ -59,6 +71,8 @@ class _State(Enum):
     UNBOUND = auto()
     BINDING = auto()
     BOUND = auto()
+    STARTING_TO_LISTEN = auto()
+    LISTENING = auto()
     CONNECTING = auto()
     CONNECTED = auto()
     CLOSED = auto()
@@ -66,45 +80,60 @@ class _State(Enum):
 
 
 class _Socket:
-    """A TCP socket of a process."""
+    """A TCP socket of a process.
+
+    Attributes:
+        local, remote: Its own address and its peer's, each with the port.
+        port: The port of the loopback that it has bound.
+        end: Its end of a connection on the loopback.
+        connecting, output: Its connection through the network, and that connection's output.
+        streams: The input and the output of either kind of connection, once it is established.
+        failed: The errno of the last failed read or write, until it is fetched.
+        is_interrupted: Whether a signal has ended the process's wait for this socket.
+    """
 
     __slots__ = (
-        "address",
-        "connecting",
-        "family",
-        "given_up",
-        "keep_alive",
-        "local",
-        "memory",
-        "output",
-        "state",
+        *("connecting", "end", "failed", "family", "is_interrupted", "keep_alive", "local", "loopback"),
+        *("memory", "output", "port", "remote", "state", "streams"),
     )
 
-    def __init__(self, family: str, memory: HostMemory) -> None:
-        self.memory = memory
-        self.family = family
+    def __init__(self, family: str, memory: HostMemory, loopback: Loopback) -> None:
+        self.family, self.memory, self.loopback = family, memory, loopback
         self.state = _State.UNBOUND
-        self.keep_alive = False
-        self.given_up = False
-        self.local: Any = None
-        self.address: Any = None
+        self.keep_alive = self.is_interrupted = False
+        self.failed = 0
+        self.local: tuple[Address, int] | None = None
+        self.remote: tuple[Address, int] | None = None
+        self.port: Port | None = None
+        self.end: End | None = None
         self.connecting: ConnectionAttempt | None = None
         self.output: _Output | None = None
+        self.streams: tuple[Input, Output] | None = None
 
-    def bind(self, address: Any) -> None:
-        """Set the local address; port 0 stands for a random one."""
-        family, (port, *rest) = address
-        self.local = family, (port or random.randrange(*EPHEMERAL_PORT_RANGE), *rest)  # noqa: S311 - a port is not secret
+    def establish(self, reader: Input, writer: Output) -> tuple[InputStream, OutputStream]:
+        """Mark the socket as connected, and return its streams."""
+        self.state, self.streams = _State.CONNECTED, (reader, writer)
+        return _SocketInput(reader, self), _SocketOutput(writer, self)
+
+    def record(self, error: OSError) -> OSError:
+        """Keep the errno of a failed read or write."""
+        self.failed = _WASI_ERRNOS.get(error.errno, 0)
+        return error
 
     def ready(self, waker: Waker) -> bool:
-        """Return True if `finish-connect` has a result, or if no connection attempt was started."""
+        """Return False if `accept` or `finish-connect` would have to wait."""
+        if self.state is _State.LISTENING and self.port is not None:
+            return self.port.is_ready()
         return self.connecting is None or self.connecting.ready(waker)
 
     def on_interrupted(self) -> None:
-        """Abandon the connection attempt, because the process was interrupted while waiting."""
-        self.given_up = True
+        """Make `accept` or `finish-connect` fail, because the process was interrupted while waiting."""
+        self.is_interrupted = True
 
     def drop(self) -> None:
+        for each in (self.port, self.end):
+            if each is not None:
+                each.close()
         if self.connecting is not None:
             self.connecting.close()
             if self.connecting.channel is not None:  # a stream or a pollable may outlive the socket
@@ -112,6 +141,56 @@ class _Socket:
         if self.output is not None:
             self.output.release()
         self.memory.hold(self, 0)
+
+
+class _SocketInput(InputStream):
+    """A socket's input stream. An interrupted read fails with EINTR, and the stream stays usable."""
+
+    __slots__ = ("_is_interrupted", "_socket")
+
+    def __init__(self, source: Input, socket: _Socket) -> None:
+        super().__init__(source, owned=True)
+        self._socket, self._is_interrupted = socket, False
+
+    def on_interrupted(self) -> None:
+        self._is_interrupted = True
+
+    def read(self, caller: Caller, limit: int) -> bytes | None:
+        is_interrupted, self._is_interrupted = self._is_interrupted, False
+        try:
+            content = super().read(caller, limit)
+        except OSError as error:
+            self._socket.record(error)
+            raise
+        if content is None and is_interrupted:
+            raise self._socket.record(InterruptedError(errno.EINTR, "a signal has arrived"))
+        return content
+
+
+class _SocketOutput(OutputStream):
+    """A socket's output stream, which handles interruptions like the input stream."""
+
+    __slots__ = ("_is_interrupted", "_socket")
+
+    def __init__(self, output: Output, socket: _Socket) -> None:
+        super().__init__(output, owned=True)
+        self._socket, self._is_interrupted = socket, False
+
+    def on_interrupted(self) -> None:
+        self._is_interrupted = True
+
+    def writable_byte_count(self, caller: Caller) -> int:
+        is_interrupted, self._is_interrupted = self._is_interrupted, False
+        if not (count := super().writable_byte_count(caller)) and is_interrupted:
+            raise self._socket.record(InterruptedError(errno.EINTR, "a signal has arrived"))
+        return count
+
+    def flush(self, caller: Caller) -> bool:
+        try:
+            return super().flush(caller)
+        except OSError as error:
+            self._socket.record(error)
+            raise
 
 
 class _SocketPollable:
@@ -124,7 +203,7 @@ class _SocketPollable:
 
 
 class _Output:
-    """A socket's output stream.
+    """The output of a connection through the network.
 
     It accepts the whole of each write that WASI has permitted, so that closing the socket loses no data.
     """
@@ -164,10 +243,28 @@ def _get_instance_network(caller: Caller) -> Any:
 
 
 def _resolve(caller: Caller, _network: Any, name: str) -> Any:
-    if caller.network is None:
+    loopback, is_localhost = loopback_of(caller), name.lower().removesuffix(".") == "localhost"
+    if loopback is None:
         return False, "access-denied"
-    found = caller.network.lookup(name)
+    if name == _OWN_NAME or (is_localhost and caller.network is None):
+        found = [str(_LOOPBACK_ADDRESSES[4])]
+    elif caller.network is not None:
+        found = caller.network.lookup(name)
+        if is_localhost and found:  # a grant may name `localhost`, so the network must still get the name
+            loopback.alias = ip_address(found[0])
+    elif _is_own_address(name):
+        found = [name]
+    else:
+        return False, "access-denied"
     return (True, _ResolvedAddressIterator(found)) if found else (False, "invalid-argument")
+
+
+def _is_own_address(text: str) -> bool:
+    try:
+        address = ip_address(text)
+    except ValueError:
+        return False
+    return address.is_loopback or address.is_unspecified
 
 
 class _ResolvedAddressIterator:
@@ -182,15 +279,19 @@ class _ResolvedAddressIterator:
         return True
 
     def next(self) -> Any:
-        return _wasi_address(self._left.pop(0)) if self._left else None
+        return _wasi_address(ip_address(self._left.pop(0))) if self._left else None
 
 
-def _wasi_address(address: str) -> tuple[str, tuple[int, ...]]:
-    parsed = ip_address(address)
-    packed = parsed.packed
-    if parsed.version == 4:
+def _wasi_address(address: Address) -> tuple[str, tuple[int, ...]]:
+    packed = address.packed
+    if address.version == 4:
         return "ipv4", tuple(packed)
     return "ipv6", tuple(int.from_bytes(packed[at : at + 2]) for at in range(0, 16, 2))
+
+
+def _wasi_socket_address(address: Address, port: int) -> tuple[str, tuple[object, ...]]:
+    family, numbers = _wasi_address(address)
+    return family, (port, numbers) if family == "ipv4" else (port, 0, numbers, 0)
 
 
 def _ip_and_port(address: Any) -> tuple[IPv4Address | IPv6Address, int]:
@@ -212,27 +313,31 @@ def _is_plain_unicast(address: IPv4Address | IPv6Address) -> bool:
 
 # --- sockets
 def _create_socket(caller: Caller, family: str) -> tuple[bool, _Socket | str]:
-    return (
-        (False, "access-denied") if caller.network is None else (True, _Socket(family, caller.handles.memory))
-    )
+    if (loopback := loopback_of(caller)) is None:
+        return False, "access-denied"
+    return True, _Socket(family, caller.handles.memory, loopback)
 
 
 def _deny_access(_caller: Caller, *_arguments: Any) -> tuple[bool, str]:
     return False, "access-denied"
 
 
-def _begin_bind(_caller: Caller, socket: _Socket, _network: Any, address: Any) -> Any:
+def _begin_bind(caller: Caller, socket: _Socket, _network: Any, address: Any) -> Any:
     if socket.state is _State.BINDING:
         return False, "concurrency-conflict"
     if socket.state is not _State.UNBOUND:
         return False, "invalid-state"
-    ip, _port = _ip_and_port(address)
+    ip, port = _ip_and_port(address)
     if address[0] != socket.family or not _is_plain_unicast(ip):
         return False, "invalid-argument"
+    ip = _LOOPBACK_ADDRESSES[ip.version] if ip == socket.loopback.alias else ip
     if not (ip.is_unspecified or ip.is_loopback):
         return False, "address-not-bindable"
-    socket.bind(address)
-    socket.state = _State.BINDING
+    try:
+        socket.port = socket.loopback.bind(caller.handles.socket_events, ip, port)
+    except SocketError as error:
+        return False, str(error)
+    socket.local, socket.state = (ip, socket.port.number), _State.BINDING
     return True, None
 
 
@@ -248,69 +353,100 @@ def _start_connect(
 ) -> tuple[bool, str | None]:
     if socket.state in (_State.BINDING, _State.CONNECTING):
         return False, "concurrency-conflict"
-    if socket.state not in (_State.UNBOUND, _State.BOUND) or caller.network is None:
+    if socket.state not in (_State.UNBOUND, _State.BOUND):
         return False, "invalid-state"
     ip, port = _ip_and_port(address)
-    if not port or address[0] != socket.family or ip.is_unspecified or not _is_plain_unicast(ip):
+    if not port or address[0] != socket.family or not _is_plain_unicast(ip):
         return False, "invalid-argument"
-    if not socket.memory.hold(socket, BUFFER_BYTES):
-        return False, "out-of-memory"
-    if socket.local is None:
-        socket.bind(_WILDCARD_ADDRESSES[socket.family])
-    socket.address = address
-    socket.connecting = caller.network.connect(str(ip), port)
-    socket.state = _State.CONNECTING
+    loopback, own = socket.loopback, _LOOPBACK_ADDRESSES[ip.version]
+    remote = own if ip.is_unspecified or ip == loopback.alias else ip, port
+    local = socket.local or (type(ip)(0), loopback.next_client_port())
+    if remote[0].is_loopback:
+        local = own if local[0].is_unspecified else local[0], local[1]
+        try:
+            socket.end = loopback.connect(caller.handles.socket_events, local, remote)
+        except SocketError as error:
+            return False, str(error)
+    if socket.end is None:
+        if caller.network is None or ip.is_unspecified:
+            return False, "connection-refused" if remote[0].is_loopback else "access-denied"
+        if not socket.memory.hold(socket, BUFFER_BYTES):
+            return False, "out-of-memory"
+        socket.connecting = caller.network.connect(str(ip), port)
+    socket.local, socket.remote, socket.state = local, remote, _State.CONNECTING
     return True, None
 
 
 def _finish_connect(caller: Caller, socket: _Socket) -> tuple[bool, str | tuple[InputStream, OutputStream]]:
-    connecting = socket.connecting
-    if connecting is None or socket.state is not _State.CONNECTING:
+    if socket.state is not _State.CONNECTING or socket.remote is None:
         return False, "not-in-progress"
+    if socket.end is not None:
+        return True, socket.establish(socket.end.reader, socket.end.writer)
+    connecting = socket.connecting
+    assert connecting is not None
     if not connecting.ready(caller):
-        return False, "timeout" if socket.given_up else "would-block"
+        return False, "timeout" if socket.is_interrupted else "would-block"
     if connecting.channel is None:
         socket.state = _State.CLOSED
         socket.memory.hold(socket, 0)
-        return False, connecting.problem
-    socket.state = _State.CONNECTED
+        # Without a grant for it, the address is the sandbox's own, where nothing listens.
+        is_own = connecting.problem == "access-denied" and socket.remote[0].is_loopback
+        return False, "connection-refused" if is_own else connecting.problem
     socket.output = _Output(connecting.channel, socket.memory)
-    return True, (
-        InputStream(connecting.channel.reader, owned=True),
-        OutputStream(socket.output, owned=True),
-    )
+    return True, socket.establish(connecting.channel.reader, socket.output)
 
 
-def _start_listen(_caller: Caller, socket: _Socket) -> Any:
-    return False, "not-supported" if socket.state is _State.BOUND else "invalid-state"
+def _start_listen(_caller: Caller, socket: _Socket) -> tuple[bool, str | None]:
+    if socket.state is not _State.BOUND:
+        return False, "invalid-state"
+    socket.state = _State.STARTING_TO_LISTEN
+    return True, None
 
 
-def _finish_listen(_caller: Caller, _socket: _Socket) -> Any:
-    return False, "not-in-progress"
+def _finish_listen(_caller: Caller, socket: _Socket) -> tuple[bool, str | None]:
+    if socket.state is not _State.STARTING_TO_LISTEN or socket.port is None:
+        return False, "not-in-progress"
+    socket.state, socket.port.is_listening = _State.LISTENING, True
+    return True, None
 
 
-def _accept(_caller: Caller, _socket: _Socket) -> Any:
-    return False, "invalid-state"
+def _accept(_caller: Caller, socket: _Socket) -> tuple[bool, str | tuple[_Socket, InputStream, OutputStream]]:
+    if socket.port is None or not socket.port.is_listening:
+        return False, "invalid-argument" if socket.state is _State.LISTENING else "invalid-state"
+    is_interrupted, socket.is_interrupted = socket.is_interrupted, False
+    if (end := socket.port.accept()) is None:
+        return False, "timeout" if is_interrupted else "would-block"
+    accepted = _Socket(socket.family, socket.memory, socket.loopback)
+    accepted.end, accepted.local, accepted.remote = end, end.local, end.remote
+    accepted.keep_alive = socket.keep_alive
+    return True, (accepted, *accepted.establish(end.reader, end.writer))
 
 
 def _shutdown(_caller: Caller, socket: _Socket, which: str) -> Any:
-    if socket.output is None or socket.connecting is None or socket.connecting.channel is None:
+    if socket.streams is None:
         return False, "invalid-state"
     if which in ("send", "both"):
-        socket.output.close()
+        socket.streams[1].close()
     if which in ("receive", "both"):
-        socket.connecting.channel.reader.close()
+        socket.streams[0].close()
     return True, None
 
 
 def _remote_address(_caller: Caller, socket: _Socket) -> Any:
-    return (True, socket.address) if socket.state is _State.CONNECTED else (False, "invalid-state")
+    if socket.state is not _State.CONNECTED or socket.remote is None:
+        return False, "invalid-state"
+    return True, _wasi_socket_address(*socket.remote)
 
 
 def _local_address(_caller: Caller, socket: _Socket) -> Any:
     if socket.state is _State.BINDING:
         return False, "concurrency-conflict"
-    return (False, "invalid-state") if socket.local is None else (True, socket.local)
+    return (False, "invalid-state") if socket.local is None else (True, _wasi_socket_address(*socket.local))
+
+
+def _keep_alive_count(_caller: Caller, socket: _Socket) -> tuple[bool, int]:
+    failed, socket.failed = socket.failed, 0
+    return True, ERRNO_TAG | failed if failed else 9
 
 
 def _family(_caller: Caller, socket: _Socket) -> str:
@@ -339,10 +475,12 @@ def _ignore_option(_caller: Caller, _socket: _Socket, value: int) -> Any:
     return (True, None) if value else (False, "invalid-argument")
 
 
-def _set_listen_backlog(caller: Caller, socket: _Socket, value: int) -> Any:
+def _set_listen_backlog(_caller: Caller, socket: _Socket, value: int) -> Any:
     if socket.state in (_State.CONNECTING, _State.CONNECTED):
         return False, "invalid-state"
-    return _ignore_option(caller, socket, value)
+    if value == SHUTDOWN_BACKLOG and socket.state is _State.LISTENING and socket.port is not None:
+        socket.port.stop_listening()
+    return True, None
 
 
 def _constant_getter(value: Any) -> Any:
@@ -368,7 +506,7 @@ TCP_FUNCTIONS: Final = {
         "finish-listen": ComponentFunction(_finish_listen),
         "accept": ComponentFunction(_accept),
         "set-listen-backlog-size": ComponentFunction(_set_listen_backlog),
-        "is-listening": ComponentFunction(lambda _caller, _socket: False),
+        "is-listening": ComponentFunction(lambda _caller, socket: socket.state is _State.LISTENING),
         "local-address": ComponentFunction(_local_address),
         "remote-address": ComponentFunction(_remote_address),
         "address-family": ComponentFunction(_family),
@@ -380,7 +518,7 @@ TCP_FUNCTIONS: Final = {
         "set-keep-alive-idle-time": ComponentFunction(_ignore_option),
         "keep-alive-interval": ComponentFunction(_constant_getter(75 * NANOSECONDS_PER_SECOND)),
         "set-keep-alive-interval": ComponentFunction(_ignore_option),
-        "keep-alive-count": ComponentFunction(_constant_getter(9)),
+        "keep-alive-count": ComponentFunction(_keep_alive_count),
         "set-keep-alive-count": ComponentFunction(_ignore_option),
         "hop-limit": ComponentFunction(_constant_getter(64)),
         "set-hop-limit": ComponentFunction(_ignore_option),

@@ -191,7 +191,9 @@ def _perform(state: PythonState, operation: int, first: int, second: int) -> int
             ignored, caught = bit * (second == _IGNORE), bit * (second == _CATCH)
             process.set_dispositions(process.ignored & ~bit | ignored, process.caught & ~bit | caught)
         case Operation.ALARM:
-            return process.set_alarm(min(first, _LONGEST_WAIT_NS))
+            left = process.set_alarm(min(first, _LONGEST_WAIT_NS), min(second, _LONGEST_WAIT_NS))
+            state.deliver_signals()  # no signal of the previous alarm may follow
+            return left
         case Operation.CLEAR_PASSED:
             state.clear_passed()
         case Operation.PASS_STREAM:
