@@ -30,6 +30,7 @@ git merge --no-ff -m octopus x y; git blame -L6,8 a; git grep -n 'sev\w*'
 echo 'echo refused; exit 1' >.git/hooks/pre-commit; chmod +x .git/hooks/pre-commit
 git commit --allow-empty -m no || rm .git/hooks/pre-commit
 echo '*.up filter=up' >.gitattributes; echo a >f.up; git -c filter.up.clean='tr a A' add .; git show :f.up
+echo aéb >u; git add u; LANG=C.UTF-8 git grep -i '^.[É].$'
 git gc -q; git fsck --no-dangling; git clone -q --no-local . ../c; git -C ../c push -q origin main:z
 git -c protocol.file.allow=always submodule -q add ../c sub; git submodule status; git show-ref
 """
@@ -66,11 +67,13 @@ async def test_git_works_without_settings_a_terminal_or_a_network():
     git rebase x >/dev/null || git add f; git rebase --continue >/dev/null; git log -1 --format=%s
     git config --global user.name Ada; EDITOR='echo edited >' git commit -q --amend --reset-author
     git log -1 --format='%an %s'
+    FILTER_BRANCH_SQUELCH_WARNING=1 git filter-branch --msg-filter rev HEAD~.. >&2; git log -1 --format=%s
     mkdir bin; echo 'echo own' >bin/python; chmod +x bin/python
     PATH=$PWD/bin:$PATH git -c alias.p='!python' p
     """
     async with Node() as node, node.interpreter() as session:
-        assert (await output_of(session, script)).split() == ["Sandbox", "three", "Ada", "edited", "own"]
+        seen = (await output_of(session, script)).split()
+        assert seen == ["Sandbox", "three", "Ada", "edited", "detide", "own"]
         assert "empty commit message" in await error_of(session, "git init -q; git commit --allow-empty")
         assert "only http:// and https://" in await error_of(session, "git clone git://site.test/r")
         error = await error_of(session, "git clone https://ada:secret@site.test/r")

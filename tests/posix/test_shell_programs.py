@@ -99,6 +99,7 @@ COMMANDS = {
         "ps aux | head -1; ps -ef | head -1": (
             "USER PID %CPU %MEM VSZ RSS TTY STAT START TIME COMMAND UID PID PPID C STIME TTY TIME CMD"
         ),
+        "exec ps -o state= -o comm= -p $$": "R ps",
         "ps -p 4194303 -o pid=; echo $?; ps -o nothing; echo $?": "1 1",
     },
     "programs": {

@@ -17,6 +17,7 @@ REPLACEMENTS = {
     '. "$(git --exec-path)/git-sh-i18n"': Path("git-sh-i18n.sh").read_text(encoding="utf-8"),
     "@@USE_GETTEXT_SCHEME@@": "fallthrough",
     "git sh-i18n--envsubst": "envsubst",
+    "@SHELL_PATH@": "/bin/sh",
     "@@DIFF@@": "diff",
     "@@PAGER_ENV@@": "",
 }

@@ -164,7 +164,8 @@ def proc_describe(call: Invocation, after: int, result: int, size: int) -> int:
         words = [b"<defunct>"] if process is None else process.argv[:_MAX_DESCRIBED_WORDS] or [b"python"]
     command = b"\0".join([word[:_MAX_DESCRIBED_BYTES] for word in words])
     command = command[: min(size - _DESCRIPTION.size, _MAX_DESCRIBED_BYTES)]
-    state = "Z" if process is None else "S" if fiber is None or fiber.attempt is not None else "R"
+    is_running = fiber is call.fiber or (fiber is not None and fiber.attempt is None)
+    state = "Z" if process is None else "R" if is_running else "S"
     usage = (0, 0) if fiber is None else (fiber.cpu_ns, fiber.memory_bytes)
     numbers = member.pid, member.parent, member.group, ord(state), member.started_ns, *usage
     limit = sandbox.root_fiber.limits.memory or 0
