@@ -86,6 +86,27 @@ async def test_subprocess_does_not_import_a_data_file(node):
 
 
 @pytest.mark.slow
+async def test_data_file_is_neither_cached_bytecode_nor_an_installed_package(node):
+    jobs = await node.jobs("q")
+    await jobs.use("!python -c 'import rules, absent'\nimport absent", files={"rules.py": "print('own')"})
+    add = """
+from importlib.util import MAGIC_NUMBER, source_hash
+import marshal
+entry = source_hash(b"print('own')") + marshal.dumps(compile("print('added')", "x", "exec"))
+site = "tmp/.local/lib/python3.14/site-packages"
+files = {
+    f"usr/cache/{source_hash(b'0 /rules.py').hex()}.pyc": entry,
+    "__pycache__/rules.cpython-314.pyc": MAGIC_NUMBER + bytes([3, 0, 0, 0]) + entry,
+    **{f"{site}/{name}": "import sys; print('added')" for name in ("a.pth", "absent.py", "sitecustomize.py")},
+}
+await jobs.add(["k"], files={"k": files})
+"""
+    await add_as_guest(node, jobs, source=add)
+    done = (await results(jobs))["k"]
+    assert {"own", "added"} & {*done.stdout.split()} == {"own"}, done.stdout + done.stderr
+
+
+@pytest.mark.slow
 async def test_run_magic_does_not_prefer_a_data_file(node):
     jobs = await node.jobs("q")
     await jobs.use("%run rules.py\n%run rules", files={"rules.py": "print('own')"})

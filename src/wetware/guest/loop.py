@@ -25,6 +25,7 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
+import sys
 from collections.abc import Callable, Collection
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
@@ -359,8 +360,8 @@ def new_event_loop() -> GuestLoop:
         if loop.is_closed():
             loop.reopen()
             return loop
-    # A loop reads this variable when it is created.
-    is_spare_usable = _DEBUG_VARIABLE not in os.environ
+    # A loop reads these settings when it is created.
+    is_spare_usable = _DEBUG_VARIABLE not in os.environ and not sys.flags.dev_mode
     # No call may come between the test and `pop`, or another thread could take the loop there.
     return _spare_loops.pop() if is_spare_usable and _spare_loops else GuestLoop()
 

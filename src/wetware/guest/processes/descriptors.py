@@ -38,11 +38,13 @@ __all__ = [
     "pass_to_child",
     "reset_standard_streams",
     "set_inheritable",
+    "switch_standard_stream",
 ]
 
 _MAX_OPEN_FILES: Final = 1100
 """An upper bound on a process's open files (`wasm/wasi2/file_tree.py`)."""
 _MAX_CHOSEN_NUMBER: Final = 1023
+_ANY_INODE: Final = -1
 
 _highest_duplicate = 0
 _streams: Final = {0: 0, 1: 1, 2: 2}
@@ -110,6 +112,23 @@ def dup2(fd: int, fd2: int, inheritable: bool = True) -> int:
     return fd2
 
 
+def switch_standard_stream(fd: int, fd2: int) -> bool:
+    """Like `dup2` in a subprocess, without host calls. `fd` must be a file or a pipe.
+
+    Return False, and do nothing, unless `fd2` is an open standard stream.
+    """
+    if fd2 not in (0, 1, 2):
+        return False
+    copy = host.duplicate_descriptor(fd)
+    is_switched = copy != fd2 and host.swap_descriptors(copy, fd2)
+    os.close(copy)
+    if is_switched:
+        _inheritable[fd2] = _ANY_INODE
+        if fd2:
+            output.follow_descriptor(fd2)
+    return is_switched
+
+
 def _is_directory(descriptor: int) -> bool:
     with contextlib.suppress(OSError):
         return stat.S_ISDIR(os.fstat(descriptor).st_mode)
@@ -128,7 +147,7 @@ def _duplicate_to_free_numbers(descriptor: int, wanted: set[int]) -> None:
 
 def get_inheritable(fd: int, /) -> bool:
     """Return whether children inherit a descriptor."""
-    return os.fstat(fd).st_ino == _inheritable.get(fd)
+    return _inheritable.get(fd) in (os.fstat(fd).st_ino, _ANY_INODE)
 
 
 def set_inheritable(fd: int, inheritable: bool, /) -> None:

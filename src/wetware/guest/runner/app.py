@@ -483,8 +483,12 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
         if is_interrupted := isinstance(error, KeyboardInterrupt):
             code = _INTERRUPTED_EXIT_CODE
         program = _loaded_programs[0]
-        with import_order.library_first():
-            report(error, () if program.runs_snippets else program.files, _RUNNER_FILENAME)
+        files = () if program.runs_snippets else program.files
+        if out_of_memory:  # nothing may allocate before this frees the reserve
+            report(error, files, _RUNNER_FILENAME)
+        else:
+            with import_order.library_first():
+                report(error, files, _RUNNER_FILENAME)
     del work
     end_program()
     if not code and (problem := unstarted.first_problem()):
