@@ -103,6 +103,14 @@ async def test_granted_package_has_its_command_and_yields_to_another_version(nod
         assert await sh(python, "pip install -q leaf==2.0 && leaf") == "leaf 2.0\n"
 
 
+@pytest.mark.nightly
+@pytest.mark.parametrize("back_end", ["setuptools", "hatchling"])
+async def test_checkout_replaces_the_granted_copy_for_commands(node, index, back_end):  # noqa: F811 - a fixture
+    async with node.interpreter(files=project(back_end, name="leaf"), packages=["tree", index]) as python:
+        assert await sh(python, "pip install -q -e /w && tea") == "old\n"
+        await sh(python, "python -m venv /v && pip --python /v/bin/python install -q /w && /v/bin/tea")
+
+
 @pytest.mark.usefixtures("leaf", "fetched")
 async def test_snippet_passes_the_rest_to_the_real_pip(node):
     async with node.interpreter(installable=["tree"]) as python:

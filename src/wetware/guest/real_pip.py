@@ -28,11 +28,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
     from optparse import Values
 
-    from pip._internal.index.package_finder import PackageFinder
+    from pip._internal.index.package_finder import BestCandidateResult, PackageFinder
     from pip._internal.models.candidate import InstallationCandidate
     from pip._internal.req.req_install import InstallRequirement
     from pip._internal.resolution.resolvelib.factory import Factory
+    from pip._internal.resolution.resolvelib.resolver import Resolver
     from pip._vendor.packaging.requirements import Requirement
+    from pip._vendor.packaging.specifiers import SpecifierSet
 
 __all__ = ["main"]
 
@@ -54,7 +56,12 @@ def _wrap(owner: object, name: str, wrapper: Callable[..., _Result]) -> None:
 
 
 def _call_wrapper(
-    instance: object, wrapper: Callable[..., _Result], original: object, /, *more: object, **named: object
+    instance: object,
+    wrapper: Callable[..., _Result],
+    original: Callable[..., object],
+    /,
+    *more: object,
+    **named: object,
 ) -> _Result:
     return wrapper(functools.partial(original, instance), instance, *more, **named)
 
@@ -93,7 +100,7 @@ class _HostIndex:
         self._resolutions: list[_Resolution] = []
 
     def resolve(
-        self, original: Callable[..., _Result], resolver: object, *more: object, **named: object
+        self, original: Callable[..., _Result], resolver: Resolver, *more: object, **named: object
     ) -> _Result:
         self._resolutions.append(_Resolution(resolver.factory))
         try:
@@ -135,14 +142,18 @@ class _HostIndex:
             for path in folder.glob("*.whl")
             if pip_command.normalized(path.name.partition("-")[0]) == pip_command.normalized(name)
         ]
-        return finder.evaluate_links(finder.make_link_evaluator(name), links) + original(name)
+        return [*finder.evaluate_links(finder.make_link_evaluator(name), links), *original(name)]
 
     def find_best(
-        self, original: Callable[..., _Result], finder: PackageFinder, project_name: str, **named: object
-    ) -> _Result:
+        self,
+        original: Callable[..., BestCandidateResult],
+        finder: PackageFinder,
+        project_name: str,
+        **named: SpecifierSet,
+    ) -> BestCandidateResult:
         from pip._internal.exceptions import InstallationError
 
-        def find() -> _Result:
+        def find() -> BestCandidateResult:
             finder._best_candidates.clear()
             return original(project_name, **named)
 
@@ -293,4 +304,4 @@ def main(arguments: list[str]) -> int:
     with tempfile.TemporaryDirectory(prefix="pip-host-") as folder:
         (script := Path(folder, "run_pip.py")).write_text(pip_command.RUN_PIP_SOURCE)
         main_parser.get_runnable_pip = lambda: str(script)  # for `--python`
-        return run_pip(arguments)
+        return int(run_pip(arguments))

@@ -10,6 +10,7 @@ Invariants:
 
 from __future__ import annotations
 
+import re
 import zipfile
 from typing import TYPE_CHECKING, Final
 
@@ -58,7 +59,10 @@ def without_native_code(wheel: Path, into: Path) -> Path:
     with zipfile.ZipFile(wheel) as old, zipfile.ZipFile(path, "w") as new:
         for inner in sorted(old.namelist()):
             if not inner.endswith("/") and not is_machine_code_file(inner):
-                new.writestr(zipfile.ZipInfo(inner, _ZIP_EPOCH), old.read(inner))
+                content = old.read(inner)
+                if inner.endswith(".dist-info/WHEEL"):  # or `pip check` finds it unsupported
+                    content = re.sub(rb"(?m)^Tag:.*", b"Tag: py3-none-any", content)
+                new.writestr(zipfile.ZipInfo(inner, _ZIP_EPOCH), content)
     return path
 
 
