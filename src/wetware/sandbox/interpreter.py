@@ -138,8 +138,8 @@ class InterpreterSpec(SandboxSpec, total=False):
     Attributes:
         step_limits: The `deadline`, `cpu` and `output` of each snippet. A snippet that exceeds one is
             interrupted. They are not saved with the session.
-        installable: The packages that snippets may add with `pip install`, with their dependencies:
-            requirements such as "jinja2>=3". By default, none.
+        installable: The packages that snippets and commands may add with `pip install`, with their
+            dependencies: requirements such as "jinja2>=3", or "*" for any. By default, none.
     """
 
     step_limits: Limits | LimitSpec | None
