@@ -401,7 +401,7 @@ class ComponentGuest:
 
     def _connect_on_loopback(self, script, port):
         """Fill the slots with a listener and both ends of a connection, which random calls rarely achieve."""
-        if script.is_full or any(
+        if not script.has_space_for(80) or any(
             key not in self.functions or self._imported_name(key[1]) == self.wrong for key in LOOPBACK_CALLS
         ):
             return

@@ -96,7 +96,10 @@ class Script:
 
     @property
     def is_full(self):
-        return len(self.instructions) > (DATA - SCRIPT) // INSTRUCTION_BYTES - 30
+        return not self.has_space_for(0)
+
+    def has_space_for(self, count):
+        return len(self.instructions) + count <= (DATA - SCRIPT) // INSTRUCTION_BYTES - 30
 
     def next_address(self, ahead=0):
         return SCRIPT + (len(self.instructions) + ahead) * INSTRUCTION_BYTES
