@@ -599,7 +599,7 @@ def gateway(arguments: list[str]) -> NoReturn:
         raise StepError("cannot build bash and the Unix tools; see above")
     building = set_up("gateway", interpreter={}) or begin_interpreter()
     if not has_shell:
-        say("building bash and the Unix tools (once; about five minutes)")
+        say("building bash and the Unix tools (once; about six minutes)")
         data(["shell"], [], "gateway")
     # Otherwise the first request would wait for the interpreter, and its client could time out.
     say("preparing the interpreter for Python programs (a minute, unless it is cached)")

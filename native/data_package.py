@@ -13,6 +13,7 @@ import json
 import platform
 import sys
 import zipfile
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -124,14 +125,20 @@ def write_wheel(
 
 
 def write_group(
-    folder: Path, group: str, files: Mapping[str, bytes], max_bytes: int = MAX_WHEEL_BYTES
+    folder: Path,
+    group: str,
+    files: Mapping[str, bytes],
+    max_bytes: int = MAX_WHEEL_BYTES,
+    licenses: Mapping[str, bytes] | None = None,
 ) -> list[Path]:
     """Write `wetware-GROUP`. Files that do not fit go to `wetware-GROUP-2` and so on, which it requires."""
-    name, base = f"wetware-{group}", [] if group == BASE_GROUP else [f"wetware-{BASE_GROUP}"]
+    name, base = f"wetware-{group}", [] if group in (BASE_GROUP, SHELL_GROUP) else [f"wetware-{BASE_GROUP}"]
+    description = DESCRIPTION if group == SHELL_GROUP else PACKAGES_DESCRIPTION
+    write = partial(write_wheel, folder, description=description, licenses=licenses)
     for pattern in (f"wetware_{group}-*.whl", f"wetware_{group}_*.whl"):
         for old in folder.glob(pattern):
             old.unlink()
-    whole = write_wheel(folder, files, name, base)
+    whole = write(files, name, base)
     if whole.stat().st_size <= max_bytes:
         return [whole]
     with zipfile.ZipFile(whole) as wheel:
@@ -149,19 +156,17 @@ def write_group(
         parts[-1][path] = files[path]
         free -= sizes[path]
     others = {f"{name}-{number}": part for number, part in enumerate(parts[1:], 2)}
-    first = write_wheel(folder, parts[0], name, [*base, *others])
-    return [first, *(write_wheel(folder, part, other) for other, part in others.items())]
+    first = write(parts[0], name, [*base, *others])
+    return [first, *(write(part, other) for other, part in others.items())]
 
 
 def write_shell(folder: Path, recipes: list[Recipe], workspace: Workspace) -> None:
     """Write `wetware-shell`, which needs no other group."""
-    for old in folder.glob(f"wetware_{SHELL_GROUP}-*.whl"):
-        old.unlink()
     files, licenses = program_files(recipes, workspace), program_licenses(recipes, workspace)
     wheels = [path for recipe in recipes if recipe.kind == "wheel" for path in wheels_of(recipe, workspace)]
     files[f"{PACKAGE_NAME}/{SHELL_GROUP}/{PACK_NAME}"] = pack_of(wheels, workspace)
-    path = write_wheel(folder, files, f"wetware-{SHELL_GROUP}", description=DESCRIPTION, licenses=licenses)
-    say(f"{path}: {path.stat().st_size / 1e6:.0f} MB")
+    for path in write_group(folder, SHELL_GROUP, files, licenses=licenses):
+        say(f"{path}: {path.stat().st_size / 1e6:.0f} MB")
 
 
 def main(arguments: list[str]) -> None:

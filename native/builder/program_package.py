@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 SHELL_GROUP = "shell"
 DESCRIPTION = (
     "Summary: bash and Unix tools for the wetware sandbox, compiled to WebAssembly",
-    "License: GPL 3 (GNU's programs), GPL 2 (busybox, tree, column), permissive licences (the others)",
+    "License: GPL 3 (GNU's programs), GPL 2 (git, busybox, tree, column), permissive licences (the rest)",
 )
 BUILD_SCRIPTS = ("build.py", "wasi_compiler.py", "pyconfig.h", "python-headers.tar.xz")
 HOW_TO_BUILD = b"To build the programs, copy this folder and run: python native/build.py RECIPE\n"

@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 import tomllib
 import zipfile
 from pathlib import Path
@@ -79,6 +80,18 @@ def test_the_base_group_is_always_built_and_unknown_groups_are_rejected():
 
 def test_the_shell_is_built_without_the_base_group():
     assert packing.chosen_groups(["shell"], read_recipes()) == ["shell"]
+
+
+def test_split_shell_requires_only_its_parts_which_all_have_the_licences(tmp_path):
+    files = {f"wetware_data/shell/{number}": random.Random(number).randbytes(60_000) for number in range(2)}
+    paths = packing.write_group(tmp_path, "shell", files, 110_000, {"licenses/git/COPYING": b"GPL"})
+    required = []
+    for path in paths:
+        with zipfile.ZipFile(path) as wheel:
+            info = {name.partition(".dist-info/")[2]: wheel.read(name) for name in wheel.namelist()}
+        assert info["licenses/git/COPYING"] == b"GPL"
+        required.append(re.findall(r"Requires-Dist: (.*)==", info["METADATA"].decode()))
+    assert required == [["wetware", "wetware-shell-2"], ["wetware"]]
 
 
 def test_large_package_group_is_split_into_several_wheels_below_the_size_limit(tmp_path):
