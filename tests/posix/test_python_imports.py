@@ -83,7 +83,8 @@ async def test_local_module_wins_over_the_standard_library_but_not_for_the_runti
     source = """
 for name in "statistics", "token", "ast", "tokenize", "code", "os", "html/__init__":
     write(f"/work/{name}.py", "MINE = True")
-write("/work/main.py", "import statistics as s, token as t, html as h, os; print(s.MINE, t.MINE, h.MINE, os.sep)")
+write("/work/main.py", '''import statistics, token, html, os
+print(statistics.MINE, token.MINE, html.MINE, os.sep)''')
 write("/child/json.py", "MINE = True")
 write("/child/main.py", '''
 import multiprocessing

@@ -21,10 +21,9 @@ from importlib.machinery import FileFinder, ModuleSpec, PathFinder, SourceFileLo
 from importlib.util import spec_from_file_location
 from typing import TYPE_CHECKING, Final, Protocol
 
-from wetware.guest.processes.pytest_capture import patch_capture
 from wetware.guest.runner import ready_modules
 from wetware.guest.runner.library_path import LIBRARY, PREFIX
-from wetware.guest.runner.package_patches import MODULE_PATCHES, patch_when_executed
+from wetware.guest.runner.package_patches import patch_when_executed
 from wetware.guest.runner.site_packages import FINDER, FORMER_SITE_PACKAGES
 
 if TYPE_CHECKING:
@@ -72,7 +71,6 @@ class Program(Protocol):
 
 def install(snapshot: Snapshot, program: Program) -> None:
     """Set up `sys.path` without the script's folder, as the start of CPython and `site` do."""
-    MODULE_PATCHES["_pytest.capture"] = patch_capture
     if _PROGRAM_ORDER in vars(sys)["_xoptions"]:
         FINDER.install()
         return
@@ -231,7 +229,7 @@ def _overridden(names: Collection[str]) -> set[str]:
     """Return the top-level names of the standard library for which `sys.path` has an earlier module."""
     front = sys.path[: sys.path.index(LIBRARY)] if LIBRARY in sys.path else []
     listed: set[str] = set()
-    for folder in (each for each in front if isinstance(each, str)):
+    for folder in map(str, front):
         finder = PathFinder._path_importer_cache(folder)  # type: ignore[attr-defined]  # noqa: SLF001 - it keeps the listing
         if type(finder) is FileFinder:
             finder.find_spec("?")  # this updates the listing

@@ -21,7 +21,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Final
 
 from wetware.guest import host, snippets
-from wetware.guest.processes import command_line, descriptors, import_order, signals
+from wetware.guest.processes import command_line, descriptors, import_order, pytest_capture, signals
 from wetware.guest.runner import (
     bytecode_cache,
     command_view,
@@ -84,6 +84,7 @@ def _become_subprocess(start: host.ProcessStart) -> None:
     vars(host)["STDIN"] = -1  # so that event loops wait for descriptor 0 as for any other pipe
     snippets.remove_snippet_runner()
     package_patches.remove_stream_patches()
+    package_patches.MODULE_PATCHES["_pytest.capture"] = pytest_capture.patch_capture
     os.environ.clear()
     for name, _, value in (each.partition("=") for each in start["environment"]):
         if name:
