@@ -160,7 +160,7 @@ def proc_describe(call: Invocation, after: int, result: int, size: int) -> int:
         if member is None:
             return ESRCH
         process = sandbox.find(member.pid)
-        fiber = process and process.fiber
+        fiber = None if process is None else process.fiber
         words = [b"<defunct>"] if process is None else process.argv[:_MAX_DESCRIBED_WORDS] or [b"python"]
     command = b"\0".join([word[:_MAX_DESCRIBED_BYTES] for word in words])
     command = command[: min(size - _DESCRIPTION.size, _MAX_DESCRIBED_BYTES)]
