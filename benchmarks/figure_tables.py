@@ -146,6 +146,15 @@ def shell(found):
         yield line(what, *map(amount, cells), *(goal(row) for row in cells if row["target"]))
 
 
+def repository(found):
+    rows = by_name(found)
+    yield header("", "native", "shared", "relative to native", "isolated", "relative to native", "goal")
+    for name in (each.removeprefix("native: ") for each in rows if each.startswith("native: ")):
+        cells = [rows[f"{mode}: {name}{end}"] for mode in ("shared", "isolated") for end in ("", " / native")]
+        wanted = goal(cells[1]) if cells[1]["target"] else "-"
+        yield line(name, amount(rows[f"native: {name}"]), *map(amount, cells), wanted)
+
+
 def run_code(found):
     rows = by_name(found)
     yield header("", "requests", "CPU time per request", "rate relative to `python -I`", "goal")
@@ -346,7 +355,8 @@ BLOCKS = {  # block: the table whose results it shows, and the function that ren
         render.__name__: (render.__name__, render)
         for render in (
             *(agents, busy, compiled, computing, crawler, engine, imports, isolation, jobs, messages),
-            *(native, packages, pools, recovery, relay, run_code, sessions, shell, snippets, store),
+            *(native, packages, pools, recovery, relay, repository, run_code, sessions, shell, snippets),
+            store,
         )
     },
     "capacity_costs": ("jobs", capacity_costs),

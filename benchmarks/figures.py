@@ -55,6 +55,7 @@ RUNS = {  # table: the benchmark and its parts
     "sessions": ("sessions",),
     "packages": ("sandbox", "packages"),
     "shell": ("shell",),
+    "repository": ("repository",),
     "run_code": ("run_code",),
     "serving": ("serving",),
     "store": ("store", "requests", "failover"),
