@@ -3,6 +3,7 @@
 import pytest
 
 from wetware import Cluster, Limits, Node, Policy, connect
+from wetware.agents.answers import Attachment, describe_attachments
 from wetware.agents.async_session import AsyncSession, run_single_step
 from wetware.agents.options import limits_of_single_run
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -77,3 +78,9 @@ async def test_a_policy_lowers_the_defaults_and_refuses_given_limits(tmp_path):
         assert (await run_single_step(remote, WRITE.format(30), {}, stdin="", files={})).result.ok
         with pytest.raises(LimitError, match="at most 128 MiB, not 2 GiB"):
             await AsyncSession(remote, limits={"memory": "2GiB"}).__aenter__()
+
+
+def test_an_answer_names_only_the_first_files_of_a_repository():
+    files = [Attachment(f"repository/{number}.py", "text/plain", b"") for number in range(1000)]
+    lines = describe_attachments(files).splitlines()
+    assert (len(lines), lines[-1]) == (51, "… and 950 more")

@@ -41,6 +41,7 @@ __all__ = [
 MAX_PROMPT_CHARACTERS: Final = 50_000
 _MAX_INTEGER_BITS: Final = 14_000
 """Python refuses to print integers of more than 4,300 digits."""
+_MAX_NAMED_ATTACHMENTS: Final = 50
 MAX_ATTACHMENTS: Final = 10_000
 """For files and for displayed values. A reply can list a million, which would occupy the host for seconds."""
 _MAX_DEPTH: Final = 100
@@ -172,11 +173,14 @@ def attachments_of(result: Result) -> list[Attachment]:
 
 
 def describe_attachments(attachments: Sequence[Attachment]) -> str:
-    """Name each attachment on a line of its own."""
-    return "\n".join(
+    """Name the first attachments, each on a line of its own. A cloned repository would fill the answer."""
+    lines = [
         f"{'Displayed' if each.is_displayed else 'Wrote'} {each.name} ({format_size(len(each.content))})"
-        for each in attachments
-    )
+        for each in attachments[:_MAX_NAMED_ATTACHMENTS]
+    ]
+    if more := len(attachments) - len(lines):
+        lines.append(f"… and {more:,} more")
+    return "\n".join(lines)
 
 
 def describe_failure(result: Result) -> str:

@@ -8,7 +8,7 @@ import posixpath
 from collections.abc import AsyncIterable
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from wetware.errors import LimitError
+from wetware.errors import LimitError, LocalError
 from wetware.sandbox.connection import encoded, os_error
 from wetware.sandbox.run import as_bytes
 from wetware.wasm.sandbox_access import CHUNK_BYTES, FileInfo, text_of
@@ -84,12 +84,28 @@ class Files:
         """Return the target of a symbolic link, like `os.readlink`."""
         return text_of((await self._call("readlink", path)).content)
 
-    async def list(self, path: _Path = ".") -> Sequence[FileInfo]:
-        """Describe the entries of a directory, sorted by name. Links among them are not followed."""
+    async def list(self, path: _Path = ".", *, mounts: bool = False) -> Sequence[FileInfo]:
+        """Describe the entries of a directory, sorted by name. Links among them are not followed.
+
+        With `mounts`, the listing is that of commands: it also has the granted directories, `/tmp`, `/dev`
+        and `/bin`. A node that is too old for that raises `LocalError`.
+        """
+        found = await self._pages("list", path)
+        if not mounts:
+            return found
+        try:
+            added = await self._pages("list-mounts", path)
+        except OSError as error:
+            if error.errno != errno.EINVAL:
+                raise
+            raise LocalError("the node is too old to list mounts: upgrade it, or run `ls`") from None
+        return sorted({each.name: each for each in (*found, *added)}.values())
+
+    async def _pages(self, operation: FileOperation, path: _Path) -> Sequence[FileInfo]:
         found: list[FileInfo] = []
         cookie = 0
         for _ in range(MAX_ENTRIES):
-            page = await self._call("list", path, cookie)
+            page = await self._call(operation, path, cookie)
             found += _entries(page)
             if len(found) > MAX_ENTRIES:
                 break

@@ -29,7 +29,7 @@ PAGE_ENTRIES: Final = 500
 """The maximum number of directory entries in one message."""
 
 FileOperation: TypeAlias = Literal[
-    "read", "create", "write", "stat", "readlink", "list", "mkdir", "remove", "rename"
+    "read", "create", "write", "stat", "readlink", "list", "mkdir", "remove", "rename", "list-mounts"
 ]
 
 
@@ -72,6 +72,7 @@ class FileRequest(NamedTuple):
     - "stat" returns one entry, and follows links; "readlink" returns the target of a link as the content.
     - "list" returns at most `PAGE_ENTRIES` entries from `offset` on. If more may follow, the content is the
       next offset, in 8 little-endian bytes.
+    - "list-mounts" is like "list", for the mount points that only commands see in the directory.
     - "mkdir" creates one directory; "remove" removes a file, a link or an empty directory.
     - "rename" moves `path` to `target`.
     """

@@ -22,13 +22,15 @@ from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.wasi2.file_types import FileUser
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from wetware.wasm.host_memory import HostMemory
     from wetware.wasm.streams.inputs import BytesInput
     from wetware.wasm.wasi.setup import OpenDirectory
+    from wetware.wasm.wasi2.descriptors import Descriptor
     from wetware.wasm.wasi2.file_store import FileStore
     from wetware.wasm.wasi2.file_tree import FileTree
+    from wetware.wasm.wasi2.file_types import Stat
     from wetware.wasm.wasi2.loopback import Loopback, SocketEvents
 
 __all__ = ["MAX_HANDLES", "Handles"]
@@ -46,6 +48,10 @@ class SharedFiles(Protocol):
 
     directories: Sequence[OpenDirectory]
     is_root: bool
+    lists_mounts: bool
+
+    def mount_points(self, folder: Descriptor) -> Mapping[bytes, Stat]:
+        """Return the entries that the process sees in a folder, in addition to its own."""
 
     def redirect(self, arguments: tuple[object, ...]) -> tuple[object, ...] | None:
         """Return other arguments for a failed call, if its path leads to another mount or to a descriptor."""
@@ -59,7 +65,7 @@ class Handles:
         tree: The process's in-memory files; None until it first accesses a file.
         lock: Guards `files` and `tree`. All processes of a sandbox have the same.
         user: The process's identity in `files` and `tree`.
-        shared: None until the sandbox has subprocesses.
+        shared: None until the sandbox has subprocesses, or the process lists mount points.
         snippet_input: See `wasi2/snippet_input.py`.
         loopback: The ports of the sandbox whose root this process is; None until they are needed.
         socket_events: The changes to its sockets on the loopback; None until it has one.

@@ -437,7 +437,7 @@ class SandboxServer:
 
 def _check_reply(request: FileRequest, reply: FileReply) -> None:
     is_valid = True
-    if request.operation == "list":  # a caller may join the names to a path of its own
+    if request.operation.startswith("list"):  # a caller may join the names to a path of its own
         names = [each.name for each in reply.entries]
         is_valid = not any(name in ("", ".", "..") or "/" in name or "\0" in name for name in names)
         is_valid = is_valid and (not reply.content or U64.unpack(reply.content)[0] > request.offset)

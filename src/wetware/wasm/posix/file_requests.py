@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE, ProcessFiles
 from wetware.wasm.posix.sandbox import LINUX_ERRNO
-from wetware.wasm.sandbox_access import CHUNK_BYTES, FileInfo, FileReply, bytes_of, text_of
+from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, FileInfo, FileReply, bytes_of, text_of
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError
 
@@ -58,6 +58,11 @@ def _perform(files: ProcessFiles, request: FileRequest) -> FileReply:
         case "list":
             with files.open(path, DIRECTORY) as folder:
                 return _list(folder, *files.sandbox.listings.page(folder, offset))
+        case "list-mounts":
+            with files.open(path, DIRECTORY) as folder:
+                found = [_info(text_of(name), each) for name, each in files.mount_points(folder).items()]
+            end = offset + PAGE_ENTRIES
+            return FileReply(0, end.to_bytes(8, "little") if found[end:] else b"", tuple(found[offset:end]))
         case "mkdir":
             files.mkdir(path)
         case "remove":

@@ -104,6 +104,8 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
             if wanted[0] != UNLOCKED and _REQUIRED_ACCESS_BY_LOCK[wanted[0]] not in at.flags:
                 raise FileError(abi.EBADF)
             files.lock_range(number, *wanted)
+        case ["list-mounts"]:
+            caller.subprocess_handler("list_mounts")(caller)
         case ["blocking", value]:
             at.blocking = bool(_parse_hex_number(value, 1))
         case ["access"]:

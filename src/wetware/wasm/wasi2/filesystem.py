@@ -211,7 +211,8 @@ def _set_times_at(
 
 
 def _read_directory(caller: Caller, descriptor: Descriptor) -> Entries:
-    return Entries(descriptor.add_reference(), caller.handles.memory)
+    mount_points = shared.mount_points(descriptor) if (shared := caller.handles.shared) else None
+    return Entries(descriptor.add_reference(), caller.handles.memory, mount_points)
 
 
 def _next_entry(_caller: Caller, entries: Entries) -> tuple[str, str] | None:

@@ -13,6 +13,7 @@ from wetware.errors import LocalError
 from wetware.wasm.component.hostcall import BLOCKED, Blocked
 from wetware.wasm.posix.commands import bounded_search
 from wetware.wasm.posix.component_files import description_of, descriptor_of
+from wetware.wasm.posix.component_view import list_mounts
 from wetware.wasm.posix.core.signals import SIGKILL
 from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS
 from wetware.wasm.posix.process import MAX_ARGUMENT_BYTES
@@ -27,7 +28,16 @@ if TYPE_CHECKING:
     from wetware.wasm.posix.descriptions import Description
     from wetware.wasm.wasi2.descriptors import Descriptor
 
-__all__ = ["control", "describe_start", "finish_spawn", "receive", "send", "spawn", "spawn_hint"]
+__all__ = [
+    "control",
+    "describe_start",
+    "finish_spawn",
+    "list_mounts",
+    "receive",
+    "send",
+    "spawn",
+    "spawn_hint",
+]
 
 _NO_HANG: Final = 1
 _IGNORE, _CATCH = 1, 2
