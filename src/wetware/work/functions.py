@@ -519,7 +519,10 @@ def _unfinished_function_state(
     until = task.due if 0 < task.due < float("inf") else None
     needs_slot = task.due <= time.time() or len(asks) < len(task.asks)
     stays = (
-        tuple(task.stays)
+        (
+            *task.stays,
+            *(str(each) for each in reasons if each.applies_to(FUNCTION_PREFIX, name, running=True)),
+        )
         if task.holder
         else tuple(
             f"a node that can start it, for {_format_age(each.since)} ({each})"

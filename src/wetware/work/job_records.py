@@ -96,7 +96,9 @@ def read_job_state(
     state.due = job.due if job.due >= 1 else 0.0  # smaller values only store the order of jobs
     if job.due > time.time():  # it needs no slot yet
         reasons = [each for each in reasons if not each.is_routine]
-    state.waiting = () if job.holder else tuple(each for each in reasons if each.applies_to(JOB_PREFIX, key))
+    state.waiting = tuple(
+        each for each in reasons if each.applies_to(JOB_PREFIX, key, running=bool(job.holder))
+    )
     if job.group and group_limits and not (job.holder or state.waiting) and job.due <= time.time():
         reason = f"its group {job.group!r} is limited to {group_limits}"
         state.waiting = (WaitingReason(f"{JOB_PREFIX}{key}", "", reason),)

@@ -19,6 +19,7 @@ from wetware.work.core.records import Record, RecordKey
 
 __all__ = [
     "NO_FREE_SLOT",
+    "OUTCOME_NOT_STORED",
     "WAITING_REASON_PREFIX",
     "RefusedError",
     "StartError",
@@ -29,6 +30,7 @@ __all__ = [
 
 WAITING_REASON_PREFIX: Final = "waiting/"
 NO_FREE_SLOT: Final = "no free slot"
+OUTCOME_NOT_STORED: Final = "its outcome is not stored yet"
 _SHORTAGES: Final = (errno.EAGAIN, errno.EDQUOT, errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOSPC)
 
 
@@ -87,9 +89,9 @@ class WaitingReason(Record):
         """Whether the work only waits for its turn, which needs no warning."""
         return self.reason.startswith(NO_FREE_SLOT)
 
-    def applies_to(self, kind: str, key: str) -> bool:
+    def applies_to(self, kind: str, key: str, *, running: bool = False) -> bool:
         """Return whether this reason for waiting applies to the task with the given kind and key."""
-        return self.task in (kind, f"{kind}{key}")
+        return self.task in (kind, f"{kind}{key}") and running == self.reason.startswith(OUTCOME_NOT_STORED)
 
     def __str__(self) -> str:
         return f"node {self.node}: {self.reason}" if self.node else self.reason

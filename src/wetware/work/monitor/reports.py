@@ -208,6 +208,9 @@ def _task_row(index: WorkIndex, group: WorkGroup, table: Table, key: str) -> Row
     }
     if entry.state == "waiting" and not entry.detail:
         row["detail"] = waiting_reason(group, kind, key)[:MAX_TEXT_LENGTH]
+    elif entry.state == "running":
+        reasons = (each for each in group.reasons.values() if each.applies_to(kind, key, running=True))
+        row["detail"] = str(next(reasons, entry.detail))[:MAX_TEXT_LENGTH]
     if kind == JOB_PREFIX and entry.attempts:
         node, time, error = group.last_attempt(key)
         row["detail"] = row["detail"] or error

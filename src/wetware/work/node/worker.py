@@ -33,12 +33,13 @@ from wetware.kv.core.transaction import (
     Space,
     Transaction,
 )
+from wetware.kv.named_blobs import NOT_REPLICATED
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.work.answers import delete_messages
 from wetware.work.core.groups import GROUP_CLAIM_PREFIX, group_claim_records
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import LEASE_HOLDER_PREFIX, QUEUE_CLAIM_KEY, WORK_PREFIX, QueueClaim, RecordKey
-from wetware.work.core.waiting import waiting_reason_key
+from wetware.work.core.waiting import OUTCOME_NOT_STORED, WaitingReason, waiting_reason_key
 from wetware.work.node.cpu_load import CPU_SAMPLE_SECONDS
 from wetware.work.node.node_lease import LEASE_CHECK_INTERVAL_SECONDS, NodeLease
 from wetware.work.pacing import Pacer
@@ -50,7 +51,6 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Committed, Item
     from wetware.kv.internal_records import InternalRecords
     from wetware.work.core.schedule import ClaimCandidate
-    from wetware.work.core.waiting import WaitingReason
     from wetware.work.node.admission import AdmissionControl
     from wetware.work.node.task_runner import Claim, TaskRunner
 
@@ -472,13 +472,26 @@ class Worker:
         lease = self._lease if leased else None
         if leased:
             expect = {**expect, f"{LEASE_HOLDER_PREFIX}{self.mine}": self._holder_version}
-        while True:
-            try:
-                return await self._stores[space].commit(
-                    expect=expect, put=put, delete=delete, lease=lease, blobs=blobs
-                )
-            except (BrokenError, ClosedError):
+        waiting: RecordKey | None = None
+        try:
+            while True:
+                try:
+                    return await self._stores[space].commit(
+                        expect=expect, put=put, delete=delete, lease=lease, blobs=blobs
+                    )
+                except (BrokenError, ClosedError) as error:
+                    if error.error_code == NOT_REPLICATED and waiting is None:
+                        waiting = self._report_unstored_outcome(next(iter(expect), ""), error)
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
+        finally:
+            if waiting is not None:
+                self.set_waiting_reason(waiting, None)
+
+    def _report_unstored_outcome(self, key: str, error: Exception) -> RecordKey | None:
+        if (place := RecordKey.parse(key)) is not None:
+            task, reason = f"{place.kind}{place.key}", f"{OUTCOME_NOT_STORED}: {error}"
+            self.set_waiting_reason(place, WaitingReason(task, self.name, reason, time.time()))
+        return place
 
     async def write_when_possible(
         self,
