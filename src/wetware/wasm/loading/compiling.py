@@ -31,6 +31,7 @@ from typing import IO, Final
 from wetware.base.scratch import scratch_file
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
+from wetware.wasm.child_environment import without_credentials
 from wetware.wasm.engine import InvalidModuleError, compiler_message
 from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.loading.compile_child import (
@@ -274,7 +275,7 @@ class _Child:
     @classmethod
     async def start(cls, *, low_priority: bool) -> _Child:
         check_installation_unchanged()
-        environment = {**os.environ, "PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
+        environment = {**without_credentials(), "PYTHONPATH": os.pathsep.join(filter(None, sys.path))}
         if low_priority:
             # glibc reserves 64 MiB for each thread, so 32 CPUs would use up the lower limit on address space.
             environment.setdefault("MALLOC_ARENA_MAX", str(_MAX_LOW_PRIORITY_THREADS))

@@ -32,6 +32,7 @@ from wetware.base.private_directory import UnsafeDirectoryError, cache_root, pri
 from wetware.base.private_paths import scratch_folder
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LimitError, LocalError
+from wetware.wasm.child_environment import without_credentials
 from wetware.wasm.component.linkage import check_import_types
 from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.linking.units import split_into_compilation_units
@@ -424,7 +425,7 @@ async def _run_builder(directory: Path, output: Path) -> None:
     command += ["--wit-path", str(source / "guest.wit"), "--world", "python", "componentize"]
     command += ["--python-path", str(source)]
     command += ["--output", str(output), "app"]
-    environment = {k: v for k, v in os.environ.items() if k not in {"VIRTUAL_ENV", "PYTHONHOME"}}
+    environment = {k: v for k, v in without_credentials().items() if k not in {"VIRTUAL_ENV", "PYTHONHOME"}}
     environment["TMPDIR"] = str(directory)  # so that a killed builder's files are removed too
     environment["PYTHONPATH"] = os.pathsep.join(path for path in sys.path if path)
     starting = asyncio.create_subprocess_exec(
