@@ -121,6 +121,8 @@ class Node(WorkMethods):
         blob_dir: the directory for blobs; by default in the user's data directory (`WW_DATA`), which all of
             the user's nodes share.
         blob_space: the maximum total size of blobs, in bytes; by default 20 GiB.
+        blob_store: `s3://BUCKET/PREFIX`, a bucket for the blobs that the key-value store refers to. By
+            default the nodes replicate them.
         command: true if the node has the operating-system process to itself, as with `ww run` and `ww start`.
             Programs then compile in half the time and run faster. In exchange, each memory reserves 4 GiB of
             address space, and a guest can crash the host program if that later installs a handler for
@@ -158,6 +160,7 @@ class Node(WorkMethods):
         data: str | os.PathLike[str] | None = None,
         store: str = "",
         blob_space: int | None = None,
+        blob_store: str = "",
         features: bool = True,
         extensions: Sequence[Callable[[Guests], Extension]] = (),
     ) -> None:
@@ -173,6 +176,9 @@ class Node(WorkMethods):
                 raise LocalError(f"a compile timeout must be a positive number of seconds, not {seconds}")
         if compile_memory is not None and compile_memory < 1:
             raise LocalError(f"compile_memory must be a positive number of bytes, not {compile_memory}")
+        if blob_store and not features:
+            raise LocalError("blob_store needs the key-value store: leave out features=False")
+        self._blob_store = blob_store
         self._extensions = () if callable(extensions) else tuple(extensions)  # an iterator can be read once
         if callable(extensions) or not all(map(callable, self._extensions)):
             raise LocalError(f"extensions must be a list of classes, such as [Mail], not {extensions!r}")
@@ -204,6 +210,11 @@ class Node(WorkMethods):
         if self._parts is not None:
             raise LocalError("this node is already running; create another Node")
         warn_if_gil_is_off()
+        bucket = None
+        if self._blob_store:
+            from wetware.kv.bucket.objects import open_bucket
+
+            bucket = await open_bucket(self._blob_store)
         engine = Engine(interpreted=self._interpreted, command=self._command)
         linkage = Linkage(engine)
         executor = Executor(
@@ -232,6 +243,8 @@ class Node(WorkMethods):
         own = {"compilation cache": self._cache_dir, "data directory": self._data, "blobs": self._blob_dir}
         self._private_paths.enter_context(keep_private(own))
         self._parts = engine, linkage, executor, loader
+        if bucket is not None:
+            self.features.kv.store.use_bucket(bucket)
         return self
 
     async def __aexit__(

@@ -128,7 +128,9 @@ async def test_forged_record_cannot_reference_another_accounts_blob(tmp_path):
         ada, bob = [await cluster.login(name) for name in cluster.keys]
         cid, key = await ada.blobs.put(b"of ada"), f"\0work/{bob.id}/q/done/a"
         await ada.store.put("k", "v")
-        assert [*(await cluster.nodes[0].guests.store.blobs.reference([key], [cid.binary])).values()] == [b""]
+        assert [
+            *(await cluster.nodes[0].guests.store.blobs.reference([key], [cid.binary])).records.values()
+        ] == [b""]
         assert await bob.blobs.list() == []
 
 

@@ -215,7 +215,7 @@ def test_voter_stays_until_the_others_have_its_blobs(simulate, monkeypatch, vote
         await form(world, laptop)
         await server.crash()
         laptop.disk.pins |= {kept: "sent", lost: "sent"}
-        records = await laptop.store.blobs.reference(["k"], [kept.binary, lost.binary])
+        records, _ = await laptop.store.blobs.reference(["k"], [kept.binary, lost.binary])
         await laptop.store.commit(Transaction(puts={"k": b"v", **records}))
         del laptop.disk.pins[lost]  # waiting for this one would never end
         monkeypatch.setattr(Blobs, "fetch", fetch_slowly)

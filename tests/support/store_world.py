@@ -437,7 +437,7 @@ class World:
             store, cid, key = host.store, BlobCid.of(f"{number}".encode()), f"blob/{number}"
             host.disk.pins[cid] = "somebody's"
             with contextlib.suppress(WetwareError):
-                named = await store.blobs.reference([key], [cid.binary])
+                named, _ = await store.blobs.reference([key], [cid.binary])
                 await store.commit(Transaction(puts={key: str(cid).encode(), **named}))
                 self.blobs[cid] = key
 

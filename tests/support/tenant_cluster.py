@@ -29,6 +29,7 @@ class TenantCluster:
         self.node_keys = [ephemeral_key() for _ in range(count)]
         self.stack = contextlib.AsyncExitStack()
         self.nodes, self.clusters = [], []
+        self.node_options = [{}] * count
 
     def policy(self, **changes):
         text = '[login]\npolicy = "only"\n'
@@ -40,7 +41,9 @@ class TenantCluster:
     async def start(self, **options):
         for number in range(len(self.node_keys)):
             data = None if number else self.path / "data"
-            node = Node(runners=1, data=data, blob_dir=self.path / f"blobs{number}")
+            node = Node(
+                runners=1, data=data, blob_dir=self.path / f"blobs{number}", **self.node_options[number]
+            )
             self.nodes.append(await self.stack.enter_async_context(node))
         self.place = await self.stack.enter_async_context(NodeFactory(self.path))
         for node, key in zip(self.nodes, self.node_keys, strict=True):

@@ -119,7 +119,7 @@ async def history(seed, monkeypatch):
     service = StoreService(lambda: engine)
 
     async def named(_keys, _cids, _writer):
-        return {}
+        return {}, {}
 
     service.keep = named
     cluster = Cluster(chance)

@@ -128,7 +128,7 @@ class MemoryBlobs(dict):
 
 
 async def nothing(*_arguments):
-    return {}
+    return {}, {}
 
 
 class Work(RuleBasedStateMachine):

@@ -143,6 +143,9 @@ class AccountsServer(Accounts_Server):
             usage[name]["blobs"] = size
         if not self._store.exists:  # reading would create a store
             return usage
+        if (bucket := self._store.blobs.bucket) is not None:  # the limit applies to each of the two
+            for name, size in (await bucket.usage(prefix.removesuffix("/"))).items():
+                usage[name]["blobs"] = max(usage[name]["blobs"], size)
         service = self._store.service
         async for item in Store(service.internal_handle(WORK_PREFIX)).items(prefix):
             usage[item.key.partition("/")[0]]["jobs"] += len(WORK_PREFIX + item.key) + len(item.value)
@@ -172,6 +175,8 @@ class AccountsServer(Accounts_Server):
         guests.remote_nodes.revoke(account, "the account that passed this capability on was purged")
         guests.cap_store.delete_account_entries(account)
         await asyncio.to_thread(_remove_blobs, (await guests.blobs.ensure_open()).store, str(account))
+        if self._store.blobs.bucket is not None and self._store.exists:
+            await self._store.blobs.bucket.purge(str(account))
 
     async def secrets_needing(self, *, keys: Sequence[Any], context: Any) -> Any:
         self._require_operator()

@@ -132,6 +132,12 @@ class MonitorServer(Monitor_Server):
             if "view" not in grant or "view" in grant.leashes:  # which shows the nodes' addresses too
                 raise RemoteError(f"the account {self._account} needs the grant 'view', with no leash")
             return {"json": json.dumps({"rows": [{"seed": seed} for seed in self._awaited_seeds()]})}
+        if kind == "bucket":
+            from wetware.kv.bucket.report import bucket_report
+
+            if not self._policy.decide(self._account).everything:
+                raise RemoteError(f"the account {self._account} needs the grant 'all' to see the blob store")
+            return {"json": json.dumps({"rows": [await bucket_report(self._store)]})}
         if kind == "account":  # only its name
             return self._reply(
                 {"rows": [{"account": self._account_to_report(account or str(self._account))}]}

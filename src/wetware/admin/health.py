@@ -8,7 +8,7 @@ import re
 import time
 from collections import Counter
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 from wetware.admin.kv_status import read_status
 from wetware.admin.nodes import PEER_ID_PREFIX, replace_peer_ids
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from wetware.admin.kv_status import Status
     from wetware.admin.nodes import NodeRow
     from wetware.client.remote import RemoteNode
+    from wetware.kv.bucket.report import BucketReport
     from wetware.schema.accounts_capnp import Monitor
 
 __all__ = ["ClusterHealth", "problem_report"]
@@ -227,6 +228,14 @@ class ClusterHealth:
             return [str(row["seed"]) for row in await _read_account_report("silent seeds", "", monitor)]
 
         return (await self.fleet.query_nodes_concurrently(rows, partial(_call_monitor, ask)))[0]
+
+    async def bucket_reports(self) -> tuple[dict[str, BucketReport], list[UnreachableNode]]:
+        """Return each node's report on its blob store, and the nodes that are too old or unreachable."""
+
+        async def ask(monitor: Monitor) -> BucketReport:
+            return cast("BucketReport", (await _read_account_report("bucket", "", monitor))[0])
+
+        return await self.fleet.query_nodes_concurrently(self.fleet.rows, partial(_call_monitor, ask))
 
     # --- everything
     async def overview(self) -> dict[str, Any]:

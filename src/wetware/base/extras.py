@@ -32,6 +32,7 @@ ALL_EXTRAS: Final = {
     ),
     "mcp": Extra("ww mcp", ("mcp>=2,<3",)),
     "etcd": Extra("a key-value store in etcd", ("aetcd>=1.0,<2",)),
+    "s3": Extra("blobs in an S3 bucket", ("obstore>=0.12,<0.13",)),
     "testing": Extra("pytest fixtures", ("pytest>=8.3", "pytest-asyncio>=0.24")),
     "traces": Extra("OpenTelemetry traces", ("opentelemetry-api>=1.24,<2",)),
     "smolagents": Extra("the adapter for smolagents", ("smolagents>=1.20,<2",)),

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 __all__ = [
     "ADDRESS",
     "LISTEN_ADDRESS_TYPE",
+    "blob_store_option",
     "client_options",
     "cluster_connection",
     "cluster_key_option",
@@ -68,6 +69,12 @@ ns_option = click.option(
     default="ww",
     show_default=True,
     help="The cluster namespace; nodes in other namespaces are ignored.",
+)
+blob_store_option = click.option(
+    "--blob-store",
+    default="",
+    metavar="s3://BUCKET/PREFIX",
+    help="Keep programs, saved sandboxes and other referenced blobs in this bucket (docs/buckets.md).",
 )
 cluster_key_option = click.option(
     "--cluster-key",

@@ -28,6 +28,7 @@ from wetware.cli.app import JSON_FLAG_KEY, json_option
 from wetware.cli.connection_options import (
     ADDRESS,
     LISTEN_ADDRESS_TYPE,
+    blob_store_option,
     cluster_key_option,
     find_cluster_key_file,
     ns_option,
@@ -195,6 +196,7 @@ class _MetaParamType(TextParamType):
     help="Store blobs in this directory; by default in --data, or in your data directory.",
 )
 @click.option("--blob-space", type=SIZE_TYPE, help="Maximum disk space for blobs; by default 20GiB.")
+@blob_store_option
 @network_options
 @click.option(
     "--serve",
@@ -291,6 +293,7 @@ async def _serve(
     compile_memory: int | None,
     blobs: Path | None,
     blob_space: int | None,
+    blob_store: str,
     grace: float,
 ) -> StoppedNode:
     from wetware import Node
@@ -326,6 +329,7 @@ async def _serve(
                     compile_memory=compile_memory,
                     blob_dir=blobs,
                     blob_space=blob_space,
+                    blob_store=blob_store,
                     data=data,
                     store=store,
                     command=True,

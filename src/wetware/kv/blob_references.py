@@ -46,14 +46,23 @@ class BlobReferences:
         self._outdated: dict[str, int] = {}  # the versions of the records to delete
         self._revision: int | None = None
         self.generation = 0
+        self._updating = asyncio.Lock()
+        self._by_blob: tuple[int, dict[BlobCid, set[Hold]]] = 0, {}
+
+    @property
+    def revision(self) -> int:
+        """The store's revision up to which the index is complete."""
+        return self._revision or 0
 
     def by_blob(self) -> dict[BlobCid, set[Hold]]:
-        """Return the referenced blobs, with their owners' `Hold` records."""
-        named: dict[BlobCid, set[Hold]] = {}
-        for holds in self._holds.values():
-            for cid, hold in holds:
-                named.setdefault(cid, set()).add(hold)
-        return named
+        """Return the referenced blobs, with their owners' `Hold` records. Do not change the result."""
+        if self._by_blob[0] != self.generation:
+            named: dict[BlobCid, set[Hold]] = {}
+            for holds in self._holds.values():
+                for cid, hold in holds:
+                    named.setdefault(cid, set()).add(hold)
+            self._by_blob = self.generation, named
+        return self._by_blob[1]
 
     def invalidate(self) -> None:
         """Make the next update read all records, because the store may have been replaced."""
@@ -61,6 +70,10 @@ class BlobReferences:
 
     async def update(self, *, exact: bool = False) -> None:
         """Catch up with the store. Without `exact`, events that are late are left for the next update."""
+        async with self._updating:
+            await self._update(exact=exact)
+
+    async def _update(self, *, exact: bool) -> None:
         revision = (await self._store.get(()))[1]
         if self._revision is not None and 0 <= revision - self._revision <= len(self._holds):
             try:
@@ -119,4 +132,4 @@ class BlobReferences:
             outcome = await self._store.commit(Transaction(batch, {}, tuple(batch)))
             unchanged = {item.key for item in outcome.found if item.version == batch[item.key]}
             for key in batch.keys() - unchanged:
-                del self._outdated[key]
+                self._outdated.pop(key, None)

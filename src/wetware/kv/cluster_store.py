@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.routing_table import Record
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.cluster_peers import ClusterPeers
+    from wetware.kv.bucket.objects import Bucket
     from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.engine import Engine
@@ -108,6 +109,7 @@ class ClusterStore:
         self.service.local_engine = self._local_engine
         self.service.resume_watch = self._resume_watch
         self.service.keep = self.blobs.reference
+        self._node_blobs = blobs
         self.named: Callable[[int], Client] = _fail_unknown_capability
         self._etcd = EtcdAddress.parse(etcd) if etcd else None
         self.own = LocalReplica(None if etcd else data, self.blobs.hand_over)
@@ -124,6 +126,12 @@ class ClusterStore:
         self._waiting: dict[asyncio.Timeout, None] = {}  # the timeouts of calls in progress, oldest first
 
     # --- lifecycle
+    def use_bucket(self, bucket: Bucket) -> None:
+        """Keep the blobs that values refer to in a bucket. Call this before the blobs are used."""
+        from wetware.kv.bucket.blobs import BucketBlobs
+
+        self.blobs.bucket = self._node_blobs.bucket = BucketBlobs(bucket, self, self._node_blobs)
+
     async def open(self) -> None:
         """Open this node's replica, if it has one, in time for the first heartbeat to announce it."""
         if self._etcd is not None:
@@ -199,6 +207,8 @@ class ClusterStore:
     async def close(self) -> None:
         """Stop this node's replica, and disconnect from etcd."""
         self._closing.set()
+        if self.blobs.bucket is not None:
+            await self.blobs.bucket.close()
         self.service.close()
         await self.own.stop()
         if self._etcd_engine is not None:

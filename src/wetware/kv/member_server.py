@@ -88,9 +88,10 @@ class MemberServer(Member_Server):
                 raise RemoteError("this node does not keep saved sessions")
             await self._store.sessions.keep(name, owner, on_this_clock(until, now))
         else:
-            await self._store.blobs.fetch_and_hold(
-                name, Hold(owner, "named", private=not shared), limited=limited
-            )
+            hold, blobs = Hold(owner, "named", private=not shared), self._store.blobs
+            await blobs.fetch_and_hold(name, hold, limited=limited)
+            if blobs.bucket is not None:
+                await blobs.bucket.keep_for_peer(name, hold, limited=limited)
 
     async def forget(self, *, cid: Any, owner: str, context: Any) -> None:
         if self._store.sessions is not None:

@@ -28,6 +28,8 @@ def store_metrics(store: ClusterStore) -> list[Metric]:
         ),
         Metric("store_warnings", "Warnings of `ww kv status` about this node.", len(warnings)),
     ]
+    if store.blobs.bucket is not None:
+        metrics += store.blobs.bucket.bucket.metrics()
     engine = store.own.engine
     if engine is None:
         quota = store.etcd_quota

@@ -14,6 +14,7 @@ Invariants:
 4. A node releases a blob once no value has referred to it for `UNREFERENCED_RETENTION_SECONDS`. Until then,
    other nodes may still be fetching it for a value that is not written yet. An account's own pins stay.
 5. An account can name only blobs that it can read, and each replica counts them against its limit.
+6. A blob that is in the node's bucket (`bucket/blobs.py`) needs no replicas.
 
 Tests: `tests/kv/test_named_blobs.py`.
 """
@@ -36,21 +37,25 @@ from wetware.kv.core.group import (
     LARGE_CLUSTER_VOTERS,
     ReplicaState,
 )
+from wetware.kv.durability import NamedBlobs
 from wetware.services.blobs.core.access import LEGACY_HOLD, Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.replication import rank_nodes, replicate
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable, Sequence
+    from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 
+    from wetware.kv.bucket.blobs import BucketBlobs
+    from wetware.kv.bucket.catalog import Catalog
     from wetware.kv.cluster_store import ClusterStore
+    from wetware.kv.durability import Durability
     from wetware.kv.store_neighbours import StoreNeighbours
     from wetware.schema.blobs_capnp import BlobSource
     from wetware.schema.store_capnp import Member
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["NOT_REPLICATED", "ReferencedBlobs"]
+__all__ = ["NOT_REPLICATED", "ReferencedBlobs", "blobs_held_by_store_values"]
 
 NOT_REPLICATED: Final = "not-replicated"
 """The code of the error after which a value was certainly not written."""
@@ -85,17 +90,21 @@ class ReferencedBlobs:
     Args:
         blobs: the node's blobs.
         store: the key-value store.
+
+    Attributes:
+        bucket: stores new blobs instead of the replicas; None if this node has no bucket.
     """
 
     def __init__(self, blobs: NodeBlobs[Any], store: ClusterStore) -> None:
         self._blobs = blobs
         self._store = store
+        self.bucket: BucketBlobs | None = None
         self._neighbours: StoreNeighbours | None = None
         self._scan_requested = asyncio.Event()
         self._caught_up_replica: ReplicaState | None = None
         self._last_seen: dict[str, float] = {}
         self._unreferenced_since: dict[tuple[BlobCid, Hold], float] = {}
-        self._references = BlobReferences(store)
+        self.references = BlobReferences(store)
         self._store_identity: object = None
         self._named: dict[BlobCid, set[Hold]] = {}
         self._replaced: set[BlobCid] = set()  # no longer named, and not yet considered for release
@@ -109,28 +118,32 @@ class ReferencedBlobs:
         self._following: asyncio.Task[None] | None = None
 
     # --- before a value is written
-    async def reference(
-        self, keys: Iterable[str], cids: Sequence[bytes], writer: str = ""
-    ) -> dict[str, bytes]:
-        """Replicate blobs, and return the reference records to write along with the keys that use them.
+    async def reference(self, keys: Iterable[str], cids: Sequence[bytes], writer: str = "") -> NamedBlobs:
+        """Make blobs durable, and return what must be added to the transaction of the keys that use them.
 
         `writer` is the account that writes the keys. It is empty for the node itself, which has no storage
         limit.
 
         Raises:
-            BrokenError: too few nodes could fetch one of the blobs.
+            BrokenError: one of the blobs could not be stored.
             LimitError: one of them would exceed the account's limit.
         """
         found = list(dict.fromkeys(map(BlobCid, cids)))
         holds = {key: eviction_hold_for_key(key, writer) for key in keys}
         lines: dict[Hold, bytes] = {}
+        durability: Durability = self.bucket or self
+        versions: list[Mapping[str, int]] = []
         for hold in set(holds.values()):
             named = [
                 each for cid in found if (each := await self._authorize_eviction_hold(cid, hold, writer))
             ]
-            await asyncio.gather(*(self._replicate(*each, limited=bool(writer)) for each in named))
+            versions += await asyncio.gather(
+                *(durability.make_durable(*each, limited=bool(writer)) for each in named)
+            )
             lines[hold] = "\n".join(f"{cid} {each.owner}".rstrip() for cid, each in named).encode()
-        return {RECORD_PREFIX + key: lines[hold] for key, hold in holds.items()}
+        # The oldest version of each key, because it must be valid for all of the blobs.
+        expected = dict(sorted((each for found in versions for each in found.items()), reverse=True))
+        return NamedBlobs({RECORD_PREFIX + key: lines[hold] for key, hold in holds.items()}, expected)
 
     async def _authorize_eviction_hold(
         self, cid: BlobCid, hold: Hold, writer: str
@@ -152,10 +165,11 @@ class ReferencedBlobs:
             raise BrokenError(f"no reachable node has the blob {cid}: send it again")
         return None  # the node copied the CID from a record that the account can forge
 
-    async def _replicate(self, cid: BlobCid, hold: Hold, *, limited: bool) -> None:
+    async def make_durable(self, cid: BlobCid, hold: Hold, *, limited: bool) -> Mapping[str, int]:
+        """Replicate a blob. See `Durability`."""
         if self._neighbours is None:
             await self.fetch_and_hold(cid, hold, limited=limited)
-            return
+            return {}
         neighbours = self._neighbours
         refusals: list[LimitError] = []
 
@@ -185,7 +199,7 @@ class ReferencedBlobs:
                 ).with_code(NOT_REPLICATED)
             voters = await self._store.voters()  # they may have changed during the transfer
             if not voters or len(holders.intersection(voters)) > len(voters) // 2:
-                return
+                return {}
 
     async def fetch_and_hold(self, cid: BlobCid, hold: Hold, *, limited: bool = False) -> None:
         """Fetch a blob, and add a hold that protects it from eviction.
@@ -200,6 +214,10 @@ class ReferencedBlobs:
         else:
             self._offered = None
         await self._fetch(cid, hold, self._blobs.rights_of(hold.owner).limit if limited else None)
+        self.compare_soon()
+
+    def compare_soon(self) -> None:
+        """Make the next scan look at this node's holds, because they have changed."""
         self._quiet_until = 0.0
 
     async def _fetch(self, cid: BlobCid, hold: Hold, limit: int | None = None) -> None:
@@ -225,13 +243,17 @@ class ReferencedBlobs:
         if (nodes := self._neighbours) is not None:
             await asyncio.gather(*(request(nodes, peer) for peer in (nodes.me, *nodes.others())))
 
-    async def restore(self, cid: BlobCid, hold: Hold, source: BlobSource) -> None:
-        """Fetch a blob from a backup, and replicate it like a newly referenced blob."""
+    async def restore(self, cid: BlobCid, hold: Hold, source: BlobSource, catalog: Catalog | None) -> None:
+        """Fetch a blob from a backup, and make it durable. With a bucket, it enters it in `catalog`."""
         fetcher = await self._blobs.ensure_open()
         await fetcher.fetch(
             cid, source, pin=partial(fetcher.store.add_hold_within_limit, hold=hold, limit=None), private=True
         )
-        await self._replicate(cid, hold, limited=False)
+        if self.bucket is None:
+            await self.make_durable(cid, hold, limited=False)
+        else:
+            await self.bucket.upload(cid, hold, catalog=catalog)
+            await self.bucket.release(cid, hold)
 
     async def forget(self, cid: BlobCid, owner: str) -> None:
         """Stop protecting a blob from eviction on behalf of an account, effective immediately.
@@ -268,6 +290,8 @@ class ReferencedBlobs:
         self._following = asyncio.create_task(
             self._replicate_periodically(), name="blobs that the store names"
         )
+        if self.bucket is not None:
+            self.bucket.start()
 
     async def close(self) -> None:
         """Stop replicating."""
@@ -302,18 +326,29 @@ class ReferencedBlobs:
             copies = sum(await asyncio.gather(*(_keeps(target, cid, hold) for target in targets)))
             return copies <= len(targets) // 2 and await _keeps(source, cid, hold)
 
-        references = BlobReferences(self._store)  # a scan may be updating the shared ones
-        await references.update(exact=True)
-        named = [(cid, hold) for cid, holds in references.by_blob().items() for hold in holds]
+        await self.references.update(exact=True)
+        named = [(cid, hold) for cid, holds in (await self._to_replicate(())).items() for hold in holds]
         for start in range(0, len(named), _HANDOVER_BATCH_BLOBS):
             batch = named[start : start + _HANDOVER_BATCH_BLOBS]
             if any(await asyncio.gather(*(depends_on_source(*each) for each in batch))):
                 raise BrokenError(f"{leaving} keeps its vote until the other voters have its blobs")
             await source.copy()  # otherwise a lost connection would pass for blobs that it does not have
 
+    async def _to_replicate(self, held: Collection[tuple[BlobCid, Hold]]) -> dict[BlobCid, set[Hold]]:
+        """Return the referenced blobs, without those in the bucket that are not `held` here."""
+        if self.bucket is None:
+            return self.references.by_blob()
+        await self.bucket.wait_for_catalog()
+        has = self.bucket.catalog.listing.has
+        return {
+            cid: needed
+            for cid, holds in self.references.by_blob().items()
+            if (needed := {hold for hold in holds if (cid, hold) in held or not has(cid, hold)})
+        }
+
     async def _replicate_periodically(self) -> None:
         while True:
-            seconds = max(SCAN_INTERVAL_SECONDS, SCAN_SECONDS_PER_BLOB * len(self._named))
+            seconds = max(SCAN_INTERVAL_SECONDS, SCAN_SECONDS_PER_BLOB * len(self.references.by_blob()))
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(seconds):
                     await self._scan_requested.wait()
@@ -336,29 +371,29 @@ class ReferencedBlobs:
         identity = copies[me], {copy.store for copy in copies.values()}, self._store.own.divergences
         if identity != self._store_identity:
             self._store_identity = identity
-            self._references.invalidate()
+            self.references.invalidate()
         voters = await self._store.voters()
-        await self._references.update(exact=me in voters and self._caught_up_replica != copies[me])
+        await self.references.update(exact=me in voters and self._caught_up_replica != copies[me])
         store = (await self._blobs.ensure_open()).store
-        state = self._references.generation, identity, voters, set(self._last_seen)
+        state = self.references.generation, identity, voters, set(self._last_seen)
         missing: list[BlobCid] = []
         if state != self._scanned_state or now >= self._quiet_until:
             self._quiet_until = now + MAX_QUIET_SECONDS
-            held = await asyncio.to_thread(_blobs_held_by_store_values, store)
+            held = await asyncio.to_thread(blobs_held_by_store_values, store)
             await self._adopt_earlier_saves(store, held)
-            missing = self._compare(held, me, voters, now)
+            missing = self._compare(await self._to_replicate(held), held, me, voters, now)
             self._scanned_state = state
         sample = random.sample(self._needed, min(len(self._needed), MAX_CHECKS_PER_SCAN))
         await self._fetch_all(dict.fromkeys([*missing, *self._failed, *sample]))
         if me in voters:
             self._caught_up_replica = copies[me]
         await self._release_unreferenced(store, now)
-        await self._references.delete_outdated_records()
+        await self.references.delete_outdated_records()
 
     async def _adopt_earlier_saves(self, store: BlobStore, held: set[tuple[BlobCid, Hold]]) -> None:
         """Count the saves from before this node's start as written, so that replaced ones go soon."""
         # An empty store may be a mistake, such as a wrong etcd namespace, which takes time to notice.
-        if (offered := self._offered) is not None and (self._had_replica or self._references.by_blob()):
+        if (offered := self._offered) is not None and (self._had_replica or self.references.by_blob()):
             sessions = await asyncio.to_thread(store.saved_session_digests)
             self._committed |= {
                 (cid, hold) for cid, hold in held if cid.hex in sessions and cid not in offered
@@ -366,7 +401,12 @@ class ReferencedBlobs:
         self._offered = None
 
     def _compare(
-        self, held: set[tuple[BlobCid, Hold]], me: str, voters: Sequence[str | None], now: float
+        self,
+        named: dict[BlobCid, set[Hold]],
+        held: set[tuple[BlobCid, Hold]],
+        me: str,
+        voters: Sequence[str | None],
+        now: float,
     ) -> list[BlobCid]:
         """Compare this node's holds with the references. Return the blobs that lack a hold."""
 
@@ -374,7 +414,6 @@ class ReferencedBlobs:
             candidates, wanted = _replica_candidates(cid, self._last_seen, voters)
             return me in candidates[:wanted]
 
-        named = self._references.by_blob()
         self._replaced = {cid for cid in (*self._replaced, *self._named) if cid not in named}
         self._named = named
         # A copy that is here already needs all its holds too, or an earlier version's pin stays unclaimed.
@@ -409,8 +448,8 @@ class ReferencedBlobs:
             if now - since >= delay or (cid in self._replaced and await _is_saved_session_blob(store, cid)):
                 due.append((cid, hold))
         if due:
-            await self._references.update(exact=True)
-            named = self._references.by_blob()
+            await self.references.update(exact=True)
+            named = self.references.by_blob()
             for cid, hold in due:
                 if (cid, hold) in self._unreferenced_since and hold not in named.get(cid, ()):
                     release = store.discard if hold.private and hold.owner else store.release
@@ -444,5 +483,6 @@ async def _is_saved_session_blob(store: BlobStore, cid: BlobCid) -> bool:
     return await asyncio.to_thread(store.session_owner, cid) is not None
 
 
-def _blobs_held_by_store_values(store: BlobStore) -> set[tuple[BlobCid, Hold]]:
+def blobs_held_by_store_values(store: BlobStore) -> set[tuple[BlobCid, Hold]]:
+    """Return the holds that protect blobs for stored values. Blocks on disk I/O."""
     return {(cid, hold) for cid, holds in store.all_holds() for hold in holds if hold.kind == "named"}

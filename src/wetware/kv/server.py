@@ -29,6 +29,7 @@ from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownEr
 from wetware.host.leased_server import LeasedServer
 from wetware.kv.client import lease_seconds
 from wetware.kv.core.transaction import MAX_KEY_BYTES, MAX_PAGE_ITEMS, CompactedError, Lease
+from wetware.kv.durability import has_changed
 from wetware.kv.embedded import decode_commit_result
 from wetware.kv.transaction_reader import read_transaction
 from wetware.kv.usage import Usage
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
 
     from wetware.cluster.core.policy import Grant
     from wetware.kv.core.transaction import Committed, Event, Item, Transaction
+    from wetware.kv.durability import NamedBlobs
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.engine import Engine
     from wetware.kv.operations import Operations
@@ -110,8 +112,7 @@ class StoreService(Generic[K]):
         home: this node's peer id and boot id, recorded in its leases; empty outside a cluster.
         local_engine: returns the embedded engine if it can accept a write immediately, otherwise None.
         resume_watch: continues a watch, given its prefix and revision, after that engine has stopped.
-        keep: replicates the blobs that the written values refer to, and returns the reference records to
-            write along with those values.
+        keep: makes the blobs durable that the written values refer to; see `ReferencedBlobs.reference`.
     """
 
     def __init__(
@@ -124,7 +125,7 @@ class StoreService(Generic[K]):
         self.write_seconds = Histogram()
         self.local_engine: Callable[[], EmbeddedEngine | None] = lambda: None
         self.resume_watch: ResumeWatch = _fail_watch
-        self.keep: Callable[[Iterable[str], Sequence[bytes], str], Awaitable[dict[str, bytes]]] | None = None
+        self.keep: Callable[[Iterable[str], Sequence[bytes], str], Awaitable[NamedBlobs]] | None = None
         self._quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
         self._holders: weakref.WeakSet[_AccountState] = weakref.WeakSet()
         self._lease_end_tasks: set[asyncio.Task[None]] = set()
@@ -435,16 +436,10 @@ class StoreHandle(Store_Server):
                 {key[start:]: value for key, value in wanted.puts.items()},
                 (k[start:] for k in wanted.deletes),
             )
-        named: dict[str, bytes] = {}
         if blobs:
-            if self._service.keep is None:
-                raise LocalError("this store does not support blobs")
-            named = await self._service.keep(wanted.puts, blobs, str(self.holder.account or ""))
-            wanted = wanted._replace(puts={**wanted.puts, **named})
-            wanted.check()
+            return self._outcome(await self._commit_with_blobs(wanted, blobs))
         if limits := self.holder.limits:
-            usage = self._service.usage(self.holder.account)
-            return self._outcome(await usage.commit(wanted, limits, len(named)))
+            return self._outcome(await self._service.usage(self.holder.account).commit(wanted, limits, 0))
         own = self._service.local_engine()
         if own is None:
             return self._outcome(await engine.commit(wanted))
@@ -452,6 +447,25 @@ class StoreHandle(Store_Server):
             own.begin(wanted, context, self._render_commit_result, self._service.write_seconds)
         )
         return LATER
+
+    async def _commit_with_blobs(self, wanted: Transaction, blobs: Sequence[bytes]) -> Committed:
+        service, account = self._service, self.holder.account
+        if service.keep is None:
+            raise LocalError("this store does not support blobs")
+        while True:
+            records, expected = await service.keep(wanted.puts, blobs, str(account or ""))
+            whole = wanted._replace(expected={**wanted.expected, **expected}, puts={**wanted.puts, **records})
+            whole.check()
+            # Again, because an upload takes time: a purge must not be followed by the account's own write.
+            engine = self._engine(())
+            if limits := self.holder.limits:
+                outcome = await service.usage(account).commit(whole, limits, len(records))
+            else:
+                outcome = await engine.commit(whole)
+            if outcome or not has_changed(outcome, expected):
+                return outcome._replace(
+                    found=tuple(each for each in outcome.found if each.key not in expected)
+                )
 
     def _render_commit_result(self, answer: Answer) -> dict[str, object]:
         return self._outcome(decode_commit_result(answer))

@@ -37,6 +37,30 @@ def _require_view_grant(health: ClusterHealth) -> None:
         raise LocalError("this account needs the grant 'view' to list the nodes")
 
 
+async def _check_blob_store(health: ClusterHealth) -> Outcome:
+    _require_view_grant(health)
+    reports, silent = await health.bucket_reports()
+    if not reports:
+        return "missing", f"cannot check: {silent[0].why}" if silent else "cannot check", ""
+    urls = sorted({each["store_url"] or each["url"] for each in reports.values()} - {""})
+    if not urls:
+        return "ok", "the nodes replicate the blobs", ""
+    name, problems = health.node_name, defaultdict(list)
+    for peer, report in reports.items():
+        problem = report["problem"] or ("" if report["url"] else "started without --blob-store")
+        problems[problem or (f"uses {report['url']}" if len(urls) > 1 else "")].append(name(peer))
+    problems["too old for a bucket, or unreachable"] = [name(each.row.peer) for each in silent]
+    if found := [
+        f"{', '.join(nodes)}: {problem}" for problem, nodes in problems.items() if problem and nodes
+    ]:
+        return "wrong", "; ".join(found), "see docs/buckets.md, and keep the disks of these nodes meanwhile"
+    report = max(reports.values(), key=lambda each: each["waiting"])
+    if report["waiting"]:
+        return "wrong", f"{report['waiting']} blobs are not in {report['url']} yet", "keep the nodes' disks"
+    others = f", which also has the folders {', '.join(report['other_folders'])} of other stores"
+    return "ok", f"all referenced blobs are in {report['url']}{others * bool(report['other_folders'])}", ""
+
+
 async def _check_connections(health: ClusterHealth) -> Outcome:
     from wetware.admin.network import network_problems
 
@@ -139,6 +163,7 @@ async def _check_tenant_packages(health: ClusterHealth) -> Outcome:
 
 CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] = {
     "store": _check_store,
+    "blob store": _check_blob_store,
     "node connections": _check_connections,
     "node clocks": _check_clocks,
     "node versions": _check_versions,

@@ -13,7 +13,12 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from wetware.base.extras import extra_command
-from wetware.cli.connection_options import LISTEN_ADDRESS_TYPE, client_options, cluster_connection
+from wetware.cli.connection_options import (
+    LISTEN_ADDRESS_TYPE,
+    blob_store_option,
+    client_options,
+    cluster_connection,
+)
 from wetware.cli.gateway.operator import EMBEDDED_NAMESPACE, ClientOptions, is_namespace_given
 from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.options import SIZE_TYPE
@@ -54,6 +59,7 @@ _MAX_TEMPLATE_MEMORY: Final = 4 << 30
     type=click.Path(path_type=Path),
     help="The embedded node's directory; by default `gateway` in the data directory.",
 )
+@blob_store_option
 @click.option("--no-token", is_flag=True, help="Do not create or replace the embedded node's token.")
 @click.option("--tls-cert", type=_FILE, help="The certificate chain, as a PEM file.")
 @click.option("--tls-key", type=_FILE, help="The certificate's private key, as a PEM file.")
@@ -75,7 +81,7 @@ _MAX_TEMPLATE_MEMORY: Final = 4 << 30
 @network_options
 @client_options
 def gateway(
-    *, cluster: bool, data: Path | None, no_token: bool, metrics: str | None, **options: Any
+    *, cluster: bool, data: Path | None, blob_store: str, no_token: bool, metrics: str | None, **options: Any
 ) -> SilentResult:
     """Serve sandboxes to clients of E2B, MCP and SandboxFusion, until Ctrl-C (docs/gateway.md).
 
@@ -96,10 +102,10 @@ def gateway(
     settings = Settings(**{name: value for name, value in options.items() if value is not None})
     if not cluster and not client["peers"]:
         ns = client["ns"] if is_namespace_given() else EMBEDDED_NAMESPACE
-        nodes = _embedded_node(data, ns, http, tcp, with_token=not no_token)
-    elif (data, http, tcp) != (None, None, None):
+        nodes = _embedded_node(data, blob_store, ns, http, tcp, with_token=not no_token)
+    elif blob_store or (data, http, tcp) != (None, None, None):
         raise click.UsageError(
-            "--data, --http and --connect are for the embedded node: give them to `ww start`"
+            "--data, --blob-store, --http and --connect are for the embedded node: give them to `ww start`"
         )
     else:
         nodes = _cluster_client(client)
@@ -149,7 +155,7 @@ async def _cluster_client(options: ClientOptions) -> AsyncIterator[tuple[Backend
 
 @contextlib.asynccontextmanager
 async def _embedded_node(
-    data: Path | None, ns: str, http: Http | None, tcp: Tcp | None, *, with_token: bool
+    data: Path | None, blob_store: str, ns: str, http: Http | None, tcp: Tcp | None, *, with_token: bool
 ) -> AsyncIterator[tuple[Backend, str]]:
     """Start a node, and yield it with a new token of this user's account."""
     from wetware.admin.command_error import check_all_saved
@@ -168,7 +174,7 @@ async def _embedded_node(
     policy = Policy("allow", Grant(everything=True, limits=AccountLimits(memory=_MAX_TEMPLATE_MEMORY)))
     with node_key(data) as key:
         async with (
-            Node(data=data, command=True) as node,
+            Node(data=data, blob_store=blob_store, command=True) as node,
             Cluster(node, key=key, ns=ns, policy=policy, http=http, tcp=tcp) as member,
         ):
             admin = TokenAdmin(node.features.tokens.admin())

@@ -8,6 +8,7 @@ Invariants:
 3. A restore commits only after the blobs that the items name are replicated.
 4. A node without a replica of the embedded store forwards the calls to one that has one.
 5. All nodes retain their blobs while a snapshot exists. A damaged copy is repaired before it is served.
+6. The catalog of a bucket is neither backed up nor restored: a restore uploads the blobs again.
 
 Tests: `tests/kv/test_backup.py`.
 """
@@ -19,6 +20,7 @@ import contextlib
 import itertools
 import logging
 import weakref
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.client import hook_of, release
@@ -28,6 +30,8 @@ from wetware.kv.backup.chunks import decode_chunk, encode_chunks
 from wetware.kv.backup.targets import EmbeddedRestore
 from wetware.kv.blob_owners import parse_holds
 from wetware.kv.blob_references import RECORD_PREFIX
+from wetware.kv.bucket.backups import RestoredCatalog, retain_objects
+from wetware.kv.bucket.records import CATALOG_PREFIX
 from wetware.kv.core.group import TwoStoresError
 from wetware.kv.core.transaction import MAX_PAGE_ITEMS
 from wetware.kv.embedded import EmbeddedEngine
@@ -40,6 +44,7 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.fetch import fetch_manifest
 from wetware.services.blobs.repair import RemoteCopies, repair
 from wetware.services.blobs.source_server import SourceServer
+from wetware.services.blobs.store import NoBlobError
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
@@ -136,7 +141,11 @@ class BackupServer(Backups_Server):
 
     async def retain(self, *, context: object) -> Backups_RetainResults_Fields:
         store = (await self._blobs.ensure_open()).store
-        return {"retention": await asyncio.to_thread(_Retention, store, asyncio.get_running_loop())}
+        retention = await asyncio.to_thread(_Retention, store, asyncio.get_running_loop())
+        if self._store.blobs.bucket is not None:
+            lease = await retain_objects(self._store)
+            retention.on_end.append(partial(self._store.service.revoke_lease_in_background, lease))
+        return {"retention": retention}
 
     async def restore(self, *, revision: int, context: Any) -> Any:
         if revision > MAX_REVISION:
@@ -163,7 +172,8 @@ class _Retention(Server):
     """Retains a node's blobs until it is released, or dropped without having been sent."""
 
     def __init__(self, store: BlobStore, loop: asyncio.AbstractEventLoop) -> None:
-        names = store.retain()
+        names, on_end = store.retain(), list["Callable[[], object]"]()
+        self.on_end = on_end
 
         def remove_blobs() -> None:
             with contextlib.suppress(OSError):  # they are evicted later
@@ -172,6 +182,8 @@ class _Retention(Server):
         def end() -> None:
             with contextlib.suppress(RuntimeError):  # the node has stopped
                 loop.run_in_executor(None, remove_blobs)
+                for callback in on_end:
+                    loop.call_soon_threadsafe(callback)
 
         self._end = weakref.finalize(self, end)
 
@@ -180,7 +192,7 @@ class _Retention(Server):
 
 
 class _RemoteSource(BlobSource_Server):
-    """Serves one blob from those other nodes that have it intact."""
+    """Serves one blob from the bucket, or from those other nodes that have it intact."""
 
     def __init__(self, manifest: Manifest, copies: RemoteCopies) -> None:
         self._manifest, self._copies = manifest, copies
@@ -255,7 +267,7 @@ class _SnapshotServer(Snapshot_Server):
                 if page is None:
                     self._cids = [cid.binary for cid in self.transfer.named_blobs().keys() | self._missing]
                     return {}
-                items = [item for item in page if not item.lease]
+                items = [item for item in page if not (item.lease or item.key.startswith(CATALOG_PREFIX))]
                 self.transfer.track_blobs(items)
                 self._chunks = encode_chunks(items)
             return {"chunk": chunk}
@@ -273,6 +285,10 @@ class _SnapshotServer(Snapshot_Server):
             await repair(fetcher, blob, self._intact)
             self._intact.update(manifest.contents())
             return {"source": SourceServer(self._blobs)}
+        if fetcher.bucket is not None:
+            with contextlib.suppress(NoBlobError):  # an outage of the bucket must not pass for a lost blob
+                manifest = (await fetcher.bucket.open(blob)).manifest
+                return {"source": _RemoteSource(manifest, RemoteCopies(fetcher, blob, manifest))}
         if (peers := fetcher.peers) is not None:
             for peer in list(peers.peer_ids()):
                 with contextlib.suppress(WetwareError, TimeoutError):
@@ -285,6 +301,7 @@ class _SnapshotServer(Snapshot_Server):
 class _RestoreServer(Restore_Server):
     __slots__ = (
         "_abort_task",
+        "_catalog",
         "_last_key",
         "_min_revision",
         "_referenced_blobs",
@@ -299,6 +316,7 @@ class _RestoreServer(Restore_Server):
         self._target = target
         self._min_revision = floor
         self._last_key = ""
+        self._catalog = None if store.blobs.bucket is None else RestoredCatalog(store.blobs.bucket.bucket)
         self._referenced_blobs: dict[BlobCid, set[Hold]] | None = None
 
     async def check_empty(self) -> None:
@@ -312,7 +330,8 @@ class _RestoreServer(Restore_Server):
             for item in items:
                 after = item.key
                 if not (
-                    after.startswith(RECORD_PREFIX) or (item.lease and after.startswith(RESERVED_PREFIX))
+                    after.startswith((RECORD_PREFIX, CATALOG_PREFIX))
+                    or (item.lease and after.startswith(RESERVED_PREFIX))
                 ):
                     found = (
                         "jobs, services or secrets"
@@ -356,7 +375,7 @@ class _RestoreServer(Restore_Server):
                     raise LocalError(f"the backup is invalid: the key {item.key!r} is out of order")
                 self._last_key, self._min_revision = item.key, max(self._min_revision, item.version + 1)
             self.transfer.track_blobs(items)
-            await self._target.add(items)
+            await self._target.add([item for item in items if not item.key.startswith(CATALOG_PREFIX)])
 
     async def add_blob(self, *, cid: Any, source: BlobSource, context: Any) -> None:
         async with self._lock_and_abort_on_error():
@@ -364,10 +383,14 @@ class _RestoreServer(Restore_Server):
                 self._referenced_blobs = self.transfer.named_blobs()
             blob = BlobCid(bytes(cid))
             for hold in self._referenced_blobs.get(blob, ()):
-                await self._store.blobs.restore(blob, hold, source)
+                await self._store.blobs.restore(
+                    blob, hold, source, self._catalog.catalog if self._catalog else None
+                )
 
     async def commit(self, *, context: Any) -> Any:
         async with self._lock_and_abort_on_error():
+            if self._catalog is not None:
+                await self._target.add(self._catalog.items())
             # Shielded: a client that disconnects now must not leave the store half replaced.
             await asyncio.shield(self._target.commit(self._min_revision))
             self.transfer.active = False

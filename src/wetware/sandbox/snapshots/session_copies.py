@@ -104,9 +104,12 @@ class SessionReplicator:
         await asyncio.gather(*map(query, [] if neighbours is None else neighbours.others()))
 
     async def is_owned_by(self, cid: BlobCid, account: str) -> bool:
-        """Return whether this node or any other node records the account as the owner of a session."""
+        """Return whether the bucket or any node records the account as the owner of a session."""
         fetcher = await self._blobs.ensure_open()
         if await asyncio.to_thread(fetcher.store.session_owner, cid) == account:
+            return True
+        stored = None if fetcher.bucket is None else await fetcher.bucket.access(cid)
+        if stored is not None and stored.session and account in stored.holders:
             return True
         owners: list[str] = []
 

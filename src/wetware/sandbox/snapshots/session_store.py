@@ -28,7 +28,7 @@ from wetware.base.linux import fill_holes, memfd_create
 from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import format_size
 from wetware.capnp.client import hook_of
-from wetware.errors import BrokenError, LimitError, LocalError
+from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
 from wetware.sandbox.snapshots.current_files import LocalFiles, reader_of_files
 from wetware.sandbox.snapshots.file_packs import PackedFiles, pack_files
 from wetware.sandbox.snapshots.saved import SavedSession
@@ -247,15 +247,28 @@ class SessionStore:
         See `keep` for errors.
         """
         store, limit = (await self._blobs.ensure_open()).store, self._blobs.rights_of(account).limit
+        allowed = limit
 
         def pin(cid: BlobCid) -> None:
+            nonlocal allowed
             old, new = store.blob_info(BlobCid.parse(previous)) if previous else None, store.blob_info(cid)
-            allowed = limit
             if limit is not None and old and new and new.size <= old.size + MAX_GROWTH_OVER_LIMIT_BYTES:
                 allowed = None if may_grow else limit + old.size
             store.add_hold_within_limit(cid, Hold(account, "named", private=True), allowed)
 
-        return (await self._store_and_pin_blob(saved, pin, account, packs=packs)).cid
+        cid = (await self._store_and_pin_blob(saved, pin, account, packs=packs)).cid
+        if allowed is not None and self._blobs.bucket is not None and str(cid) != previous:
+            try:
+                await self._blobs.bucket.check_limit(cid, account, allowed)
+            except WetwareError:
+                await self.release(cid, account)
+                raise
+        return cid
+
+    @property
+    def has_bucket(self) -> bool:
+        """Whether a record can name a session only after its upload to a bucket."""
+        return self._blobs.bucket is not None
 
     async def release(self, cid: BlobCid, account: str) -> None:
         """Release a provisionally stored session, once the key-value store no longer refers to it."""
@@ -263,7 +276,8 @@ class SessionStore:
 
         def is_offer(hold: Hold) -> bool:
             # The CID comes from a record that the account can forge: it must release only its own hold.
-            return hold == Hold(account, "named", private=True)
+            kinds = ("named", "cached") if self.has_bucket else ("named",)
+            return hold.owner == account and hold.private and hold.kind in kinds
 
         def drop() -> None:
             if store.session_owner(cid) is not None and any(map(is_offer, store.holds.read(cid.hex))):

@@ -12,6 +12,8 @@ Invariants:
    Corrupt data is therefore detected immediately, and only that data is fetched again.
 5. Each account has its own transfers, and gets pieces only from nodes where it can read the blob. A local
    blob that is hidden from it is fetched as if it were absent.
+6. Without a given source, the node's bucket is tried first, under the same rules. The other nodes are asked
+   only if that fails.
 
 Tested in `tests/services/test_blob_fetch.py`.
 """
@@ -24,7 +26,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import ClosedError, WetwareError
+from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.services.blobs.core.access import NODE_PRINCIPAL, BlobReadAccess, Hold, Principal
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.core.manifest import Manifest
@@ -37,6 +39,7 @@ if TYPE_CHECKING:
 
     from wetware.cluster.keys.identity import PeerId
     from wetware.schema.blobs_capnp import BlobSource
+    from wetware.services.blobs.bucket import BlobBucket
     from wetware.services.blobs.store import BlobStore
 
 __all__ = ["BlobFetcher", "BlobPeers", "fetch_manifest", "query_nodes"]
@@ -71,11 +74,13 @@ class BlobFetcher:
 
     Attributes:
         peers: the other nodes of the cluster; None outside a cluster.
+        bucket: the node's bucket, if it has one.
     """
 
     def __init__(self, store: BlobStore) -> None:
         self.store = store
         self.peers: BlobPeers | None = None
+        self.bucket: BlobBucket | None = None
         self._in_progress: dict[tuple[BlobCid, Principal], _Fetch] = {}
         self._closed = False
 
@@ -144,13 +149,16 @@ class BlobFetcher:
         here = await asyncio.to_thread(self.store.access_rights, cid)
         if here is not None and viewer.can_read(here):
             return True
+        if self.bucket is not None and (stored := await self.bucket.access(cid)) and viewer.can_read(stored):
+            return True
         found = await self.access_on_all_nodes(cid)
         return any(map(viewer.can_read, found)) if found else None
 
     async def access_on_all_nodes(self, cid: BlobCid) -> list[BlobReadAccess]:
-        """Return the access rights of each complete copy of a blob on a reachable node."""
+        """Return the access rights of each complete copy of a blob, in the bucket or on a reachable node."""
         here = await asyncio.to_thread(self.store.access_rights, cid)
-        found = [] if here is None else [here]
+        stored = None if self.bucket is None else await self.bucket.access(cid)
+        found = [each for each in (here, stored) if each is not None]
 
         async def query(holder: BlobProvider) -> None:
             with contextlib.suppress(WetwareError, TimeoutError):
@@ -253,23 +261,43 @@ class _Fetch:
 
     async def _run(self) -> None:
         async with self._slots:
+            if (bucket := self._fetcher.bucket) is not None and not self.senders:
+                try:
+                    if await self._download_from(bucket):
+                        return
+                except (BrokenError, NoBlobError) as error:
+                    self._failures["the bucket"] = f"failed ({error})"
             seeking = asyncio.create_task(self._find_holders())
             try:
-                incoming = await self._create_incoming_blob(await self._fetch_first_valid_manifest())
-                if incoming is None:
-                    return
-                try:
-                    await self._receive(incoming)
-                    # Delay cancellation, or `close` would unlock the folder while its files are being moved.
-                    await uninterrupted(asyncio.to_thread(incoming.finish))
-                finally:
-                    incoming.close()
+                await self._store(await self._fetch_first_valid_manifest(), self._receive)
             finally:
                 seeking.cancel()
                 await asyncio.gather(seeking, return_exceptions=True)
                 # Break the reference cycle with the transfer, which would keep the sender's files open.
                 self._transfer = None
                 self._holders.clear()
+
+    async def _download_from(self, bucket: BlobBucket) -> bool:
+        """Download the blob. Return False if the bucket does not have it for this viewer."""
+        if (access := await bucket.access(self.cid)) is None or not self._viewer.can_fetch(access):
+            return False
+        if access.session and self._private:  # so that the copy goes with its sandbox, or with its account
+            self._viewer = Principal(max(access.holders))
+        self._keep_as_private_as(access)
+        blob = await bucket.open(self.cid)
+        await self._store(blob.manifest, lambda incoming: blob.download(incoming, self._report_progress))
+        return True
+
+    def _keep_as_private_as(self, access: BlobReadAccess) -> None:
+        if access.private and self._viewer.account:
+            self._viewer = self._viewer._replace(private=True)
+
+    async def _store(self, manifest: Manifest, receive: Callable[[IncomingBlob], Awaitable[None]]) -> None:
+        if (incoming := await self._create_incoming_blob(manifest)) is not None:
+            with contextlib.closing(incoming):
+                await receive(incoming)
+                # Delay cancellation, or `close` would unlock the folder while its files are being moved.
+                await uninterrupted(asyncio.to_thread(incoming.finish))
 
     async def _create_incoming_blob(self, manifest: Manifest) -> IncomingBlob | None:
         """Create the `IncomingBlob` through which the downloaded pieces are written to the store.
@@ -329,8 +357,7 @@ class _Fetch:
         else:
             access = _parse_access(answer)
             if (answer.all or len(answer.pieces)) and self._viewer.can_fetch(access):
-                if access.private and self._viewer.account:  # the copy must be as private as the original
-                    self._viewer = self._viewer._replace(private=True)
+                self._keep_as_private_as(access)
                 self.add_peer(holder, None if answer.all else bytes(answer.pieces))
             else:
                 self._failures[holder.name] = "does not have it"

@@ -16,12 +16,14 @@ import contextlib
 import logging
 import os
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, WetwareError
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.incoming import checked_pieces
+from wetware.services.blobs.store import NoBlobError
 from wetware.services.blobs.transfer import REQUEST_TIMEOUT_SECONDS
 
 if TYPE_CHECKING:
@@ -43,14 +45,18 @@ _log: Final = logging.getLogger("wetware.blobs")
 
 
 class RemoteCopies:
-    """The copies of one blob on the other nodes."""
+    """The copies of one blob in the bucket and on the other nodes."""
 
     def __init__(self, fetcher: BlobFetcher, cid: BlobCid, manifest: Manifest) -> None:
         self._peers, self._cid, self._manifest = fetcher.peers, cid, manifest
+        self._bucket = fetcher.bucket
         self._order = [] if self._peers is None else list(self._peers.peer_ids())
 
     async def read(self, first: int, count: int) -> bytes:
         """Return verified pieces. Raises `BrokenError` if no node has them."""
+        if self._bucket is not None:
+            with contextlib.suppress(NoBlobError):
+                return await self._bucket.read(self._cid, first, count)
         for _ in range(len(self._order)):
             assert self._peers is not None, "it has listed a node"
             with contextlib.suppress(WetwareError, TimeoutError):
@@ -129,7 +135,10 @@ class DirectoryChecks:
     async def check(self, fetcher: BlobFetcher, cid: BlobCid) -> None:
         """Repair a blob if necessary. Raises like `repair`."""
         verified, due = self._checked.get(cid, (None, 0.0))
-        if time.monotonic() >= due and (files := await asyncio.to_thread(_file_versions, fetcher.store, cid)):
+        listing = partial(
+            _file_versions, fetcher.store, cid, bool(fetcher.bucket and fetcher.bucket.lists(cid))
+        )
+        if time.monotonic() >= due and (files := await asyncio.to_thread(listing)):
             if hash(files) != verified:
                 await repair(fetcher, cid)
             self._checked[cid] = hash(files), time.monotonic() + _PAUSE_SECONDS_PER_FILE * len(files)
@@ -137,13 +146,13 @@ class DirectoryChecks:
                 del self._checked[next(iter(self._checked))]
 
 
-def _file_versions(store: BlobStore, cid: BlobCid) -> tuple[int, ...]:
+def _file_versions(store: BlobStore, cid: BlobCid, is_in_bucket: bool) -> tuple[int, ...]:
     def modified(key: str) -> int:
         try:
             return store.content_path(key).stat().st_mtime_ns
         except OSError:
             return 0
 
-    is_replicated = any(hold.kind == "named" for hold in store.holds.read(cid.hex))
+    is_replicated = is_in_bucket or any(hold.kind == "named" for hold in store.holds.read(cid.hex))
     manifest = store.manifest(cid) if is_replicated else None
     return () if manifest is None or not manifest.directory else tuple(map(modified, manifest.contents()))

@@ -44,6 +44,7 @@ if TYPE_CHECKING:
 
     from wetware.cluster.core.policy import Grant
     from wetware.schema.blobs_capnp import BlobSource, Progress
+    from wetware.services.blobs.bucket import BlobBucket
     from wetware.services.blobs.fetch import BlobPeers
     from wetware.services.blobs.trees import Tree
 
@@ -71,6 +72,7 @@ class NodeBlobs(Generic[K]):
         open_store: opens the store.
 
     Attributes:
+        bucket: where the blobs that stored values name are kept; None if they are replicated.
         rights_of: returns the rights that the node's policy currently gives to an account.
     """
 
@@ -81,6 +83,7 @@ class NodeBlobs(Generic[K]):
         self._in_flight: weakref.WeakValueDictionary[K | None, InFlightBytes] = weakref.WeakValueDictionary()
         self._open_task: asyncio.Task[BlobFetcher] | None = None
         self._peers: BlobPeers | None = None
+        self.bucket: BlobBucket | None = None
         self._handles: weakref.WeakSet[_AccountState] = weakref.WeakSet()
         self._quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
         self._transfers: weakref.WeakValueDictionary[K | None, asyncio.Semaphore] = (
@@ -95,7 +98,7 @@ class NodeBlobs(Generic[K]):
 
     async def _open_fetcher(self) -> BlobFetcher:
         fetcher = BlobFetcher(await asyncio.to_thread(self._open))
-        fetcher.peers = self._peers
+        fetcher.peers, fetcher.bucket = self._peers, self.bucket
         return fetcher
 
     def set_peers(self, peers: BlobPeers | None) -> None:

@@ -13,6 +13,7 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.store import NoBlobError
 
 if TYPE_CHECKING:
+    from wetware.services.blobs.bucket import BlobBucket
     from wetware.services.blobs.core.manifest import Manifest
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.blobs.store import BlobStore
@@ -35,6 +36,11 @@ class SourceServer(BlobSource_Server):
 
     def _check_access(self, cid: BlobCid, *, write: bool = False) -> None:
         """Raise `FailedError` if this handle may not read the blob or, with `write`, may not write it."""
+
+    def _bucket_with(self, cid: BlobCid) -> BlobBucket | None:
+        """Return the bucket from which to serve a blob to a node that has none. Accounts must fetch it."""
+        bucket = self._blobs.bucket
+        return bucket if bucket is not None and not self._principal.account and bucket.lists(cid) else None
 
     async def _check_readable(self, store: BlobStore, cid: BlobCid) -> None:
         """Raise `NoBlobError` unless the blob is complete and the account can read it."""
@@ -65,14 +71,21 @@ class SourceServer(BlobSource_Server):
         return None
 
     async def manifest(self, *, cid: Any, context: Any) -> Any:
-        found = await self._find_readable_blob(cid)
-        return {} if found is None else {"manifest": await asyncio.to_thread(found[0].encode)}
+        if (found := await self._find_readable_blob(cid)) is not None:
+            return {"manifest": await asyncio.to_thread(found[0].encode)}
+        if (bucket := self._bucket_with(name := BlobCid(bytes(cid)))) is not None:
+            return {"manifest": (await bucket.open(name)).manifest.encode()}
+        return {}
 
     async def held(self, *, cid: Any, context: Any) -> Any:
-        found = await self._find_readable_blob(cid)
-        if found is None:
+        if (found := await self._find_readable_blob(cid)) is not None:
+            _, access, here = found
+        elif (bucket := self._bucket_with(name := BlobCid(bytes(cid)))) and (
+            kept := await bucket.access(name)
+        ):
+            access, here = kept, None
+        else:
             return {}
-        _, access, here = found
         answer: dict[str, Any] = {"all": True} if here is None else {"pieces": _pack_bitmap(here)}
         if access.session:
             return {**answer, "owner": max(access.holders, default=""), "private": True}
@@ -90,7 +103,12 @@ class SourceServer(BlobSource_Server):
         self._check_access(name)
         store = (await self._blobs.ensure_open()).store
         await self._check_readable(store, name)
-        return {"content": await self._reads.run(partial(store.read_pieces, name, first, count))}
+        try:
+            return {"content": await self._reads.run(partial(store.read_pieces, name, first, count))}
+        except NoBlobError:
+            if (bucket := self._bucket_with(name)) is None:
+                raise
+        return {"content": await bucket.read(name, first, count)}
 
 
 def _pack_bitmap(here: bytes) -> bytes:

@@ -1,0 +1,149 @@
+"""Deletes the bucket's objects that no value refers to. `catalog.py` explains why that is safe.
+
+Invariants:
+
+1. A round *marks* the accounts that have garbage, by advancing their epochs, and the next one *sweeps* them.
+   The pause lets readers of a replaced blob, and slow uploads, renew their records.
+2. A sweep reads the references and the catalog afresh, and removes nothing while a backup is in progress.
+3. The store and the bucket both count the sweeps. If the store's count is behind, the store is an earlier
+   state or a copy of the one that the objects belong to, and nothing is deleted.
+4. Without garbage, a round makes no request.
+
+Tests: `tests/kv/test_bucket_simulation.py`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import LocalError
+from wetware.kv.blob_references import BlobReferences
+from wetware.kv.bucket.catalog import batches, trash_record
+from wetware.kv.bucket.records import COLLECTOR_KEY, EPOCH_PREFIX, HOME_KEY, PART_PREFIX
+from wetware.kv.core.transaction import Space, Transaction
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable, Mapping
+
+    from wetware.kv.bucket.catalog import Catalog
+    from wetware.kv.bucket.records import Listing
+    from wetware.kv.engine import Engine
+    from wetware.services.blobs.core.access import Hold
+    from wetware.services.blobs.core.blob_cid import BlobCid
+
+__all__ = ["Collector"]
+
+_COUNT_DIGITS: Final = 20
+_TRASH_RECORDS_PER_REQUEST: Final = 15
+"""S3 deletes at most 1,000 objects in one request."""
+
+
+class Collector:
+    """One node's part in deleting objects. Any number of nodes can take part at the same time."""
+
+    def __init__(self, store: Engine, catalog: Catalog) -> None:
+        self._store, self._catalog = store, catalog
+        self._marks: dict[str, int] = {}  # the epochs that this node has started
+        self._unreferenced: set[str] = set()  # the blob records that were garbage by then
+        self._turn: int | None = None
+
+    async def run_round(self, references: Mapping[BlobCid, Collection[Hold]]) -> None:
+        """Sweep what the last round has marked, and mark again. `references` may be slightly outdated."""
+        marks, self._marks = self._marks, {}
+        if marks:
+            await self._sweep(marks, self._unreferenced)
+        listing = self._catalog.listing
+        garbage = {owner: listing.unreferenced(owner, references) for owner in list(listing.parts)}
+        owners = [owner for owner, keys in garbage.items() if keys or listing.unused_parts(owner)]
+        if (owners or listing.trash) and await self._take_turn():
+            self._unreferenced = set().union(*garbage.values())
+            self._marks = await self._mark(owners or [""])
+
+    async def _take_turn(self) -> bool:
+        """Return whether to collect. Another node takes over if this one has skipped a round."""
+        version, last = self._catalog.listing.versions.get(COLLECTOR_KEY, 0), self._turn
+        self._turn = version
+        if last not in (None, version):
+            return False
+        taking = Transaction({COLLECTOR_KEY: version}, {COLLECTOR_KEY: b""}, space=Space.FINISH)
+        if taken := await self._catalog.commit(taking):
+            self._turn = taken.revision
+        return bool(taken)
+
+    async def collect_now(self, owner: str) -> None:
+        """Delete an account's unreferenced objects without a pause, unless a backup needs them."""
+        await self._sweep(await self._mark([owner]), None)
+
+    async def _mark(self, owners: Iterable[str]) -> dict[str, int]:
+        marks: dict[str, int] = {}
+        for batch in batches(owners):
+            epochs = {EPOCH_PREFIX + owner: b"" for owner in batch}
+            done = await self._catalog.commit(Transaction({}, epochs, space=Space.FINISH))
+            marks |= dict.fromkeys(batch, done.revision)
+        return marks
+
+    async def check_history(self) -> None:
+        """Raise `LocalError` if this store must not delete objects (invariant 3)."""
+        folder, bucket = await self._catalog.folder(), self._catalog.bucket
+        # The bucket first: another node may be counting, and it does so in the store first.
+        counted = bytes(await bucket.read(f"{folder}/sweeps", 0, _COUNT_DIGITS) or b"0")
+        found = await self._catalog.home()
+        if found is None or not counted.isdigit() or int(counted) > found[0].sweeps:
+            raise LocalError(
+                "no objects are deleted, because a later state or another copy of this store has used the "
+                f"bucket: if that store is gone for good, delete {bucket.url}/{folder}/sweeps"
+            )
+
+    async def _count_sweep(self) -> str:
+        """Count a sweep in the store and in the bucket, and return the store's folder."""
+        catalog = self._catalog
+        while True:
+            found = await catalog.home()
+            await self.check_history()
+            if found is not None:
+                home = found[0]._replace(sweeps=found[0].sweeps + 1)
+                counting = Transaction({HOME_KEY: found[1]}, {HOME_KEY: home.encode()}, space=Space.FINISH)
+                if await catalog.commit(counting):
+                    await catalog.bucket.put(f"{home.folder}/sweeps", b"%0*d" % (_COUNT_DIGITS, home.sweeps))
+                    return home.folder
+
+    async def _sweep(self, marks: Mapping[str, int], candidates: Collection[str] | None) -> None:
+        index = BlobReferences(self._store)
+        await index.update(exact=True)
+        # After the references: a backup that is not listed here shows a later state than they do.
+        (listing, _), references = await self._catalog.read_listing(), index.by_blob()
+        if listing.has_backup or HOME_KEY not in listing.versions:
+            return
+        if listing.damaged:  # its parts would look unused
+            raise LocalError(f"no objects are deleted, because {min(listing.damaged.values())}")
+        folder = await self._count_sweep()
+        for owner, epoch in marks.items():
+            blobs = listing.unreferenced(owner, references)
+            await self._remove(
+                listing, blobs if candidates is None else blobs.intersection(candidates), epoch
+            )
+            await self._remove(listing, [PART_PREFIX + part for part in listing.unused_parts(owner)], epoch)
+        trash = list(listing.trash.items())
+        for start in range(0, len(trash), _TRASH_RECORDS_PER_REQUEST):
+            some = dict(trash[start : start + _TRASH_RECORDS_PER_REQUEST])
+            await self._catalog.bucket.delete([f"{folder}/{name}" for each in some.values() for name in each])
+            await self._catalog.commit(Transaction({}, {}, tuple(some), space=Space.FINISH))
+
+    async def _remove(self, listing: Listing, keys: Iterable[str], epoch: int) -> None:
+        """Remove the records that are unchanged since before an epoch, from the store and from `listing`."""
+        for batch in batches(sorted(key for key in keys if listing.versions[key] < epoch)):
+            expected = {key: listing.versions[key] for key in batch}
+            while expected:
+                # In the same transaction, or a crash would leave objects that no record lists.
+                names = [name for key in expected if (name := listing.object_name(key))]
+                trash = trash_record(names) if names else {}
+                done = await self._catalog.commit(
+                    Transaction(expected, trash, tuple(expected), space=Space.FINISH)
+                )
+                if done:
+                    for key, value in (*trash.items(), *dict.fromkeys(expected).items()):
+                        listing.apply(key, value, done.revision)
+                    break
+                expected = {
+                    item.key: item.version for item in done.found if item.version == expected[item.key]
+                }

@@ -1,0 +1,43 @@
+"""The interface through which a node reads the blobs that are stored outside the cluster (`kv/bucket/`)."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from wetware.services.blobs.core.access import BlobReadAccess
+    from wetware.services.blobs.core.blob_cid import BlobCid
+    from wetware.services.blobs.core.manifest import Manifest
+    from wetware.services.blobs.transfer import Destination
+
+__all__ = ["BlobBucket", "BlobInBucket"]
+
+
+class BlobInBucket(Protocol):
+    """A blob whose manifest is verified."""
+
+    manifest: Manifest
+
+    async def download(self, destination: Destination, on_progress: Callable[[int, int], None]) -> None:
+        """Write the pieces that a destination lacks."""
+
+
+class BlobBucket(Protocol):
+    """The bucket of a node. It checks no rights. Its methods raise `NoBlobError` or `BrokenError`."""
+
+    def lists(self, cid: BlobCid) -> bool:
+        """Return whether a blob was in the bucket a moment ago, without any request."""
+
+    async def access(self, cid: BlobCid) -> BlobReadAccess | None:
+        """Return who can read a blob, or None if it is not in the bucket."""
+
+    async def open(self, cid: BlobCid) -> BlobInBucket:
+        """Read a blob's manifest."""
+
+    async def read(self, cid: BlobCid, first: int, count: int) -> bytes:
+        """Return verified consecutive pieces of a blob."""
+
+    async def check_limit(self, cid: BlobCid, owner: str, limit: int) -> None:
+        """Raise `LimitError` if a local blob would raise an account's objects above `limit` bytes."""

@@ -1,0 +1,434 @@
+"""Nodes keep referenced blobs in a bucket, under the same rules as replicas."""
+
+import asyncio
+import contextlib
+import os
+
+import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+from kept_cluster import new_sandbox, until
+from s3_servers import fake_s3
+from tenant_cluster import TENANT, TenantCluster
+
+from wetware.admin.fleet import Fleet
+from wetware.admin.health import ClusterHealth
+from wetware.capnp.client import hook_of, release
+from wetware.cli.cluster.checks import CLUSTER_CHECKS
+from wetware.errors import BrokenError, LimitError, WetwareError
+from wetware.kept.node import awake
+from wetware.kv import named_blobs
+from wetware.kv.backup.client import open_backup, restore_backup, take_backup
+from wetware.kv.bucket import blobs as bucket_blobs
+from wetware.kv.bucket import objects
+from wetware.kv.metrics import store_metrics
+from wetware.schema.backup_capnp import Backups
+
+URL = "s3://blobs/ww"
+CONTENT = os.urandom(700_000)
+ALL = 'grant = "all"'
+
+
+@pytest.fixture
+async def s3(monkeypatch):
+    monkeypatch.setattr(objects, "MAX_RETRIES", 0)
+    monkeypatch.setattr(objects, "PROBE_INTERVAL_SECONDS", 0)
+    monkeypatch.setattr(bucket_blobs, "MOVE_INTERVAL_SECONDS", 0.05)
+    monkeypatch.setattr(bucket_blobs, "ROUND_SECONDS", 3600)
+    monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 0.05)
+    monkeypatch.setattr("wetware.work.monitor.follower.LOAD_TIMEOUT_SECONDS", 60.0)
+    async with fake_s3(monkeypatch) as server:
+        yield server
+
+
+@contextlib.asynccontextmanager
+async def cluster_with(path, *urls, like=None, blob_space=None, **entries):
+    """Start a node for each URL. `like` is an earlier cluster with the same accounts."""
+    path.mkdir(exist_ok=True)
+    cluster = TenantCluster(path, len(urls), like.entries if like else {"root": ALL, **entries})
+    cluster.keys = like.keys if like else cluster.keys
+    cluster.node_options = [{"blob_store": url, "blob_space": blob_space} for url in urls]
+    async with cluster.stack:
+        await cluster.start()
+        cluster.root = await cluster.login("root")
+        if len(urls) > 1:  # a node learns from heartbeats that the store has data
+            await cluster.root.store.put("first", "")
+            await cluster.root.store.delete("first")
+            await until(lambda: all(node.guests.store.exists for node in cluster.nodes))
+        yield cluster
+
+
+def bucket_of(cluster, number=0):
+    return cluster.nodes[number].guests.store.blobs.bucket
+
+
+async def write(user, key, content=CONTENT):
+    cid = await user.blobs.put(content, pin=False)
+    await user.store.put(key, str(cid), blobs=[cid])
+    return cid
+
+
+async def read(user, cid, path=""):
+    await user.blobs.fetch(cid)
+    return await user.blobs.read(cid, path)
+
+
+async def lose_local_copies(cluster):
+    for number in range(len(cluster.nodes)):
+        store = await cluster.blob_store(number)
+        for cid in store.cids():
+            store.remove(cid)
+
+
+async def doctor(cluster, check="blob store"):
+    health = ClusterHealth(Fleet(cluster.root.client, [], 60.0))
+    await health.refresh()
+    return (await CLUSTER_CHECKS[check](health))[:2]
+
+
+async def eventually(question, answer):
+    while (found := await question()) != answer:  # noqa: ASYNC110 - there is no event for it
+        await asyncio.sleep(0.05)
+    return found
+
+
+def held(store):
+    return {cid for cid, holds in store.all_holds() if any(hold.kind == "named" for hold in holds)}
+
+
+async def test_local_copies_are_a_bounded_cache_and_pins_stay(s3, tmp_path):
+    async with cluster_with(tmp_path, URL, blob_space=3_000_000) as cluster:
+        root, contents = cluster.root, [os.urandom(700_000) for _ in range(8)]
+        pinned = await root.blobs.put(CONTENT, name="pinned")
+        cids = [await write(root, f"key/{number}", content) for number, content in enumerate(contents)]
+        assert [await read(root, cid) for cid in cids] == contents
+        assert await root.blobs.read(pinned) == CONTENT
+        assert CONTENT not in s3.objects.values()
+        assert (await cluster.blob_store()).space.used_bytes() < 3_100_000
+        assert await doctor(cluster) == ("ok", f"all referenced blobs are in {URL}")
+
+
+async def test_directory_of_many_files_takes_few_requests(s3, tmp_path):
+    (tmp_path / "tree").mkdir()
+    files = {f"{number}.txt": b"%d" % (number % 300) * 20 for number in range(400)} | {"large": CONTENT}
+    for name, content in files.items():
+        (tmp_path / "tree" / name).write_bytes(content)
+    async with cluster_with(tmp_path, URL, "") as cluster:
+        s3.requests.clear()
+        cid = await write(cluster.root, "key", tmp_path / "tree")
+        for number in 0, 1:  # the node without a bucket reads through the other one
+            await lose_local_copies(cluster)
+            user = await cluster.login("root", number)
+            await user.blobs.fetch(cid)
+            await user.blobs.save(cid, copy := tmp_path / f"copy{number}")
+            assert {path.name: path.read_bytes() for path in copy.iterdir()} == files
+            assert number or len(s3.requests) < 10
+
+
+async def test_bucket_gives_a_private_blob_only_to_its_account(s3, tmp_path):
+    async with cluster_with(tmp_path, URL, URL, ada=TENANT, bob=TENANT, eve='grant = ["blobs"]') as cluster:
+        private, shared = await write(await cluster.login("ada"), "k"), await write(cluster.root, "k", b"all")
+        ada, bob, eve = [await cluster.login(name, 1) for name in ("ada", "bob", "eve")]
+        await lose_local_copies(cluster)
+        for _ in "from the bucket", "from the cache":
+            for user, cid in (bob, private), (eve, private), (bob, shared):
+                with pytest.raises(WetwareError, match="is not on this node") as caught:
+                    await read(user, cid)
+                assert "bucket" not in str(caught.value)
+            with pytest.raises(BrokenError, match="no reachable node has"):
+                await bob.store.put("stolen", "", blobs=[private])
+            assert (await read(ada, private), await read(eve, shared)) == (CONTENT, b"all")
+
+
+@pytest.mark.parametrize("damage", [lambda content: content[::-1], lambda content: content[:-1], None])
+@pytest.mark.parametrize("choose", [min, max], ids=["manifest", "content"])
+async def test_damaged_object_is_never_served_and_is_replaced_by_the_next_write(s3, tmp_path, damage, choose):
+    async with cluster_with(tmp_path, URL) as cluster:
+        cid = await write(cluster.root, "key")
+        content = s3.objects.pop(name := choose(s3.parts(), key=lambda each: len(s3.objects[each])))
+        if damage:
+            s3.objects[name] = damage(content)
+        await lose_local_copies(cluster)
+        with pytest.raises(WetwareError, match=r"is (damaged|truncated|missing): restore a backup"):
+            await read(cluster.root, cid)
+        assert "objects are missing or damaged" in (await doctor(cluster))[1]
+        await write(cluster.root, "again")
+        assert s3.objects[name] == content
+
+
+async def test_damaged_local_copy_is_not_uploaded(s3, tmp_path):
+    async with cluster_with(tmp_path, URL) as cluster:
+        cid, store = await cluster.root.blobs.put(CONTENT), await cluster.blob_store()
+        store.content_path(store.manifest(cid).key(0)).write_bytes(CONTENT[::-1])
+        with pytest.raises(BrokenError, match="is damaged"):
+            await cluster.root.store.put("key", "", blobs=[cid])
+        assert CONTENT[::-1] not in s3.objects.values()
+
+
+async def test_quota_covers_the_bucket_but_not_replaced_blobs(s3, tmp_path):
+    async with cluster_with(tmp_path, URL, URL, ada=f'{TENANT}\nlimits = {{ blobs = "2MB" }}') as cluster:
+        first, second = await cluster.login("ada"), await cluster.login("ada", 1)
+        await write(first, "a", os.urandom(700_000))
+        await write(first, "b", os.urandom(700_000))
+        await until(lambda: len(bucket_of(cluster, 1).catalog.listing.cids) == 2)
+        for user in first, second:
+            with pytest.raises(LimitError, match="of blobs in the bucket"):
+                await write(user, "c")
+        assert len(s3.parts()) == 4
+        usage = {each.resource: each.used for each in (await first.accounts.whoami()).account.usage}
+        assert 1_400_000 < usage["blobs"] < 1_420_000
+
+        async def replace():
+            await first.store.delete("b")
+            await bucket_of(cluster).usage()  # which waits for the deletion's event
+            await write(first, "b", os.urandom(700_000))
+
+        for _ in range(3):
+            await replace()
+        with pytest.raises(BrokenError, match="not deleted yet"):
+            await replace()
+        await bucket_of(cluster).collector.collect_now(first.id)
+        await replace()
+
+
+async def test_purge_deletes_the_objects_of_one_account(s3, tmp_path):
+    s3.objects["blobs/ww2/foreign"] = s3.objects["blobs/ww/foreign"] = b"not ours"
+    async with cluster_with(tmp_path, URL, ada=TENANT, bob=TENANT) as cluster:
+        ada, bob = await cluster.login("ada"), await cluster.login("bob")
+        cid = await write(bob, "key")
+        others = s3.parts()
+        await write(ada, "key")
+        await cluster.root.accounts.purge(id=ada.id)
+        assert s3.parts() == others
+        assert list(s3.objects.values()).count(b"not ours") == 2
+        await lose_local_copies(cluster)
+        assert await read(bob, cid) == CONTENT
+
+
+async def test_nodes_delete_replaced_blobs_and_then_make_no_requests(s3, tmp_path, monkeypatch):
+    monkeypatch.setattr(bucket_blobs, "ROUND_SECONDS", 0.2)
+    async with cluster_with(tmp_path, URL, URL) as cluster:
+        await write(cluster.root, "key")
+        cid = await write(cluster.root, "key", b"new")
+        await until(lambda: len(s3.parts()) == 2)
+        await lose_local_copies(cluster)
+        assert await read(cluster.root, cid) == b"new"
+        for number in 0, 1:
+            await bucket_of(cluster, number).close()
+        await bucket_of(cluster)._collect()  # in case a round has been marked
+        await bucket_of(cluster)._collect()
+        s3.requests.clear()
+        await bucket_of(cluster)._collect()
+        await bucket_of(cluster)._move_held_blobs()
+        assert not s3.requests
+
+
+async def test_write_is_repeated_if_its_blob_is_collected_before_it_commits(s3, tmp_path):
+    async with cluster_with(tmp_path, URL) as cluster:
+        service, attempts = cluster.nodes[0].guests.store.service, []
+        keep = service.keep
+
+        async def keep_and_stall(*arguments):
+            attempts.append(await keep(*arguments))
+            if len(attempts) == 1:
+                await bucket_of(cluster).collector.collect_now(cluster.root.id)
+                assert not s3.parts()
+            return attempts[-1]
+
+        service.keep = keep_and_stall
+        cid = await write(cluster.root, "key")
+        item = await cluster.root.store.get("key")
+        refused = await cluster.root.store.commit(expect={"key": 0}, put={"key": ""}, blobs=[cid])
+        assert (len(attempts), refused.done, refused.found) == (3, False, (item,))
+        await lose_local_copies(cluster)
+        assert await read(cluster.root, cid) == CONTENT
+
+
+async def test_write_fails_with_the_reason_while_the_bucket_is_down(s3, tmp_path):
+    async with cluster_with(tmp_path, URL, URL) as cluster:
+        cid, s3.failure = await write(cluster.root, "key"), (503, "SlowDown")
+        with pytest.raises(BrokenError, match="bucket is unavailable: it is throttling"):
+            await write(cluster.root, "other", b"other")
+        assert await cluster.root.store.get("other") is None
+        assert await read(await cluster.login("root", 1), cid) == CONTENT  # from the first node's cache
+        state, found = await doctor(cluster)
+        assert (state, "work waits for the bucket, because it is throttling" in found) == ("wrong", True)
+        metrics = {each.name: each.value for each in store_metrics(cluster.nodes[0].guests.store)}
+        assert not metrics["bucket_available"]
+        s3.failure = None
+        await write(cluster.root, "other", b"other")
+        assert (await doctor(cluster))[0] == "ok"
+
+
+@pytest.mark.parametrize(("url", "problem"), [("", "started without"), ("s3://other/ww", "no such folder")])
+async def test_node_with_another_setting_loses_nothing_and_is_named(s3, tmp_path, url, problem):
+    async with cluster_with(tmp_path, URL, url) as cluster:
+        first, odd = await write(cluster.root, "first"), await cluster.login("root", 1)
+        second = await write(odd, "second", b"second")
+        assert b"second" in s3.objects.values()
+        await until(lambda: bucket_of(cluster).lists(second))
+        store = await cluster.blob_store()
+        await until(lambda: not held(store))
+        await lose_local_copies(cluster)
+        assert (await read(odd, first), await read(cluster.root, second)) == (CONTENT, b"second")
+        state, found = await doctor(cluster)
+        assert (state, problem in found, found.count(";")) == ("wrong", True, 0)
+        assert all(name.startswith("blobs/ww/") for name in s3.objects)
+
+
+async def test_restarted_node_moves_its_blobs_to_the_bucket(s3, tmp_path):
+    async with cluster_with(tmp_path, "") as before:
+        cid = await write(before.root, "key")
+        assert await doctor(before) == ("ok", "the nodes replicate the blobs")
+    async with cluster_with(tmp_path, URL, like=before) as cluster:
+        await eventually(lambda: doctor(cluster), ("ok", f"all referenced blobs are in {URL}"))
+        store = await cluster.blob_store()
+        await until(lambda: not held(store))
+        await lose_local_copies(cluster)
+        assert await read(cluster.root, cid) == CONTENT
+    async with cluster_with(tmp_path, "", like=before) as cluster:
+        assert "started without --blob-store" in (await doctor(cluster))[1]
+
+
+def backups(cluster):
+    return Backups(hook_of(cluster.nodes[0].guests.store.backups))
+
+
+async def test_backup_keeps_the_objects_that_it_needs(s3, tmp_path):
+    async with cluster_with(tmp_path, URL) as cluster:
+        cid = await write(cluster.root, "key")
+        await lose_local_copies(cluster)
+        snapshot = (await backups(cluster).snapshot()).snapshot
+        await cluster.root.store.delete("key")
+        await bucket_of(cluster).collector.collect_now(cluster.root.id)
+        source = (await snapshot.source(cid=cid.binary)).source
+        assert bytes((await source.pieces(cid=cid.binary, first=0, count=3)).content) == CONTENT
+        release(snapshot)
+        await until(lambda: not bucket_of(cluster).catalog.listing.has_backup)
+        await bucket_of(cluster).collector.collect_now(cluster.root.id)
+        assert not s3.parts()
+
+
+@pytest.mark.parametrize("url", ["", URL], ids=["back to replicas", "into the same prefix"])
+async def test_restored_store_has_the_blobs_and_leaves_the_old_objects_alone(s3, tmp_path, url):
+    async with cluster_with(tmp_path / "old", URL, ada=TENANT) as old:
+        cid = await write(await old.login("ada"), "key")
+        await lose_local_copies(old)
+        await take_backup(backups(old), tmp_path / "backup")
+    before = dict(s3.objects)
+    async with cluster_with(tmp_path / "new", url, like=old) as new:
+        with open_backup(tmp_path / "backup") as backup:
+            await restore_backup(backups(new), backup)
+        if url:
+            await lose_local_copies(new)
+            await until(lambda: bucket_of(new).lists(cid))
+        ada = await new.login("ada")
+        assert await read(ada, cid) == CONTENT
+        state, found = await doctor(new)
+        assert (state, "of other stores" in found) == ("ok", bool(url))
+        await new.root.accounts.purge(id=ada.id)
+        assert s3.parts().items() <= before.items() <= s3.objects.items()
+
+
+@contextlib.asynccontextmanager
+async def sandbox_cluster(path, *urls, **entries):
+    async def template(_account, _name):
+        return {}
+
+    async with cluster_with(path, *urls, **(entries or {"ada": TENANT})) as cluster:
+        for node in cluster.nodes:
+            node.guests.features.kept.templates = template
+        yield cluster
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_sandbox_of_many_files_is_saved_woken_and_forked_with_few_requests(s3, tmp_path):
+    async with sandbox_cluster(tmp_path, URL, URL, ada=TENANT, bob=TENANT) as cluster:
+        source = "for n in range(7000): open(f'/f{n}', 'w').write(f'{n:500}')"
+        box = await new_sandbox((await cluster.login("ada")).node.sandboxes, source)
+        s3.requests.clear()
+        await box.save()
+        assert len(s3.requests) < 30
+        sent = bucket_of(cluster).bucket.transferred["sent"]
+        await box.files.write("/f1", b"edited")
+        await box.pause()
+        assert bucket_of(cluster).bucket.transferred["sent"] - sent < 1 << 20
+        await lose_local_copies(cluster)
+        s3.requests.clear()
+        sandboxes = (await cluster.login("ada", 1)).node.sandboxes
+        assert (await sandboxes[box.id].run("[n, open('/f1').read()]")).value == [6999, "edited"]
+        assert len(s3.requests) < 30
+        await sandboxes[box.id].pause()
+        await lose_local_copies(cluster)
+        fork = sandboxes[(await box.fork()).id]
+        await box.kill()
+        await fork.pause()
+        await bucket_of(cluster).collector.collect_now(str(cluster.keys["ada"].peer))
+        await lose_local_copies(cluster)
+        assert (await fork.run("n")).value == 6999
+        (cid,) = bucket_of(cluster).catalog.listing.cids
+        with pytest.raises(WetwareError, match="has no saved session"):
+            async with (await cluster.login("bob", 1)).node.interpreter(start=str(cid)):
+                pass
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_sandbox_over_the_quota_is_not_saved(s3, tmp_path):
+    async with sandbox_cluster(tmp_path, URL, ada=f'{TENANT}\nlimits = {{ blobs = "150MB" }}') as cluster:
+        sandboxes = (await cluster.login("ada")).node.sandboxes
+        with pytest.raises(LimitError, match="of blobs in the bucket"):  # noqa: PT012
+            for _ in range(5):
+                await (await new_sandbox(sandboxes, "import os; x = os.urandom(40_000_000)")).pause()
+        assert 40_000_000 < sum(map(len, s3.parts().values())) < 150_000_000
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_awake_sandbox_goes_on_while_the_bucket_hangs_or_fails(s3, tmp_path, monkeypatch):
+    async with sandbox_cluster(tmp_path, URL) as cluster:
+        box = await new_sandbox((await cluster.login("ada")).node.sandboxes, "n = 0")
+        await box.save()
+        (running,) = cluster.nodes[0].guests.features.kept.keeper().awake.values()
+        monkeypatch.setattr(awake, "CHECKPOINT_SECONDS", 0.2)
+        s3.responding.clear()
+        await box.run("n += 1")
+        await until(lambda: s3.waiting)
+        for _ in range(3):  # they would wait for ever if the save held the sandbox's lock
+            await box.run("n += 1")
+        s3.failure = 500, "InternalError"
+        s3.responding.set()
+        await until(lambda: "bucket is unavailable" in running.save_error)
+        assert (await box.run("n += 1; n")).value == 5
+        assert "cannot be saved" in box.notice
+
+        s3.failure = None
+        s3.responding.clear()
+        await until(lambda: s3.waiting)
+        await box.run("n += 1")  # after the snapshot that is being uploaded
+        running.python.sleeps_after = 0.1
+        s3.responding.set()
+        await until(lambda: running.has_ended)
+        await lose_local_copies(cluster)
+        assert (await box.run("n")).value == 6
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_jobs_wait_with_the_reason_while_the_bucket_is_down(s3, tmp_path):
+    async with cluster_with(tmp_path, URL) as cluster:
+        jobs = await cluster.root.client.jobs("large")
+        await jobs.use("item * (2 if len(item) > 1 else 400_000)")
+        await jobs.pause()
+        await jobs.add({"input": "x" * 200_000, "result": "y"})
+        await lose_local_copies(cluster)
+        s3.failure = 503, "SlowDown"
+        await jobs.resume()
+
+        async def reasons():
+            return sorted([state.key async for state in jobs.states() if "throttling" in str(state.waiting)])
+
+        await eventually(reasons, ["input", "result"])
+        s3.failure = None
+        assert [len(result.value) async for result in jobs.results()] == [400_000] * 2
+        await eventually(jobs.waiting, [])
