@@ -6,6 +6,8 @@ Invariants:
 2. The claim is checked after each request, so a node that has lost its lease gives no answer.
 3. A sandbox that cannot be saved stays awake, and is tried again at growing intervals.
 4. Its files are saved on time, whatever runs. A due save of its variables takes the next snippet's turn.
+5. With a bucket, a save on a timer releases `lock` while it uploads, so a slow bucket delays no request. Such
+   a save never ends the process, and other saves wait for it.
 """
 
 from __future__ import annotations
@@ -97,6 +99,8 @@ class AwakeSandbox:
         self._interruption: asyncio.Timeout | None = None
         self._running: asyncio.Task[object] | None = None
         self._timer: asyncio.TimerHandle | None = None
+        self._is_upload_pending, self._uploading = False, asyncio.Lock()
+        self._unlock: Callable[[], None] | None = None  # set during a save that may release `lock`
         self._set_timer()
         python.on_exit(lambda: self.has_ended or background(self._on_exit()))
 
@@ -206,8 +210,13 @@ class AwakeSandbox:
     # --- saving; the callers of these methods hold `lock`
     async def snapshot(self) -> SavedSession:
         """Capture its state, once no request is in progress. Raises `SandboxBusyError` if it stays busy."""
+        await self._wait_for_upload()
         await self._wait_until_unused()
         return await self.python.snapshot()
+
+    async def _wait_for_upload(self) -> None:
+        async with self._uploading:
+            pass
 
     async def _wait_until_unused(self) -> None:
         try:
@@ -225,6 +234,7 @@ class AwakeSandbox:
         With `force`, which gives the reason, running work is ended first. If its variables still cannot be
         captured, its files are saved, and its process ends.
         """
+        await self._wait_for_upload()
         if not force:
             await self._wait_until_unused()
             await self._save_all(sleep=sleep, pause=pause)
@@ -253,16 +263,18 @@ class AwakeSandbox:
             await self._wait_until_unused()
 
     async def _save_all(self, *, sleep: bool = False, pause: bool = False) -> None:
-        begun = time.monotonic()
-        # A request that is in progress can make changes after the snapshot.
-        changed_at = begun if self.uses and not sleep else None
+        begun, uses, snippets = time.monotonic(), self.uses, self.python.snippets
+
+        def changed_at() -> float | None:
+            # A request that is in progress, or starts during an upload, makes changes after the snapshot.
+            return begun if (uses or self.uses or self.last_used > begun) and not sleep else None
 
         def change(record: Record) -> Record:
             record = replace(
                 record,
                 running=not sleep,
-                snippets=self.python.snippets,
-                unsaved_since=_unix_time(changed_at),
+                snippets=snippets if self._unlock else self.python.snippets,
+                unsaved_since=_unix_time(changed_at()),
                 save_error="",
             ).with_warning(self.python.notice)
             return record.as_paused() if pause else record
@@ -275,7 +287,7 @@ class AwakeSandbox:
             snapshot = None if self._changed_at is None else await self.python.snapshot(force=force)
             self._has_captured = True
             await self._store(snapshot, change, release=sleep)
-        self._changed_at, self._retry_seconds, self._retry_at, self.save_error = changed_at, 0.0, 0.0, ""
+        self._changed_at, self._retry_seconds, self._retry_at, self.save_error = changed_at(), 0.0, 0.0, ""
         self._files_due, self._publish_at = begun + CHECKPOINT_SECONDS, math.inf
         self._has_warned, self.python.notice = False, ""
         if sleep:
@@ -303,14 +315,17 @@ class AwakeSandbox:
         if snapshot is None:
             await self._ledger.update_claimed(self.claim, change, release=release)
         else:
+            if self._unlock is not None and not release:
+                self._unlock()
             await self._ledger.save(self.claim, snapshot, change, release=release)
             self.python.mark_saved(snapshot)
 
     @contextlib.asynccontextmanager
     async def _saving(self) -> AsyncIterator[None]:
         """Wait for the account's turn to save, and make a failure known."""
+        slots = self._ledger.save_slots(self.claim.address.account)
         try:
-            async with self._ledger.save_slots(self.claim.address.account):
+            async with contextlib.nullcontext() if self._unlock else slots:
                 yield
         except (FencedError, NoSandboxError):
             await self.end()
@@ -360,31 +375,57 @@ class AwakeSandbox:
         if self._timer is not None:
             self._timer.cancel()
         due = min(self._files_due, self._publish_at, math.inf if self._snippets else self._variables_due())
-        if not self.has_ended and due < math.inf:
+        if not (self.has_ended or self._is_upload_pending) and due < math.inf:
             self._timer = asyncio.get_running_loop().call_later(
                 due - time.monotonic(), lambda: self.background(self._save_if_due())
             )
 
     async def _save_if_due(self, *, has_turn: bool = False) -> None:
-        async with self.lock:
-            has_failed = False
-            if self._is_due(self._variables_due()) and (has_turn or not self._snippets):
-                try:
-                    await self._save_or_sleep()
-                except WetwareError as error:
-                    has_failed = not isinstance(error, SandboxBusyError)
-                    self._retry_at, self._files_due = self._next_attempt(), 0.0
-            if self._is_due(self._files_due):
-                try:
-                    await self._save_files()
-                except WetwareError:
-                    self._files_due = self._retry_at = self._retry_at if has_failed else self._next_attempt()
-                else:
-                    if not has_failed:
-                        self._set_save_error("")
-            if self._is_due(self._publish_at):
-                await self._publish()
+        if not self._ledger.sessions.has_bucket:
+            async with self.lock:
+                await self._make_due_saves(has_turn=has_turn)
+            return
+        slots, captured = self._ledger.upload_slots(self.claim.address.account), asyncio.Event()
+        if not (self._is_upload_pending or (has_turn and slots.locked())):
+            self._is_upload_pending = True
+            self.background(self._upload_due_saves(slots, captured, has_turn=has_turn))
+            await captured.wait()
+
+    async def _upload_due_saves(
+        self, slots: asyncio.Semaphore, captured: asyncio.Event, *, has_turn: bool
+    ) -> None:
+        try:
+            with contextlib.ExitStack() as locked:
+                locked.callback(captured.set)
+                async with slots:
+                    await self.lock.acquire()
+                    locked.callback(self.lock.release)
+                    async with self._uploading:
+                        self._unlock = locked.close
+                        await self._make_due_saves(has_turn=has_turn)
+        finally:
+            self._unlock, self._is_upload_pending = None, False
             self._set_timer()
+
+    async def _make_due_saves(self, *, has_turn: bool) -> None:
+        has_failed = False
+        if self._is_due(self._variables_due()) and (has_turn or not self._snippets):
+            try:
+                await self._save_or_sleep()
+            except WetwareError as error:
+                has_failed = not isinstance(error, SandboxBusyError)
+                self._retry_at, self._files_due = self._next_attempt(), 0.0
+        if self._is_due(self._files_due):
+            try:
+                await self._save_files()
+            except WetwareError:
+                self._files_due = self._retry_at = self._retry_at if has_failed else self._next_attempt()
+            else:
+                if not has_failed:
+                    self._set_save_error("")
+        if self._is_due(self._publish_at):
+            await self._publish()
+        self._set_timer()
 
     def _is_due(self, when: float) -> bool:
         return not self.has_ended and time.monotonic() >= when
@@ -395,6 +436,9 @@ class AwakeSandbox:
 
     async def _save_or_sleep(self) -> None:
         is_idle = not self.uses and self._is_due(self.last_used + self.python.sleeps_after)
+        if self._unlock and self._changed_at is not None:
+            await self._save_all()  # if it is still idle afterwards, it sleeps without another upload
+            return
         if (sleep := is_idle and not self.python.has_connections) or self._changed_at is not None:
             await self._save_all(sleep=sleep)
         if is_idle:  # look at its connections again later
@@ -426,6 +470,7 @@ class AwakeSandbox:
     async def _pass_on_files(self) -> None:
         """Give the files of a process that has ended to the next one. Raises `WetwareError`."""
         why = self._why_ended()
+        await self._wait_for_upload()
         if not self.has_ended:
             with contextlib.suppress(WetwareError):
                 await self._end_with_files(why)

@@ -288,6 +288,10 @@ class Ledger:
         """Bound an account's snapshots in memory, because many sandboxes can become idle together."""
         return self._slots.setdefault(account, asyncio.Semaphore(_CONCURRENT_SAVES))
 
+    def upload_slots(self, account: str) -> asyncio.Semaphore:
+        """Likewise for the saves on a timer that go to a bucket. They wait without their sandbox's lock."""
+        return self._slots.setdefault(f"{account}/uploads", asyncio.Semaphore(_CONCURRENT_SAVES))
+
     async def find(self, address: Address, *, even_damaged: bool = False) -> Entry | None:
         """Return a sandbox's entry, even if it has expired. Raises `LocalError` if it is damaged."""
         keys = address.record, address.holder, address.state
