@@ -71,7 +71,7 @@ def run(name, arguments, **variables):
         pytest.skip("the benchmark needs packages from PyPI, which is unreachable")
     if code and "the shell package is missing" in text:
         pytest.skip("the shell package is not installed")
-    if code and "the test internet is unavailable" in text:
+    if code and ("the test internet is unavailable" in text or "install SeaweedFS" in text):
         pytest.skip(text.strip())
     assert code == 0
     return text
