@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+from unittest.mock import AsyncMock
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
@@ -32,11 +33,15 @@ ALL = 'grant = "all"'
 async def s3(monkeypatch):
     monkeypatch.setattr(objects, "MAX_RETRIES", 0)
     monkeypatch.setattr(objects, "PROBE_INTERVAL_SECONDS", 0)
+    monkeypatch.setattr(objects, "PROBE_WAIT_SECONDS", 120)
+    monkeypatch.setattr(objects, "SLOW_REQUEST_SECONDS", 120)
+    monkeypatch.setattr("wetware.kv.bucket.report.PROBE_TIMEOUT_SECONDS", 120)
     monkeypatch.setattr(bucket_blobs, "MOVE_INTERVAL_SECONDS", 0.05)
     monkeypatch.setattr(bucket_blobs, "ROUND_SECONDS", 3600)
     monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 0.05)
     monkeypatch.setattr("wetware.work.monitor.follower.LOAD_TIMEOUT_SECONDS", 60.0)
     async with fake_s3(monkeypatch) as server:
+        monkeypatch.setenv("AWS_TIMEOUT", "5m")
         yield server
 
 
@@ -153,6 +158,7 @@ async def test_damaged_object_is_never_served_and_is_replaced_by_the_next_write(
         assert "objects are missing or damaged" in (await doctor(cluster))[1]
         await write(cluster.root, "again")
         assert s3.objects[name] == content
+        assert (await doctor(cluster))[0] == "ok"
 
 
 async def test_damaged_local_copy_is_not_uploaded(s3, tmp_path):
@@ -182,7 +188,7 @@ async def test_quota_covers_the_bucket_but_not_replaced_blobs(s3, tmp_path):
             await bucket_of(cluster).usage()  # which waits for the deletion's event
             await write(first, "b", os.urandom(700_000))
 
-        for _ in range(3):
+        for _ in range(2):
             await replace()
         with pytest.raises(BrokenError, match="not deleted yet"):
             await replace()
@@ -197,6 +203,11 @@ async def test_purge_deletes_the_objects_of_one_account(s3, tmp_path):
         cid = await write(bob, "key")
         others = s3.parts()
         await write(ada, "key")
+        delete = bucket_of(cluster).bucket.delete
+        bucket_of(cluster).bucket.delete = AsyncMock(side_effect=BrokenError("unavailable"))
+        with pytest.raises(BrokenError, match="unavailable"):
+            await cluster.root.accounts.purge(id=ada.id)
+        bucket_of(cluster).bucket.delete = delete
         await cluster.root.accounts.purge(id=ada.id)
         assert s3.parts() == others
         assert list(s3.objects.values()).count(b"not ours") == 2
@@ -329,6 +340,36 @@ async def test_restored_store_has_the_blobs_and_leaves_the_old_objects_alone(s3,
         assert s3.parts().items() <= before.items() <= s3.objects.items()
 
 
+async def test_write_survives_a_restore_during_its_upload(s3, tmp_path):
+    async with cluster_with(tmp_path / "old", "") as old:
+        await old.root.store.put("restored", "")
+        await take_backup(backups(old), tmp_path / "backup")
+    async with cluster_with(tmp_path / "new", URL, like=old) as new:
+        await bucket_of(new).catalog.folder()
+        s3.responding.clear()
+        writing = asyncio.ensure_future(write(new.root, "key"))
+        await until(lambda: s3.waiting)
+        with open_backup(tmp_path / "backup") as backup:
+            await restore_backup(backups(new), backup)
+        s3.responding.set()
+        cid = await writing
+        await lose_local_copies(new)
+        assert await read(new.root, cid) == CONTENT
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_results_of_jobs_count_towards_the_quota(s3, tmp_path):
+    async with cluster_with(tmp_path, URL, ada=f'{TENANT}\nlimits = {{ blobs = "2MB" }}') as cluster:
+        jobs = await (await cluster.login("ada")).client.jobs("large")
+        await jobs.use("item * 600_000")
+        for key in "abcde":
+            await jobs.add([key])
+            results = [result async for result in jobs.results()]
+        assert sum(result.value is not None for result in results) == 3
+        assert sum(map(len, s3.parts().values())) < 2_000_000
+
+
 @contextlib.asynccontextmanager
 async def sandbox_cluster(path, *urls, **entries):
     async def template(_account, _name):
@@ -396,6 +437,10 @@ async def test_awake_sandbox_goes_on_while_the_bucket_hangs_or_fails(s3, tmp_pat
         await until(lambda: s3.waiting)
         for _ in range(3):  # they would wait for ever if the save held the sandbox's lock
             await box.run("n += 1")
+        with monkeypatch.context() as patch:
+            patch.setattr(objects, "SLOW_REQUEST_SECONDS", 0)
+            with pytest.raises(BrokenError, match="still waits for the bucket, because it is slow"):
+                await box.pause()
         s3.failure = 500, "InternalError"
         s3.responding.set()
         await until(lambda: "bucket is unavailable" in running.save_error)
@@ -411,6 +456,20 @@ async def test_awake_sandbox_goes_on_while_the_bucket_hangs_or_fails(s3, tmp_pat
         await until(lambda: running.has_ended)
         await lose_local_copies(cluster)
         assert (await box.run("n")).value == 6
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_busy_sandbox_is_saved_although_its_account_has_no_free_slot(s3, tmp_path, monkeypatch):
+    monkeypatch.setattr(awake, "CHECKPOINT_SECONDS", 0.1)
+    async with sandbox_cluster(tmp_path, URL) as cluster:
+        ada, ledger = await cluster.login("ada"), cluster.nodes[0].guests.features.kept.keeper().ledger
+        slots = ledger.upload_slots(ada.id)
+        while not slots.locked():
+            await slots.acquire()
+        box = await new_sandbox(ada.node.sandboxes)
+        while not (await box.info()).saved:
+            await box.run("n = 1")
 
 
 @pytest.mark.slow

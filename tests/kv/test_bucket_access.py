@@ -1,6 +1,7 @@
 """A node checks its bucket when it starts, and never reveals the credentials."""
 
 import asyncio
+import contextlib
 import os
 from pathlib import Path
 
@@ -17,6 +18,7 @@ from wetware.kv.bucket.objects import BucketError, open_bucket
 @pytest.fixture
 async def s3(monkeypatch):
     monkeypatch.setattr(objects, "MAX_RETRIES", 0)
+    monkeypatch.setattr(objects, "PROBE_WAIT_SECONDS", 120)
     async with fake_s3(monkeypatch) as server:
         yield server
 
@@ -85,6 +87,15 @@ async def test_callers_share_one_probe_during_an_outage(s3, monkeypatch):
     errors = await asyncio.gather(*(bucket.check_available() for _ in range(50)), return_exceptions=True)
     assert {type(error) for error in errors} == {BucketError}
     assert len(s3.requests) == 1
+
+
+async def test_caller_does_not_wait_long_for_a_probe_that_hangs(s3, monkeypatch):
+    monkeypatch.setattr(objects, "PROBE_WAIT_SECONDS", 0.01)
+    bucket = await open_bucket("s3://blobs/ww")
+    bucket.failure = "a request timed out"
+    s3.responding.clear()
+    with contextlib.closing(bucket), pytest.raises(BucketError, match="timed out"):
+        await bucket.check_available()
 
 
 def read_process(pid, name):

@@ -38,7 +38,7 @@ class World:
 
     def __init__(self, seed, trouble=0.0):
         self.chance, self.trouble = random.Random(seed), trouble
-        self.store = SimulatedStore(self.chance, trouble / 4)
+        self.store, self.identity = SimulatedStore(self.chance, trouble / 4), "original"
         self.objects, self.backups, self.late, self.deleted, self.requests = {}, [], set(), 0, 0
 
     async def delay(self):
@@ -106,7 +106,10 @@ class SimulatedNode:
     def __init__(self, world):
         self.world = world
         self.catalog = Catalog(self, Bucket("s3://simulated", world))
-        self.collector = Collector(self, self.catalog)
+        self.collector = Collector(self, self.catalog, self.identity)
+
+    async def identity(self):
+        return self.world.identity
 
     def __getattr__(self, name):
         async def call(*arguments):  # a method of the store
@@ -280,6 +283,20 @@ async def test_earlier_state_of_the_store_deletes_nothing_and_uploads_what_has_g
     del world.objects[next(name for name in objects if name.endswith("/sweeps"))]
     await collect_all(node)
     assert {b"kept", b"later"} & set(world.objects.values()) == {b"later"}
+
+
+@virtual_time.in_virtual_time
+async def test_copy_of_the_store_elsewhere_deletes_nothing_and_keeps_saying_so():
+    node = SimulatedNode(world := World(0))
+    await node.save("ada", "key", [b"content"])
+    await node.collect()
+    world.identity, node = "copy", SimulatedNode(world)
+    await node.remove("ada", "key")
+    await node.collect()
+    for _ in range(3):
+        with pytest.raises(LocalError, match="another copy of this store"):
+            await node.collect()
+    assert not world.deleted
 
 
 @pytest.mark.parametrize("value", [b"", b"../../other 5 ada", b"x" * 17])

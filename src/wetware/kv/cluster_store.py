@@ -248,6 +248,15 @@ class ClusterStore:
             return self.own.engine is not None
         return any(copy.store and not copy.empty for copy in self._neighbours.replicas().values())
 
+    async def identity(self) -> str:
+        """Return a name that changes when the store is restored or recovered, or is in another etcd."""
+        if isinstance(engine := await self._select_engine(), EtcdEngine):
+            return await engine.keys.identity()
+        copies = [self.own.state] if self._neighbours is None else self._neighbours.replicas().values()
+        if len(stores := {copy.store for copy in copies if copy is not None and copy.store}) != 1:
+            raise BrokenError("the nodes do not agree on the store yet: see `ww kv status`")
+        return stores.pop()
+
     async def recover(self) -> str:
         """Start a new store from a surviving replica, and return its id; see `Operations.recover`.
 

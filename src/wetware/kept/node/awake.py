@@ -99,7 +99,7 @@ class AwakeSandbox:
         self._interruption: asyncio.Timeout | None = None
         self._running: asyncio.Task[object] | None = None
         self._timer: asyncio.TimerHandle | None = None
-        self._is_upload_pending, self._uploading = False, asyncio.Lock()
+        self._waits_for_slot, self._uploading = False, asyncio.Lock()
         self._unlock: Callable[[], None] | None = None  # set during a save that may release `lock`
         self._set_timer()
         python.on_exit(lambda: self.has_ended or background(self._on_exit()))
@@ -214,9 +214,14 @@ class AwakeSandbox:
         await self._wait_until_unused()
         return await self.python.snapshot()
 
-    async def _wait_for_upload(self) -> None:
-        async with self._uploading:
-            pass
+    async def _wait_for_upload(self, *, to_the_end: bool = False) -> None:
+        """Wait for a save that has released `lock`. Raises `BrokenError` rather than stall the requests."""
+        while self._uploading.locked():
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(BUSY_WAIT_SECONDS), self._uploading:
+                    return
+            if not to_the_end and (bucket := self._ledger.sessions.bucket) and bucket.problem:
+                raise BrokenError(f"the last save still waits for the bucket, because {bucket.problem}")
 
     async def _wait_until_unused(self) -> None:
         try:
@@ -234,7 +239,7 @@ class AwakeSandbox:
         With `force`, which gives the reason, running work is ended first. If its variables still cannot be
         captured, its files are saved, and its process ends.
         """
-        await self._wait_for_upload()
+        await self._wait_for_upload(to_the_end=bool(force))
         if not force:
             await self._wait_until_unused()
             await self._save_all(sleep=sleep, pause=pause)
@@ -276,7 +281,7 @@ class AwakeSandbox:
                 snippets=snippets if self._unlock else self.python.snippets,
                 unsaved_since=_unix_time(changed_at()),
                 save_error="",
-            ).with_warning(self.python.notice)
+            ).with_warning(notice)
             return record.as_paused() if pause else record
 
         async with self._saving():
@@ -285,11 +290,13 @@ class AwakeSandbox:
                 self._note_change()  # tasks and threads also write between requests
             force = bool(self._stopping)
             snapshot = None if self._changed_at is None else await self.python.snapshot(force=force)
-            self._has_captured = True
+            self._has_captured, notice = True, self.python.notice
             await self._store(snapshot, change, release=sleep)
         self._changed_at, self._retry_seconds, self._retry_at, self.save_error = changed_at(), 0.0, 0.0, ""
         self._files_due, self._publish_at = begun + CHECKPOINT_SECONDS, math.inf
-        self._has_warned, self.python.notice = False, ""
+        if self._changed_at is not None and not uses:  # the record may be from before those changes
+            self._publish_at = time.monotonic() + PUBLISH_SECONDS
+        self._has_warned, self.python.notice = False, self.python.notice.removeprefix(notice).lstrip()
         if sleep:
             await self.end()
 
@@ -375,37 +382,45 @@ class AwakeSandbox:
         if self._timer is not None:
             self._timer.cancel()
         due = min(self._files_due, self._publish_at, math.inf if self._snippets else self._variables_due())
-        if not (self.has_ended or self._is_upload_pending) and due < math.inf:
+        if not (self.has_ended or self._waits_for_slot or self._unlock) and due < math.inf:
             self._timer = asyncio.get_running_loop().call_later(
                 due - time.monotonic(), lambda: self.background(self._save_if_due())
             )
 
     async def _save_if_due(self, *, has_turn: bool = False) -> None:
-        if not self._ledger.sessions.has_bucket:
+        if self._ledger.sessions.bucket is None:
             async with self.lock:
                 await self._make_due_saves(has_turn=has_turn)
             return
         slots, captured = self._ledger.upload_slots(self.claim.address.account), asyncio.Event()
-        if not (self._is_upload_pending or (has_turn and slots.locked())):
-            self._is_upload_pending = True
-            self.background(self._upload_due_saves(slots, captured, has_turn=has_turn))
+        if not has_turn and not self._waits_for_slot:
+            self._waits_for_slot = True
+            async with slots:
+                self._waits_for_slot = False
+                await self._upload_due_saves(None, captured, has_turn=False)
+        # A snippet waits for no slot. If none is free for long, it goes ahead, or it would never be saved.
+        elif has_turn and (not slots.locked() or self._is_due(self._variables_due() + CHECKPOINT_SECONDS)):
+            self.background(self._upload_due_saves(slots, captured, has_turn=True))
             await captured.wait()
 
     async def _upload_due_saves(
-        self, slots: asyncio.Semaphore, captured: asyncio.Event, *, has_turn: bool
+        self, slots: asyncio.Semaphore | None, captured: asyncio.Event, *, has_turn: bool
     ) -> None:
-        try:
-            with contextlib.ExitStack() as locked:
-                locked.callback(captured.set)
-                async with slots:
-                    await self.lock.acquire()
-                    locked.callback(self.lock.release)
+        async with contextlib.AsyncExitStack() as held:
+            locked = held.enter_context(contextlib.ExitStack())
+            locked.callback(captured.set)
+            if slots is not None and not slots.locked():
+                await held.enter_async_context(slots)
+            await self.lock.acquire()
+            locked.callback(self.lock.release)
+            if not self._uploading.locked():
+                try:
                     async with self._uploading:
                         self._unlock = locked.close
                         await self._make_due_saves(has_turn=has_turn)
-        finally:
-            self._unlock, self._is_upload_pending = None, False
-            self._set_timer()
+                finally:
+                    self._unlock = None
+                    self._set_timer()
 
     async def _make_due_saves(self, *, has_turn: bool) -> None:
         has_failed = False
@@ -470,7 +485,7 @@ class AwakeSandbox:
     async def _pass_on_files(self) -> None:
         """Give the files of a process that has ended to the next one. Raises `WetwareError`."""
         why = self._why_ended()
-        await self._wait_for_upload()
+        await self._wait_for_upload(to_the_end=True)
         if not self.has_ended:
             with contextlib.suppress(WetwareError):
                 await self._end_with_files(why)

@@ -6,7 +6,7 @@ import secrets
 from typing import TYPE_CHECKING, Final
 
 from wetware.kv.bucket.catalog import Catalog
-from wetware.kv.bucket.records import BACKUP_PREFIX
+from wetware.kv.bucket.records import BACKUP_PREFIX, EPOCH_PREFIX
 from wetware.kv.core.keyspace import Keyspace
 from wetware.kv.core.transaction import Lease, Space, Transaction
 
@@ -55,5 +55,6 @@ class RestoredCatalog:
         return self._keyspace.commit(transaction)
 
     def items(self) -> list[Item]:
-        """Return the records, with a version below all that the restored store will issue."""
-        return [item._replace(version=1, created=1) for item in self._keyspace.items()]
+        """Return the records, older than all epochs to come. No earlier writer may find its epoch here."""
+        items = (item for item in self._keyspace.items() if not item.key.startswith(EPOCH_PREFIX))
+        return [item._replace(version=1, created=1) for item in items]

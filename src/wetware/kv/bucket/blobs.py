@@ -20,7 +20,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, LimitError, WetwareError
-from wetware.kv.bucket.catalog import Catalog, ForeignBucketError
+from wetware.kv.bucket.catalog import RENEW_SECONDS, Catalog, ForeignBucketError
 from wetware.kv.bucket.collector import Collector
 from wetware.kv.bucket.parts import divide
 from wetware.kv.bucket.quota import BucketQuota
@@ -70,13 +70,13 @@ class BucketBlobs:
 
     def __init__(self, bucket: Bucket, store: ClusterStore, blobs: NodeBlobs[PeerId]) -> None:
         self.bucket, self.catalog = bucket, Catalog(store, bucket)
-        self.collector = Collector(store, self.catalog)
+        self.collector = Collector(store, self.catalog, store.identity)
         self.quota = BucketQuota(self.catalog, store.blobs.references)
         self.problems: dict[str, str] = {}
         self._store, self._blobs = store, blobs
         self._tasks: list[asyncio.Task[None]] = []
         self._is_listed = asyncio.Event()
-        self._opened: dict[BlobCid, StoredBlob] = {}  # the least recently opened first
+        self._opened: dict[BlobCid, tuple[StoredBlob, float]] = {}  # with their expiry, oldest first
 
     # --- background tasks
     def start(self) -> None:
@@ -90,6 +90,7 @@ class BucketBlobs:
     async def close(self) -> None:
         """Stop the tasks."""
         tasks, self._tasks = self._tasks, []
+        self.bucket.close()
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
@@ -189,22 +190,18 @@ class BucketBlobs:
         await asyncio.to_thread(store.release, cid, hold.__eq__)
         self._store.blobs.compare_soon()
 
-    async def _divide(self, cid: BlobCid, owner: str) -> tuple[Manifest, list[Part]]:
-        store = (await self._blobs.ensure_open()).store
-        if (manifest := await asyncio.to_thread(store.manifest, cid)) is None:
-            raise NoBlobError(f"the blob {cid} is no longer on this node")
-        return manifest, await asyncio.to_thread(divide, manifest, owner)
-
     async def upload(
         self, cid: BlobCid, hold: Hold, *, limited: bool = False, catalog: Catalog | None = None
     ) -> Mapping[str, int]:
         """Upload a blob that this node holds. See `Catalog.upload`; `catalog` is that of a restore."""
-        fetcher, (manifest, parts) = await self._blobs.ensure_open(), await self._divide(cid, hold.owner)
-        limit, admit = self._blobs.rights_of(hold.owner).limit if limited else None, None
-        if limit is not None:
+        fetcher, admit = await self._blobs.ensure_open(), None
+        if (manifest := await asyncio.to_thread(fetcher.store.manifest, cid)) is None:
+            raise NoBlobError(f"the blob {cid} is no longer on this node")
+        parts = await asyncio.to_thread(divide, manifest, hold.owner)
+        if hold.owner and catalog is None and (limit := self._blobs.rights_of(hold.owner).limit) is not None:
             await self._store.get(())  # this may be the write that creates the store
             await self.wait_for_catalog()
-            admit = self.quota.admitting(hold.owner, parts, limit)
+            admit = self.quota.admitting(hold.owner, parts, limit, is_checked=not limited)
 
         async def read(part: Part) -> bytes:
             reading = partial(_read_part, fetcher.store, cid, manifest, part)
@@ -218,11 +215,12 @@ class BucketBlobs:
         space = Space.NEW_DATA if limited else Space.FINISH
         return await (catalog or self.catalog).upload(record, parts, read, space, admit)
 
-    async def check_limit(self, cid: BlobCid, owner: str, limit: int) -> None:
+    async def check_limit(self, manifest: Manifest, owner: str, limit: int) -> None:
         """See `BlobBucket`."""
-        await self.wait_for_catalog()
-        async with self.quota.admitting(owner, (await self._divide(cid, owner))[1], limit):
-            pass
+        with contextlib.suppress(BrokenError):  # an outage of the store must not cost a job its result
+            if self._store.exists:
+                await self.wait_for_catalog()
+                await self.quota.check(owner, await asyncio.to_thread(divide, manifest, owner), limit)
 
     # --- accounts
     async def usage(self, owner: str = "") -> dict[str, int]:
@@ -234,10 +232,15 @@ class BucketBlobs:
     async def purge(self, owner: str) -> None:
         """Delete the objects of an account whose values were deleted, unless another node has done so."""
         await self.wait_for_catalog()
-        if self.catalog.listing.parts.get(owner):
+        if self.catalog.listing.parts.get(owner) or self.catalog.listing.trash:
             await self.collector.collect_now(owner)
 
     # --- reading
+    @property
+    def problem(self) -> str:
+        """See `BlobBucket`."""
+        return self.bucket.problem
+
     def lists(self, cid: BlobCid) -> bool:
         """See `BlobBucket`."""
         return cid in self.catalog.listing.cids
@@ -267,15 +270,14 @@ class BucketBlobs:
 
     async def read(self, cid: BlobCid, first: int, count: int) -> bytes:
         """See `BlobBucket`."""
-        blob = self._opened.get(cid) or await self.open(cid)
-        try:
-            content = await blob.read(first, count)
-        finally:
-            self._opened.pop(cid, None)  # after a failure, its objects may have been replaced
-        self._opened[cid] = blob
-        if len(self._opened) > _MAX_OPEN_BLOBS:
-            del self._opened[next(iter(self._opened))]
-        return content
+        now, (blob, expiry) = asyncio.get_running_loop().time(), self._opened.get(cid, (None, 0.0))
+        if blob is None or now >= expiry:  # by then, its objects may have been deleted and uploaded again
+            blob = await self.open(cid)
+            self._opened.pop(cid, None)
+            self._opened[cid] = blob, now + RENEW_SECONDS
+            if len(self._opened) > _MAX_OPEN_BLOBS:
+                del self._opened[next(iter(self._opened))]
+        return await blob.read(first, count)
 
 
 def _read_part(store: BlobStore, cid: BlobCid, manifest: Manifest, part: Part) -> bytes:

@@ -146,6 +146,12 @@ class Catalog:
         self._verified_folder = home.folder
         return home.folder
 
+    def count_damaged(self) -> int:
+        """Return the number of `damaged` objects that the catalog still lists."""
+        if self.damaged:
+            self.damaged &= {part.name for parts in self.listing.parts.values() for part in parts.values()}
+        return len(self.damaged)
+
     # --- writing
     async def commit(self, transaction: Transaction) -> Committed:
         """Commit a transaction, and apply it to `listing`."""
@@ -156,8 +162,11 @@ class Catalog:
         return done
 
     async def _epoch(self, owner: str) -> dict[str, int]:
-        item = (await self._get([key := EPOCH_PREFIX + owner])).get(key)
-        return {key: item.version if item else 0}
+        # Never 0, which a restored store would match too, although it has none of the claimed records.
+        while (item := (await self._get([key := EPOCH_PREFIX + owner])).get(key)) is None:
+            if done := await self.commit(_transaction({key: 0}, {key: b""})):
+                return {key: done.revision}
+        return {key: item.version}
 
     async def _renew(
         self,
@@ -228,7 +237,8 @@ class Catalog:
         `admit` surrounds the creation of the records, and can refuse it.
         """
         await self.bucket.check_available()  # or each attempt during an outage would leave records behind
-        folder, owner, unique = await self.folder(), blob.hold.owner, {part.id: part for part in parts}
+        folder, owner = self._verified_folder or await self.folder(), blob.hold.owner
+        unique = {part.id: part for part in parts}
         async with admit or contextlib.nullcontext():
             epoch, records, new = await self.claim(owner, parts, space)
         stored: set[str] = set()
@@ -244,6 +254,8 @@ class Catalog:
 
         async with self.renewing(owner, [PART_PREFIX + part for part in unique]):
             while True:
+                if folder != (folder := await self.folder()):  # after the epoch: the store may be a new one
+                    stored.clear()
                 await self.bucket.transfer_all(owner, unique.values(), store)
                 if await self._renew(epoch, {blob.key: blob.encode()}, space, guarded=True) is not None:
                     return epoch

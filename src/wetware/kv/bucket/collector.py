@@ -5,9 +5,9 @@ Invariants:
 1. A round *marks* the accounts that have garbage, by advancing their epochs, and the next one *sweeps* them.
    The pause lets readers of a replaced blob, and slow uploads, renew their records.
 2. A sweep reads the references and the catalog afresh, and removes nothing while a backup is in progress.
-3. The store and the bucket both count the sweeps. If the store's count is behind, the store is an earlier
-   state or a copy of the one that the objects belong to, and nothing is deleted.
-4. Without garbage, a round makes no request.
+3. The store and the bucket both count the sweeps, and the bucket also names the store. If the store's count
+   is behind, or it has another identity, it is an earlier state or a copy, and nothing is deleted.
+4. Without garbage, only a node's first round makes a request.
 
 Tests: `tests/kv/test_bucket_simulation.py`.
 """
@@ -21,9 +21,10 @@ from wetware.kv.blob_references import BlobReferences
 from wetware.kv.bucket.catalog import batches, trash_record
 from wetware.kv.bucket.records import COLLECTOR_KEY, EPOCH_PREFIX, HOME_KEY, PART_PREFIX
 from wetware.kv.core.transaction import Space, Transaction
+from wetware.services.blobs.core.blob_cid import digest_of
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping
+    from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 
     from wetware.kv.bucket.catalog import Catalog
     from wetware.kv.bucket.records import Listing
@@ -33,26 +34,34 @@ if TYPE_CHECKING:
 
 __all__ = ["Collector"]
 
-_COUNT_DIGITS: Final = 20
+_IDENTITY_BYTES: Final = 32
+_SWEEPS_BYTES: Final = 52
 _TRASH_RECORDS_PER_REQUEST: Final = 15
 """S3 deletes at most 1,000 objects in one request."""
 
 
 class Collector:
-    """One node's part in deleting objects. Any number of nodes can take part at the same time."""
+    """One node's part in deleting objects. Any number of nodes can take part at the same time.
 
-    def __init__(self, store: Engine, catalog: Catalog) -> None:
-        self._store, self._catalog = store, catalog
+    `identity` returns what distinguishes the store from its copies, as far as anything does.
+    """
+
+    def __init__(self, store: Engine, catalog: Catalog, identity: Callable[[], Awaitable[str]]) -> None:
+        self._store, self._catalog, self._identity = store, catalog, identity
+        self._named_folder = ""
         self._marks: dict[str, int] = {}  # the epochs that this node has started
         self._unreferenced: set[str] = set()  # the blob records that were garbage by then
         self._turn: int | None = None
 
     async def run_round(self, references: Mapping[BlobCid, Collection[Hold]]) -> None:
         """Sweep what the last round has marked, and mark again. `references` may be slightly outdated."""
-        marks, self._marks = self._marks, {}
-        if marks:
-            await self._sweep(marks, self._unreferenced)
-        listing = self._catalog.listing
+        if self._marks:  # they stay after a failure, so that each round reports it
+            await self._sweep(self._marks, self._unreferenced)
+        self._marks, listing = {}, self._catalog.listing
+        if HOME_KEY in listing.versions and (folder := await self._catalog.folder()) != self._named_folder:
+            if await self._catalog.bucket.size(f"{folder}/sweeps") is None:  # before a copy can be made
+                await self._count_sweep()
+            self._named_folder = folder
         garbage = {owner: listing.unreferenced(owner, references) for owner in list(listing.parts)}
         owners = [owner for owner, keys in garbage.items() if keys or listing.unused_parts(owner)]
         if (owners or listing.trash) and await self._take_turn():
@@ -86,13 +95,18 @@ class Collector:
         """Raise `LocalError` if this store must not delete objects (invariant 3)."""
         folder, bucket = await self._catalog.folder(), self._catalog.bucket
         # The bucket first: another node may be counting, and it does so in the store first.
-        counted = bytes(await bucket.read(f"{folder}/sweeps", 0, _COUNT_DIGITS) or b"0")
+        stated = bytes(await bucket.read(f"{folder}/sweeps", 0, _SWEEPS_BYTES) or b"")
         found = await self._catalog.home()
-        if found is None or not counted.isdigit() or int(counted) > found[0].sweeps:
+        own = b"" if found is None else await self._sweeps_object(found[0].sweeps)
+        if stated and (stated[:_IDENTITY_BYTES] != own[:_IDENTITY_BYTES] or stated > own):
             raise LocalError(
                 "no objects are deleted, because a later state or another copy of this store has used the "
                 f"bucket: if that store is gone for good, delete {bucket.url}/{folder}/sweeps"
             )
+
+    async def _sweeps_object(self, count: int) -> bytes:
+        identity = digest_of((await self._identity()).encode()).hex()[:_IDENTITY_BYTES]
+        return f"{identity}{count:0{_SWEEPS_BYTES - _IDENTITY_BYTES}}".encode()
 
     async def _count_sweep(self) -> str:
         """Count a sweep in the store and in the bucket, and return the store's folder."""
@@ -104,7 +118,7 @@ class Collector:
                 home = found[0]._replace(sweeps=found[0].sweeps + 1)
                 counting = Transaction({HOME_KEY: found[1]}, {HOME_KEY: home.encode()}, space=Space.FINISH)
                 if await catalog.commit(counting):
-                    await catalog.bucket.put(f"{home.folder}/sweeps", b"%0*d" % (_COUNT_DIGITS, home.sweeps))
+                    await catalog.bucket.put(f"{home.folder}/sweeps", await self._sweeps_object(home.sweeps))
                     return home.folder
 
     async def _sweep(self, marks: Mapping[str, int], candidates: Collection[str] | None) -> None:

@@ -11,6 +11,7 @@ Tests: `tests/kv/test_bucket_access.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import re
 import secrets
@@ -37,6 +38,7 @@ RETRY_SECONDS: Final = 15.0
 SLOW_REQUEST_SECONDS: Final = 5.0
 """How long a request may take before the bucket is reported as slow."""
 PROBE_INTERVAL_SECONDS: Final = 1.0
+PROBE_WAIT_SECONDS: Final = 2.0
 MAX_TRANSFERS: Final = 32
 MAX_TRANSFERS_PER_ACCOUNT: Final = 8
 """Each transfer holds one object in memory."""
@@ -126,7 +128,8 @@ class Bucket:
         self.requests, self.transferred = Counter[str](), Counter[str]()
         self._client = client
         self._started: dict[object, float] = {}  # the requests in progress, oldest first
-        self._probing, self._probe_due = asyncio.Lock(), 0.0
+        self._probe: asyncio.Task[None] | None = None
+        self._probe_due = 0.0
         self._slots = asyncio.Semaphore(MAX_TRANSFERS)
         self._account_slots = WeakValueDictionary[str, asyncio.Semaphore]()
 
@@ -171,16 +174,23 @@ class Bucket:
 
     async def check_available(self) -> None:
         """After a failure, raise `BucketError` until a request succeeds. All callers share one probe."""
+        if self.failure and self._probe is None and asyncio.get_running_loop().time() >= self._probe_due:
+            self._probe = asyncio.create_task(self._run_probe(), name="probe of the bucket")
+        if self.failure and self._probe is not None:  # briefly: the caller may hold a sandbox's lock
+            await asyncio.wait([self._probe], timeout=PROBE_WAIT_SECONDS)
         if self.failure:
-            clock = asyncio.get_running_loop().time
-            async with self._probing:
-                if self.failure and clock() >= self._probe_due:
-                    try:
-                        await self.read("probe", 0, 1)  # not HEAD, whose response states no cause
-                    finally:
-                        self._probe_due = clock() + PROBE_INTERVAL_SECONDS
-            if self.failure:
-                raise self._error()
+            raise self._error()
+
+    async def _run_probe(self) -> None:
+        with contextlib.suppress(BucketError):
+            await self.read("probe", 0, 1)  # not HEAD, whose response states no cause
+        self._probe, self._probe_due = None, asyncio.get_running_loop().time() + PROBE_INTERVAL_SECONDS
+
+    def close(self) -> None:
+        """Cancel the probe."""
+        if self._probe is not None:
+            self._probe.cancel()
+            self._probe = None
 
     async def try_all_requests(self) -> list[str]:
         """List, write, read and delete. Return the folders below the prefix."""

@@ -3,8 +3,8 @@
 Invariants:
 
 1. The objects of referenced blobs, and of uploads in progress, stay within the limit.
-2. Replaced blobs do not count, although they are deleted only later. With them, the objects stay within
-   twice the limit; beyond that, writes wait.
+2. Replaced blobs do not count, although they are deleted only later. While they exceed the limit by
+   themselves, writes wait.
 
 Tests: `tests/kv/test_bucket.py`.
 """
@@ -21,7 +21,7 @@ from wetware.errors import BrokenError, LimitError
 from wetware.kv.bucket.records import charged
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterable
+    from collections.abc import AsyncIterator, Collection, Iterable
 
     from wetware.kv.blob_references import BlobReferences
     from wetware.kv.bucket.catalog import Catalog
@@ -47,31 +47,45 @@ class BucketQuota:
         sizes = {key: part.size for key, part in listing.parts.get(owner, {}).items() if key not in free}
         return sum(map(charged, (sizes | {part.id: part.size for part in adding}).values()))
 
+    async def _is_near_limit(self, owner: str, parts: Collection[Part], limit: int) -> bool:
+        """Return whether the exact usage matters, which is costly to compute."""
+        listing = self._catalog.listing
+        new = {part.id: part.size for part in parts if part.id not in listing.parts.get(owner, ())}
+        if is_near := listing.sizes[owner] + sum(map(charged, new.values())) > limit:
+            await self._references.update()
+        return is_near
+
+    def _check_fits(self, owner: str, parts: Collection[Part], limit: int) -> None:
+        used, needed = self.used(owner), self.used(owner, parts)
+        if needed > max(used, limit):
+            raise LimitError(
+                f"an account may keep {format_size(limit)} of blobs in the bucket; your account uses "
+                f"{format_size(used)}, and this blob would add {format_size(needed - used)}: remove "
+                "sandboxes, jobs, functions or keys first",
+                limit="blobs",
+                used=needed,
+                allowed=limit,
+            )
+
+    async def check(self, owner: str, parts: Collection[Part], limit: int) -> None:
+        """Raise `LimitError` if parts would exceed the limit."""
+        if await self._is_near_limit(owner, parts, limit):
+            self._check_fits(owner, parts, limit)
+
     @contextlib.asynccontextmanager
-    async def admitting(self, owner: str, parts: Iterable[Part], limit: int) -> AsyncIterator[None]:
-        """Check that parts fit, and let no other check of the account pass until the block has listed them.
+    async def admitting(
+        self, owner: str, parts: Collection[Part], limit: int, *, is_checked: bool
+    ) -> AsyncIterator[None]:
+        """Admit parts, and no others of the account until the block has listed them.
 
         Raises:
-            LimitError: they exceed the limit.
-            BrokenError: they fit only once replaced blobs are deleted.
+            LimitError: they exceed the limit, unless they were checked when they came to the node.
+            BrokenError: too many replaced blobs wait for their deletion.
         """
         async with self._locks.setdefault(owner, asyncio.Lock()):
-            listing, unique = self._catalog.listing, {part.id: part for part in parts}
-            new = unique.keys() - listing.parts.get(owner, {}).keys()
-            if (total := listing.sizes[owner] + sum(charged(unique[part].size) for part in new)) > limit:
-                await self._references.update()
-                used, needed = self.used(owner), self.used(owner, unique.values())
-                if needed > max(used, limit):
-                    raise LimitError(
-                        f"an account may keep {format_size(limit)} of blobs in the bucket; your account uses "
-                        f"{format_size(used)}, and this blob would add {format_size(needed - used)}: remove "
-                        "sandboxes, jobs, functions or keys first",
-                        limit="blobs",
-                        used=needed,
-                        allowed=limit,
-                    )
-                if new and total > 2 * limit:
-                    raise BrokenError(
-                        "the account's replaced blobs are not deleted yet: try again in a minute"
-                    )
+            if await self._is_near_limit(owner, parts, limit):
+                if not is_checked:
+                    self._check_fits(owner, parts, limit)
+                if self._catalog.listing.sizes[owner] - self.used(owner) > limit:
+                    raise BrokenError("the account's replaced blobs are not deleted yet: retry in a minute")
             yield

@@ -122,7 +122,7 @@ class BlobRecord(NamedTuple):
     @classmethod
     def decode(cls, key: str, value: bytes) -> BlobRecord:
         """Parse the record. Raises `LocalError`."""
-        digest, access, owner = _fields(rb".*?/blob/(\w{64})/(private|shared)/(.*)", key, key.encode())
+        digest, access, owner = _fields(rb".*?/blob/([0-9a-f]{64})/(private|shared)/(.*)", key, key.encode())
         if value[:1] not in (_PLAIN, _SESSION) or len(value) % PART_ID_BYTES != 1 or len(value) == 1:
             raise _damaged(key)
         parts = [value[at : at + PART_ID_BYTES].hex() for at in range(1, len(value), PART_ID_BYTES)]
@@ -201,7 +201,8 @@ class Listing:
 
     def has(self, cid: BlobCid, hold: Hold) -> bool:
         """Return whether a blob is in the bucket for a hold."""
-        return blob_key(cid, hold) in self.blobs.get(hold.owner, ())
+        blob = self.blobs.get(hold.owner, {}).get(blob_key(cid, hold))
+        return blob is not None and all(part in self.parts.get(hold.owner, ()) for part in blob.parts)
 
     def object_name(self, key: str) -> str:
         """Return the object of a part record; "" for other keys."""

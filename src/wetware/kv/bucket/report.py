@@ -68,8 +68,8 @@ async def bucket_report(store: ClusterStore) -> BucketReport:
 
 def _lasting_problem(blobs: BucketBlobs) -> str:
     """Return a problem that a successful probe does not disprove."""
-    if blobs.catalog.damaged:
-        return f"{len(blobs.catalog.damaged)} objects are missing or damaged: see the node's log"
+    if damaged := blobs.catalog.count_damaged():
+        return f"{damaged} objects are missing or damaged: see the node's log"
     if slow := blobs.bucket.problem:
         return f"work waits for the bucket, because {slow}"
     return next((f"{task} blobs fails: {error}" for task, error in blobs.problems.items()), "")

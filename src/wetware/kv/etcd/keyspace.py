@@ -94,6 +94,12 @@ class EtcdKeyspace:
             lambda member: member.kv.Txn(request, metadata=member.metadata), idempotent=idempotent
         )
 
+    async def identity(self) -> str:
+        """Return the id of the etcd cluster, and the prefix of these keys."""
+        return (
+            f"{(await self.txn(success=[self.read(NUMBERING_KEY)])).header.cluster_id} {self._root.decode()}"
+        )
+
     async def txn_if_numbering_unchanged(
         self,
         numbering: VersionNumbering,

@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from wetware.process.handle import ProcessHandle
     from wetware.sandbox.snapshots.saved import Start
     from wetware.sandbox.snapshots.session_copies import SessionReplicator
+    from wetware.services.blobs.bucket import BlobBucket
     from wetware.services.blobs.core.manifest import Entry
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.blobs.store import BlobStore
@@ -256,19 +257,20 @@ class SessionStore:
                 allowed = None if may_grow else limit + old.size
             store.add_hold_within_limit(cid, Hold(account, "named", private=True), allowed)
 
-        cid = (await self._store_and_pin_blob(saved, pin, account, packs=packs)).cid
-        if allowed is not None and self._blobs.bucket is not None and str(cid) != previous:
+        stored = await self._store_and_pin_blob(saved, pin, account, packs=packs)
+        cid = stored.cid
+        if allowed is not None and self.bucket is not None and stored.blob and str(cid) != previous:
             try:
-                await self._blobs.bucket.check_limit(cid, account, allowed)
+                await self.bucket.check_limit(stored.blob.content.manifest, account, allowed)
             except WetwareError:
                 await self.release(cid, account)
                 raise
         return cid
 
     @property
-    def has_bucket(self) -> bool:
-        """Whether a record can name a session only after its upload to a bucket."""
-        return self._blobs.bucket is not None
+    def bucket(self) -> BlobBucket | None:
+        """The bucket to which a session is uploaded before a record can name it, if the node has one."""
+        return self._blobs.bucket
 
     async def release(self, cid: BlobCid, account: str) -> None:
         """Release a provisionally stored session, once the key-value store no longer refers to it."""
@@ -276,7 +278,7 @@ class SessionStore:
 
         def is_offer(hold: Hold) -> bool:
             # The CID comes from a record that the account can forge: it must release only its own hold.
-            kinds = ("named", "cached") if self.has_bucket else ("named",)
+            kinds = ("named", "cached") if self.bucket else ("named",)
             return hold.owner == account and hold.private and hold.kind in kinds
 
         def drop() -> None:

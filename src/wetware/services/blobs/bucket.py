@@ -27,6 +27,10 @@ class BlobInBucket(Protocol):
 class BlobBucket(Protocol):
     """The bucket of a node. It checks no rights. Its methods raise `NoBlobError` or `BrokenError`."""
 
+    @property
+    def problem(self) -> str:
+        """Why requests fail or are slow; usually empty."""
+
     def lists(self, cid: BlobCid) -> bool:
         """Return whether a blob was in the bucket a moment ago, without any request."""
 
@@ -39,5 +43,5 @@ class BlobBucket(Protocol):
     async def read(self, cid: BlobCid, first: int, count: int) -> bytes:
         """Return verified consecutive pieces of a blob."""
 
-    async def check_limit(self, cid: BlobCid, owner: str, limit: int) -> None:
-        """Raise `LimitError` if a local blob would raise an account's objects above `limit` bytes."""
+    async def check_limit(self, manifest: Manifest, owner: str, limit: int) -> None:
+        """Raise `LimitError` if a blob would raise an account's objects above `limit` bytes."""

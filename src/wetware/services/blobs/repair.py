@@ -54,9 +54,12 @@ class RemoteCopies:
 
     async def read(self, first: int, count: int) -> bytes:
         """Return verified pieces. Raises `BrokenError` if no node has them."""
-        if self._bucket is not None:
-            with contextlib.suppress(NoBlobError):
+        outage = None
+        try:
+            if self._bucket is not None:
                 return await self._bucket.read(self._cid, first, count)
+        except (NoBlobError, BrokenError) as error:
+            outage = error if isinstance(error, BrokenError) else None
         for _ in range(len(self._order)):
             assert self._peers is not None, "it has listed a node"
             with contextlib.suppress(WetwareError, TimeoutError):
@@ -68,7 +71,7 @@ class RemoteCopies:
                 await asyncio.to_thread(all, checked_pieces(self._manifest, first, count, content))
                 return content
             self._order.append(self._order.pop(0))  # or a silent node would delay every piece
-        raise BrokenError(
+        raise outage or BrokenError(
             f"the blob {self._cid} is damaged, and no reachable node has a good copy: start the other nodes, "
             "or restore a backup"
         )

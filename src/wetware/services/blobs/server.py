@@ -231,6 +231,7 @@ class BlobsServer(SourceServer, Blobs_Server):
             await asyncio.to_thread(
                 fetcher.store.check_limit, self._principal.account, cid, manifest, holder.limit
             )
+            await self._check_bucket_limit(cid, manifest)
             size = manifest.size
             del manifest  # or every call that waits for a transfer slot would keep one
         holder.in_flight.add(size, holder.limit)
@@ -240,6 +241,13 @@ class BlobsServer(SourceServer, Blobs_Server):
             )
         finally:
             holder.in_flight.remove(size)
+
+    async def _check_bucket_limit(self, cid: BlobCid, manifest: Manifest | None = None) -> None:
+        """Check a blob that the account sends, because a node names a job's result without any check."""
+        if (bucket := self._blobs.bucket) is not None and self._holder.limit is not None:
+            store = (await self._blobs.ensure_open()).store
+            if manifest := manifest or await asyncio.to_thread(store.manifest, cid):
+                await bucket.check_limit(manifest, self._principal.account, self._holder.limit)
 
     async def list(self, *, after: Any, limit: int, context: Any) -> Any:
         self._check_access(self._only_cid)
@@ -400,7 +408,9 @@ class UploadServer(Upload_Server):
     async def finish(self, *, context: Any) -> Any:
         self._handle._check_access(None, write=True)  # noqa: SLF001 - as above
         try:
-            return {"cid": (await asyncio.to_thread(self._upload.finish)).binary}
+            cid = await asyncio.to_thread(self._upload.finish)
+            await self._handle._check_bucket_limit(cid)  # noqa: SLF001 - as above
+            return {"cid": cid.binary}
         finally:
             self.released()
 
