@@ -199,6 +199,16 @@ def relay(found):
         yield line(what, *(amount(rows[f"{what}: {column}"]) for column in ("direct", "relayed", "ratio")))
 
 
+def bucket(found):
+    rows, columns = by_name(found), ("requests", "transferred", "time")
+    slower = amount(rows.pop("cold relative to cached"))
+    yield header("", *columns)
+    for what in dict.fromkeys(name.partition(": ")[0] for name in rows):
+        yield line(what, *(amount(rows[f"{what}: {column}"]).strip() for column in columns))
+    yield ""
+    yield f"A cold wake-up takes {slower} as long as a cached one."
+
+
 def recovery(found):
     yield header("", "time until the lost work restarts")
     for what, row in by_name(found).items():
@@ -354,7 +364,7 @@ BLOCKS = {  # block: the table whose results it shows, and the function that ren
     **{
         render.__name__: (render.__name__, render)
         for render in (
-            *(agents, busy, compiled, computing, crawler, engine, imports, isolation, jobs, messages),
+            *(agents, bucket, busy, compiled, computing, crawler, engine, imports, isolation, jobs, messages),
             *(native, packages, pools, recovery, relay, repository, run_code, sessions, shell, snippets),
             store,
         )

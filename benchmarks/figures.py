@@ -63,6 +63,7 @@ RUNS = {  # table: the benchmark and its parts
     "recovery": ("work", "loss"),
     "pools": ("pool",),
     "blobs": ("blobs",),
+    "bucket": ("bucket",),
     "crawler": ("crawl",),
     "messages": ("wire",),
     "compiled": ("compiled",),
