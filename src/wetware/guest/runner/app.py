@@ -32,8 +32,6 @@ from types import CodeType, ModuleType
 
 import wit_world  # type: ignore[import-not-found]  # generated when the component is built
 
-from wetware.guest.runner import library_path
-
 RUNNER_DIRECTORY = os.path.dirname(os.path.abspath(__file__))  # noqa: PTH100, PTH120 - avoids importing pathlib
 SDK_PACKAGE = "wetware"
 STUB_MODULE_PREFIX = f"{SDK_PACKAGE}.guest.runner.stubs."
@@ -180,6 +178,7 @@ from wetware.guest.runner import (  # noqa: E402
     heap,
     hints,
     key_derivation,
+    library_path,
     os_functions,
     permanent_objects,
     preload,

@@ -10,7 +10,6 @@ import stat
 import sys
 import warnings
 from functools import partial
-from pathlib import Path
 from typing import Any, Final
 
 from wetware.guest import host
@@ -39,13 +38,6 @@ def getlogin() -> str:
     import pwd
 
     return pwd.getpwuid(user_id()).pw_name
-
-
-def _owner_name(path: Path, *, follow_symlinks: bool = True) -> str:
-    """Replace `Path.owner` and `Path.group`: `pathlib` is imported before there is a `pwd`."""
-    import pwd
-
-    return pwd.getpwuid(path.stat(follow_symlinks=follow_symlinks).st_uid).pw_name
 
 
 def chown(path: Any, uid: int, gid: int, *, dir_fd: int | None = None, follow_symlinks: bool = True) -> None:
@@ -172,8 +164,6 @@ def install() -> None:
     system: Any = os
     system.getuid = system.geteuid = system.getgid = system.getegid = user_id
     system.getlogin, system.getgroups = getlogin, lambda: [user_id()]
-    for name in ("owner", "group"):
-        setattr(Path, name, _owner_name)
     vars(errno)["errorcode"][errno.EPIPE] = "EPIPE"  # instead of ESHUTDOWN, which has the same number
     system.statvfs, system.mkfifo, system.sysconf = _statvfs, mkfifo, sysconf
     system.umask, system.pipe, system.set_blocking = umask, pipe, set_blocking
