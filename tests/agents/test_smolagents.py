@@ -40,13 +40,13 @@ def test_agent_code_calls_its_tools_and_sees_output_and_errors():
     model = Scripted(
         "total = price(item='tea') * count\nprint('total', total)",
         "import os\nos.listdir('/home')",
-        "final_answer({'total': total, 'files': os.listdir('.')})\nprint('never')",
+        "final_answer({'total': total, 'files': sorted(os.listdir())})\nprint('never')",
     )
     executor = SandboxExecutor(files={"a.txt": "1"})
     agent = smolagents.CodeAgent([price], model, executor=executor, verbosity_level=0)
     try:
         answer = agent.run("How much?", additional_args={"count": 4})
-        assert answer == {"total": 10.0, "files": ["a.txt"]}
+        assert answer == {"total": 10.0, "files": ["a.txt", "bin", "dev", "tmp"]}
         assert "total 10.0" in model.seen[1]
         assert "FileNotFoundError" in model.seen[2]
     finally:

@@ -14,7 +14,7 @@ from wetware.sandbox.snapshots.session_store import SessionStore
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 ISOLATIONS = pytest.mark.parametrize("isolation", ["shared", "process"])
-LIST = "import os; {name: open(name).read() for name in os.listdir()}"
+LIST = "import os; {name: open(name).read() for name in os.listdir() if os.path.isfile(name)}"
 EXIT = "import os; os._exit(3)"
 
 

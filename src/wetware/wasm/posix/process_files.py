@@ -157,7 +157,7 @@ class ProcessFiles(DescriptorTable):
             elif not exclusive:
                 check_permission(node, stat.S_IRUSR * read | stat.S_IWUSR * bool(write or oflags & TRUNCATE))
             number, store = None, self.sandbox.store
-            if store is files and store is not None and oflags == DIRECTORY and read and not write:
+            if store is not None and store is files and oflags == DIRECTORY and read and not write:
                 number = store.open_to_read(directory, follow, inside, folder=True)
             number = number or files.open(directory, follow, inside, oflags, read=read, write=write)
             new = describe(Descriptor(files, number, access_flags(read=read, write=write)), absolute)
