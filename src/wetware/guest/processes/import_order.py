@@ -209,7 +209,7 @@ class _RuntimeFinder:
             self._snapshot.find_spec(name) if is_sdk or (path is None and LIBRARY not in sys.path) else None
         )
         if spec is not None and is_sdk:
-            spec.loader = _RuntimeLoader(spec.loader)
+            spec.loader = _RuntimeLoader(spec.loader)  # type: ignore[assignment]  # it forwards the rest
         return spec
 
 
