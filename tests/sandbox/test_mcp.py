@@ -162,7 +162,7 @@ async def test_ww_mcp_has_limits_for_each_step_and_for_the_session():
     async with Client(stdio_client(server)) as client:
         tool, *others = (await client.list_tools()).tools
         assert [each.name for each in others] == ["run_shell"] * bool(shell_commands())
-        assert "1.0 s of CPU time, 31.0 s of elapsed time." in tool.description
+        assert "1.0 s of CPU time, 5 m 1 s of elapsed time." in tool.description
         assert "A whole session has 50.0 s of CPU time." in tool.description
         assert "can add only tabulate" in tool.description
         assert "cpu" in (await called(client, "while True: pass"))["end"].lower()
