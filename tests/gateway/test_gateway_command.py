@@ -1,6 +1,8 @@
 """`ww gateway`, `ww token` and `ww template`, as processes."""
 
+import asyncio
 import json
+import os
 import re
 import threading
 import time
@@ -11,6 +13,7 @@ import httpx2
 import pytest
 from gateways import gateway_process
 from node_fleet import until
+from s3_servers import fake_s3
 from store_voters import wait_for_three_voters
 
 pytestmark = pytest.mark.slow
@@ -147,3 +150,15 @@ def test_clients_learn_of_a_revocation_on_another_node_and_of_a_lost_node(fleet)
         error = error_after(lambda: ask(fleet, "token", "revoke", "backend", "--peer", other.address))
         assert "revoked" in error["value"]
         assert send("GET", "/v2/sandboxes").status_code == 401
+
+
+async def test_gateway_exports_the_metrics_of_its_bucket(fleet, monkeypatch):
+    def scrape(environment):
+        with gateway_process(
+            environment, "--blob-store", "s3://blobs/ww", "--metrics", "127.0.0.1:0"
+        ) as each:
+            return httpx2.get(re.search(r"metrics at (\S+)", each.log())[1], trust_env=False).text
+
+    async with fake_s3(monkeypatch):
+        variables = {name: value for name, value in os.environ.items() if name.startswith("AWS_")}
+        assert "wetware_bucket_available 1.0" in await asyncio.to_thread(scrape, {**fleet.env, **variables})

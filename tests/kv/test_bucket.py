@@ -16,7 +16,7 @@ from wetware.admin.health import ClusterHealth
 from wetware.capnp.client import hook_of, release
 from wetware.cli.cluster.checks import CLUSTER_CHECKS
 from wetware.errors import BrokenError, LimitError, WetwareError
-from wetware.kept.node import awake
+from wetware.kept.node import awake, held_session
 from wetware.kv import named_blobs
 from wetware.kv.backup.client import open_backup, restore_backup, take_backup
 from wetware.kv.bucket import blobs as bucket_blobs
@@ -319,6 +319,17 @@ async def test_backup_keeps_the_objects_that_it_needs(s3, tmp_path):
         assert not s3.parts()
 
 
+async def test_backup_does_not_advise_to_leave_out_the_blobs_of_a_bucket_that_is_down(s3, tmp_path):
+    async with cluster_with(tmp_path, URL) as cluster:
+        cid = await write(cluster.root, "key")
+        await lose_local_copies(cluster)
+        s3.failure = 500, "InternalError"
+        with pytest.raises(WetwareError, match=r"bucket is unavailable.*repeat the backup when it is back$"):
+            await take_backup(backups(cluster), tmp_path / "backup")
+        summary = await take_backup(backups(cluster), tmp_path / "backup", allow_missing=True)
+        assert summary.missing_blobs == [str(cid)]
+
+
 @pytest.mark.parametrize("url", ["", URL], ids=["back to replicas", "into the same prefix"])
 async def test_restored_store_has_the_blobs_and_leaves_the_old_objects_alone(s3, tmp_path, url):
     async with cluster_with(tmp_path / "old", URL, ada=TENANT) as old:
@@ -455,7 +466,37 @@ async def test_awake_sandbox_goes_on_while_the_bucket_hangs_or_fails(s3, tmp_pat
         s3.responding.set()
         await until(lambda: running.has_ended)
         await lose_local_copies(cluster)
+        s3.failure = 500, "InternalError"
+        with pytest.raises(BrokenError, match=r"try again when the bucket is back$"):
+            await box.run("n")
+        s3.failure = None
         assert (await box.run("n")).value == 6
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.parametrize("saver", ["retry", "stop"])
+async def test_named_session_that_ends_while_the_bucket_is_down_is_saved_later(
+    s3, tmp_path, monkeypatch, saver
+):
+    monkeypatch.setattr(held_session, "_BUCKET_RETRY_SECONDS", 0.05 if saver == "retry" else 3600)
+    async with sandbox_cluster(tmp_path, URL, URL) as cluster:
+        node, kept = (await cluster.login("ada")).node, cluster.nodes[0].guests.features.kept
+        python = await node.interpreter(keep="notes").__aenter__()
+        await python.run("n = 1; open('note', 'w').write('new')")
+        s3.failure = 500, "InternalError"
+        with pytest.raises(BrokenError, match="saves it when the bucket is back"):
+            await python.close()
+        other = (await cluster.login("ada", 1)).node
+        with pytest.raises(WetwareError, match="waits for a bucket"):
+            await other.interpreter(keep="notes").__aenter__()
+        s3.failure = None
+        if saver == "stop":
+            assert await kept.keeper().close() == []
+        await until(lambda: not kept.keeper()._guards)
+        async with other.interpreter(keep="notes") as python:
+            assert (await python.run("[n, open('note').read()]")).value == [1, "new"]
+            assert not python.notice
 
 
 @pytest.mark.slow

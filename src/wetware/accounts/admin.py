@@ -15,7 +15,7 @@ from wetware.base.plain_steps import decoding
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.cluster.core.policy import TENANT_PREFIX_ROOT, AccountLimits, tenant_prefix
 from wetware.cluster.keys.identity import PeerId
-from wetware.errors import LocalError, RemoteError
+from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.kept.node.ledger import KEY_PREFIXES
 from wetware.kept.node.ledger import RECORD_PREFIX as SANDBOX_PREFIX
 from wetware.kv.client import Store
@@ -176,7 +176,10 @@ class AccountsServer(Accounts_Server):
         guests.cap_store.delete_account_entries(account)
         await asyncio.to_thread(_remove_blobs, (await guests.blobs.ensure_open()).store, str(account))
         if self._store.blobs.bucket is not None and self._store.exists:
-            await self._store.blobs.bucket.purge(str(account))
+            try:
+                await self._store.blobs.bucket.purge(str(account))
+            except BrokenError as error:
+                raise BrokenError(f"the account's objects remain, so purge it again: {error}") from None
 
     async def secrets_needing(self, *, keys: Sequence[Any], context: Any) -> Any:
         self._require_operator()

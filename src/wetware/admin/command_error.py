@@ -49,6 +49,6 @@ def check_all_saved(unsaved: list[str]) -> None:
     if unsaved:
         raise CommandError(
             f"stopped, but could not save {'; '.join(unsaved)}",
-            hint="each continues from its last save. Saving needs disk space and the store's quorum: run "
-            "`ww doctor` first, and stop the last nodes of a cluster together",
+            hint="each continues from its last save. Saving needs disk space, the store's quorum and its "
+            "bucket, if it has one: run `ww doctor` first, and stop the last nodes of a cluster together",
         )

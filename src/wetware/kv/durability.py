@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -11,7 +11,10 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.access import Hold
     from wetware.services.blobs.core.blob_cid import BlobCid
 
-__all__ = ["Durability", "NamedBlobs", "has_changed"]
+__all__ = ["BUCKET_UNAVAILABLE", "Durability", "NamedBlobs", "has_changed"]
+
+BUCKET_UNAVAILABLE: Final = "bucket-unavailable"
+"""The code of an error that an outage of the bucket has caused. It does not mean that a blob is lost."""
 
 
 class Durability(Protocol):

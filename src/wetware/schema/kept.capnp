@@ -56,8 +56,9 @@ interface OutputSink {
 interface HeldSession {
   # Releasing this capability ends the lease.
 
-  save @0 (state :Core.State, timeout :Float64) -> (cid :Text);
-  # Replace the saved state. Fails if the lease has ended.
+  save @0 (state :Core.State, timeout :Float64, last :Bool) -> (cid :Text);
+  # Replace the saved state. Fails if the lease has ended. With `last`, the process runs no more code. If such a
+  # save fails because of the bucket, the node keeps the state and the name, and saves it when the bucket is back.
 
   end @1 () -> ();
 

@@ -407,11 +407,12 @@ class OutputSink_Server(_rt.Server, client=OutputSink):
         self, *, stdout: memoryview, stderr: memoryview, context: _rt.CallContext,
     ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
 
-class HeldSession_SaveParams(_rt.StructReader, size=(1, 1), id=0xbcac87d441d6fb1b):
+class HeldSession_SaveParams(_rt.StructReader, size=(2, 1), id=0xbcac87d441d6fb1b):
     __slots__ = ()
     Builder: _rt.TypeAlias = "HeldSession_SaveParams_Builder"
     state: _rt.Interface[core_capnp.State, core_capnp.State_Server] = _rt.at(0)
     timeout: _rt.Float64 = _rt.at(0)
+    last: _rt.Bool = _rt.at(64)
     @staticmethod
     def new(**fields: _rt.Unpack[HeldSession_SaveParams_Fields]) -> HeldSession_SaveParams_Builder:
         return _rt.new_message(HeldSession_SaveParams_Builder, fields)
@@ -460,7 +461,9 @@ class HeldSession(_rt.Client, id=0xdbe1a27afe3bb4ab):
     Server: _rt.TypeAlias = "HeldSession_Server"
     @_rt.method(0)
     def save(self, **params: _rt.Unpack[HeldSession_SaveParams_Fields]) -> HeldSession_SaveResults_Promise:
-        """Replace the saved state. Fails if the lease has ended."""
+        """Replace the saved state. Fails if the lease has ended. With `last`, the process runs no more code. If such a
+        save fails because of the bucket, the node keeps the state and the name, and saves it when the bucket is back.
+        """
         ...
     @_rt.method(1)
     def end(self) -> _rt.Empty_Promise: ...
@@ -474,7 +477,7 @@ class HeldSession_Server(_rt.Server, client=HeldSession):
     __slots__ = ()
     @_rt.abstractmethod
     async def save(
-        self, *, state: core_capnp.State, timeout: float, context: _rt.CallContext,
+        self, *, state: core_capnp.State, timeout: float, last: bool, context: _rt.CallContext,
     ) -> _rt.Returns[HeldSession_SaveResults, HeldSession_SaveResults_Fields]: ...
     @_rt.abstractmethod
     async def end(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
@@ -593,7 +596,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "stdout": "_rt.Bytes | None", "stderr": "_rt.Bytes | None",
     }, total=False)
     HeldSession_SaveParams_Fields = _rt.TypedDict("HeldSession_SaveParams_Fields", {
-        "state": "core_capnp.State | core_capnp.State_Server | None", "timeout": "float",
+        "state": "core_capnp.State | core_capnp.State_Server | None", "timeout": "float", "last": "bool",
     }, total=False)
     HeldSession_SaveResults_Fields = _rt.TypedDict("HeldSession_SaveResults_Fields", {
         "cid": "str",

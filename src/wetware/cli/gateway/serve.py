@@ -135,7 +135,9 @@ async def _serve(
             from wetware.cluster.net.addresses import Address, parse_address
 
             address = parse_address(metrics, default_port=0)
-            exporter = await stack.enter_async_context(plain_metrics_server(address, server.metrics))
+            exporter = await stack.enter_async_context(
+                plain_metrics_server(address, lambda: [*server.metrics(), *backend.metrics()])
+            )
             note(f"serving metrics at http://{Address(address.host, exporter.port)}/metrics")
         advice = "clients need these variables:" if token else "create tokens with `ww token create NAME`"
         note(f"the gateway listens at {server.url} until Ctrl-C; {advice}")

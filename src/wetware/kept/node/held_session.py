@@ -11,13 +11,14 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.client import release
 from wetware.capnp.rpc.vat import local
-from wetware.errors import LocalError, RemoteError, WetwareError
+from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.host.process_capability import ProcessFacade
 from wetware.kept.node.access import NAMED_MARK
 from wetware.kept.node.last_snapshot import last_snapshot
 from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record
 from wetware.kept.records import NoSandboxError, new_id, timeout_from_wire
 from wetware.kv.client import HeldLease
+from wetware.kv.named_blobs import NOT_REPLICATED
 from wetware.sandbox.named_interpreter import ENDED_NOTICE, kept_state
 from wetware.schema import kept_capnp as wire
 from wetware.work.node.node_lease import LEASE_SECONDS
@@ -35,6 +36,7 @@ __all__ = ["hold_session"]
 
 _THAW_WAIT_SECONDS: Final = 5.0
 _LAST_SAVE_WAIT_SECONDS: Final = 20.0
+_BUCKET_RETRY_SECONDS: Final = 5.0
 
 _log = logging.getLogger("wetware.kept")
 
@@ -66,7 +68,7 @@ async def hold_session(access: Access, name: str) -> wire.Sandboxes_HoldResults_
     if entry is None:
         raise LocalError(
             f"the session {name!r} is in use by another interpreter: close that one, or, if its node was "
-            "lost, try again in a few seconds"
+            "lost or its last save waits for a bucket, try again later"
         )
     session = _HeldSession(access, entry, lease)
     return {"session": session, "cid": entry.cid, "notice": entry.record.notice}
@@ -95,9 +97,14 @@ class _HeldSession(wire.HeldSession_Server):
         self._saving, self._last_cid = asyncio.Lock(), ""
         self._process: Process | None = None
         self._files: Callable[[], Awaitable[SavedSession]] | None = None
+        self._postponed: SavedSession | None = None  # a last save that waits for the bucket
         self._timeout = entry.record.timeout
-        self._is_confirmed = self._is_stopping = False
+        self._is_confirmed, self._stopping = False, asyncio.Event()
         self._guard = self._keeper.guard(self._claim, lambda: self._process, self._on_lost, self._on_stop)
+
+    @property
+    def _is_stopping(self) -> bool:
+        return self._stopping.is_set()
 
     def released(self) -> None:
         saves, key = self._access.state.last_saves, self._claim.address.id
@@ -111,6 +118,7 @@ class _HeldSession(wire.HeldSession_Server):
     async def _save_for_lost_client(self) -> None:
         try:
             await self._guard.thawed.wait()  # one outage may have cut off both the client and the store
+            await self._retry_postponed()
             async with self._saving:
                 if self._files is not None and not self._is_stopping:
                     files = await asyncio.wait_for(self._files(), _LAST_SAVE_WAIT_SECONDS)
@@ -125,10 +133,25 @@ class _HeldSession(wire.HeldSession_Server):
         finally:
             self._end_lease()
 
+    async def _retry_postponed(self) -> None:
+        while self._postponed is not None and not self._is_stopping:
+            try:
+                async with self._saving:
+                    if self._postponed is not None:
+                        await self._save_and_release(self._postponed, "")
+            except WetwareError as error:
+                if not self._waits_for_bucket(error):
+                    raise
+                with contextlib.suppress(TimeoutError):
+                    await asyncio.wait_for(self._stopping.wait(), _BUCKET_RETRY_SECONDS)
+
+    def _waits_for_bucket(self, error: WetwareError) -> bool:
+        return self._keeper.ledger.sessions.bucket is not None and error.error_code == NOT_REPLICATED
+
     def _end_lease(self) -> None:
         if not self._is_stopping:  # the last save needs the lease, which ends with the node
             self._keeper.unguard(self._guard)
-            self._process = self._files = None
+            self._process = self._files = self._postponed = None
             release(self._lease.capability)
 
     async def _renew_lease(self) -> HeldLease:
@@ -160,22 +183,32 @@ class _HeldSession(wire.HeldSession_Server):
         return {"frozen": not guard.thawed.is_set()}
 
     async def save(
-        self, *, state: State, timeout: float, context: object
+        self, *, state: State, timeout: float, last: bool, context: object
     ) -> wire.HeldSession_SaveResults_Fields:
         seconds, wait_for_snapshot = timeout_from_wire(timeout), _snapshot_of(state)
         async with self._saving:
             if self._last_cid:  # the stopping node has saved the process, and ended it
                 return {"cid": self._last_cid}
             ledger = self._access.keeper().ledger
-            snapshot = await wait_for_snapshot()
-            cid = await ledger.save(self._claim, snapshot, lambda each: each.with_timeout(seconds))
-            self._process = self._files = None  # a client saves a process only to end it
+            # After a failure, a client offers only the files, which the postponed state includes.
+            snapshot = self._postponed or await wait_for_snapshot()
+            try:
+                cid = await ledger.save(self._claim, snapshot, lambda each: each.with_timeout(seconds))
+            except WetwareError as error:
+                if not (last and self._files is not None and self._waits_for_bucket(error)):
+                    raise
+                self._postponed = snapshot
+                raise BrokenError(
+                    f"{error}. The node keeps the session, and saves it when the bucket is back"
+                ).with_code(NOT_REPLICATED) from None
+            self._process = self._files = self._postponed = None  # a client saves a process only to end it
             return {"cid": cid}
 
     async def end(self, *, context: object) -> None:
         self._access.keeper()
         async with self._saving:
-            await self._release()
+            if self._postponed is None:
+                await self._release()
 
     async def _release(self) -> None:
         ledger = self._keeper.ledger
@@ -194,7 +227,7 @@ class _HeldSession(wire.HeldSession_Server):
         self._keeper.unguard(self._guard)
 
     async def _on_stop(self) -> str:
-        self._is_stopping = True
+        self._stopping.set()
         if not self._is_confirmed:
             return "its client is too old to let the node save it, or was still starting it"
         async with self._saving:
@@ -205,6 +238,9 @@ class _HeldSession(wire.HeldSession_Server):
 
     async def _save_for_stop(self) -> str:
         ledger, process, files = self._keeper.ledger, self._process, self._files
+        if self._postponed is not None:
+            await self._save_and_release(self._postponed, "")
+            return ""
         # Until its files are kept, a process has run no code, and may still lack the saved files.
         if process is None or files is None:
             await self._release()
@@ -219,3 +255,5 @@ class _HeldSession(wire.HeldSession_Server):
             return replace(record.with_timeout(self._timeout), running=False, notice=notice)
 
         self._last_cid = await self._keeper.ledger.save(self._claim, snapshot, change, release=True)
+        if snapshot is self._postponed:
+            self._postponed = self._files = None

@@ -200,10 +200,10 @@ class Keeper:
             except NoBlobError as error:
                 if start is None:
                     raise
-                raise BrokenError(
-                    f"cannot load the sandbox's saved state ({error}): try again when all nodes are "
-                    "reachable, or kill the sandbox"
-                ) from None
+                remedy = "try again when all nodes are reachable, or kill the sandbox"
+                if (bucket := self.ledger.sessions.bucket) is not None and bucket.problem:
+                    remedy = "try again when the bucket is back"
+                raise BrokenError(f"cannot load the sandbox's saved state ({error}): {remedy}") from None
             except LimitError:
                 unused = [
                     box

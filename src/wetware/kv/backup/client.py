@@ -27,6 +27,7 @@ from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.backup.chunks import decode_chunk
 from wetware.kv.backup.file import CONTENT, ITEMS, MANIFEST, BackupReader, BackupWriter, Summary
 from wetware.kv.core.transaction import VERSIONS_SKIPPED_ON_RESTORE
+from wetware.kv.durability import BUCKET_UNAVAILABLE
 from wetware.schema.backup_capnp import Backups
 from wetware.schema.blobs_capnp import BlobSource_Server
 from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
@@ -127,7 +128,7 @@ class _Download:
             snapshot, before = taken.snapshot, missing
             try:
                 keys = await self._read_items(snapshot, taken.keys)
-                blobs, missing = await self._read_blobs(snapshot)
+                blobs, missing = await self._read_blobs(snapshot, allow_missing=allow_missing)
             finally:
                 release(snapshot)
             if missing.keys() <= before.keys():  # none, or only those that are really lost
@@ -157,7 +158,7 @@ class _Download:
             self._report("keys", keys, max(keys, estimate))
         return keys
 
-    async def _read_blobs(self, snapshot: Snapshot) -> tuple[int, dict[str, str]]:
+    async def _read_blobs(self, snapshot: Snapshot, *, allow_missing: bool) -> tuple[int, dict[str, str]]:
         cids: list[BlobCid] = []
         while page := list((await snapshot.blobs(start=len(cids))).cids):
             cids += [BlobCid(bytes(cid)) for cid in page]
@@ -170,6 +171,8 @@ class _Download:
                     else:
                         missing[str(cid)] = "no reachable node has it"
                 except WetwareError as error:
+                    if error.error_code == BUCKET_UNAVAILABLE and not allow_missing:  # the blob is not lost
+                        raise RemoteError(f"{error}; repeat the backup when it is back") from None
                     self._writer.rewind()
                     missing[str(cid)] = str(error)
             self._report("blobs", done, len(cids))

@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import os
 import re
 import secrets
 from collections import Counter
@@ -23,6 +24,7 @@ from weakref import WeakValueDictionary
 from wetware.base.extras import extra_command
 from wetware.base.metrics import Metric
 from wetware.errors import BrokenError, LocalError
+from wetware.kv.durability import BUCKET_UNAVAILABLE
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Sequence
@@ -44,6 +46,11 @@ MAX_TRANSFERS_PER_ACCOUNT: Final = 8
 """Each transfer holds one object in memory."""
 
 _URL_PATTERN: Final = re.compile(r"(?i:s3)://([\w.-]{1,255})((?:/[\w=+-][\w.=+-]*)*)/?", re.ASCII)
+_ENDPOINT_VARIABLES: Final = ("AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3")
+_ENDPOINT_PATTERN: Final = re.compile(
+    r"(?i:https?)://([\w.-]+|\[[\da-fA-F:.]+\])(:\d{1,5})?(/[\w./~%-]*)?", re.ASCII
+)
+_WORD_VARIABLES: Final = ("AWS_ACCESS_KEY_ID", "AWS_SESSION_TOKEN", "AWS_REGION", "AWS_DEFAULT_REGION")
 _CAUSES: Final = (
     (r"BadScheme", "the endpoint uses plain HTTP: use HTTPS, or set AWS_ALLOW_HTTP=true"),
     (r"/latest/api/token", "no credentials were found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"),
@@ -77,6 +84,22 @@ def _cause(error: Exception) -> str:
     return known or (f"it responded with the status {status[1]}" if status else "the connection has failed")
 
 
+def _check_variables() -> None:
+    """Raise `LocalError` for a value that would make obstore panic, or fail without naming it."""
+    for name, value in os.environ.items():
+        if not name.startswith("AWS_") or not value:
+            continue
+        if value != value.strip() or not value.isprintable():
+            problem = "has a line ending, a control character or surrounding spaces: remove them"
+        elif name in _ENDPOINT_VARIABLES and not _ENDPOINT_PATTERN.fullmatch(value):
+            problem = "is not a URL: use https://HOST or http://HOST:PORT"
+        elif name in _WORD_VARIABLES and not re.fullmatch(r"[!#-&(-~]+", value):
+            problem = "has quotes, spaces or characters outside ASCII: remove them"
+        else:
+            continue
+        raise LocalError(f"the variable {name} {problem}")  # not its value, which may be a secret
+
+
 async def open_bucket(url: str) -> Bucket:
     """Connect to `s3://BUCKET/PREFIX`, and check that this node can list, write, read and delete there.
 
@@ -95,6 +118,7 @@ async def open_bucket(url: str) -> Bucket:
         raise LocalError(f"a blob store requires the extra 's3': {extra_command('s3')}") from None
     name, prefix = found.groups()
     url = f"s3://{name}{prefix}"
+    _check_variables()
     try:
         client = S3Store(
             name,
@@ -170,7 +194,9 @@ class Bucket:
         return result
 
     def _error(self) -> BucketError:
-        return BucketError(f"the blob store's bucket is unavailable: {self.failure}")
+        return BucketError(f"the blob store's bucket is unavailable: {self.failure}").with_code(
+            BUCKET_UNAVAILABLE
+        )
 
     async def check_available(self) -> None:
         """After a failure, raise `BucketError` until a request succeeds. All callers share one probe."""

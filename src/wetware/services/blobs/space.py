@@ -199,7 +199,7 @@ class SpaceManager:
             raise LimitError(
                 f"{where}: there is not enough space for {format_size(needed)}; free another "
                 f"{format_size(missing - freed)} by removing blobs that are pinned or in use, or raise the "
-                f"store's size limit (now {format_size(allowed)})",
+                f"node's blob space (`ww start --blob-space`, now {format_size(allowed)})",
                 limit="blob-space",
                 used=needed,
                 allowed=allowed,
