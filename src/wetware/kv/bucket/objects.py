@@ -76,6 +76,8 @@ _log: Final = logging.getLogger("wetware.store")
 class BucketError(BrokenError):
     """A request to the bucket has failed, also after retries."""
 
+    error_code = BUCKET_UNAVAILABLE
+
 
 def _cause(error: Exception) -> str:
     text = str(error)
