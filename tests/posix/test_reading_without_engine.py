@@ -78,6 +78,16 @@ def test_fast_paths_equal_the_slow_ones_and_reach_nothing_outside(granted, monke
     assert "b'secret'" not in repr(fast)
 
 
+def test_the_time_of_the_last_status_change_is_the_kernels_however_a_file_was_opened(granted):
+    with sandbox_process(Dir(granted, "/w", writable=True)) as files:
+        for name, write in ("inner", False), ("top", False), ("top", True):
+            created = (granted / name).stat().st_ctime_ns
+            while (changed := (granted / name).stat().st_ctime_ns) == created:
+                os.utime(granted / name)
+            with files.open(f"/w/{name}", write=write) as file:  # tar compares two such calls
+                assert [file.stat().changed, file.stat().changed] == [changed, changed]
+
+
 def test_walking_and_reading_need_no_engine(granted):
     with sandbox_process(Dir(granted, "/r")) as files:
         at = files.add(files.open("/r/inner", DIRECTORY))

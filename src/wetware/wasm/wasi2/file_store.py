@@ -423,8 +423,9 @@ class FileStore:
         else:
             found = self._host.stat_at(descriptor, path, number, follow=bool(lookup))
         mode = None
-        if found is not None:
+        if found is not None:  # the engine reports the time of creation as that of the last status change
             number, mode = file_number(found), found.st_mode & VISIBLE_MODE_BITS
+            fields[-1] = found.st_ctime_ns
         return self._cache_stat(Stat((device, number, *fields, mode)), descriptor, lookup, path)
 
     def _cache_stat(self, found: Stat, descriptor: int, lookup: int | None, path: str | None) -> Stat:
