@@ -61,6 +61,20 @@ async def test_a_session_has_room_for_a_repository(tmp_path):
 
 
 @pytest.mark.slow
+async def test_a_resumed_session_keeps_a_chosen_limit_that_equals_an_ordinary_default(tmp_path):
+    allocate = "len(bytearray(300 << 20))"
+    async with Node(blob_dir=tmp_path) as node:
+        async with AsyncSession(node, keep="chosen", limits={"memory": "256MiB"}) as session:
+            await session.run("x = 1")
+        async with AsyncSession(node, keep="chosen") as session:
+            assert "MemoryError" in (await session.run(f"x; {allocate}")).result.stderr
+        async with node.interpreter(keep="earlier") as python:
+            await python.run("x = 1")
+        async with AsyncSession(node, keep="earlier") as session:
+            assert (await session.run(f"x; {allocate}")).result.ok
+
+
+@pytest.mark.slow
 async def test_a_policy_lowers_the_defaults_and_refuses_given_limits(tmp_path):
     runtime = RuntimeDirectory(tmp_path / "run")
     limits = '{ memory = "128MiB", files = "32MiB", descriptors = 40, deadline = 100 }'

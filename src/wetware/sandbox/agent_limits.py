@@ -16,20 +16,24 @@ AGENT_LIMITS: Final = {"memory": 2 << 30, "files": 1 << 30, "descriptors": 256}
 AGENT_STEP_SECONDS: Final = 300.0
 
 
-def with_agent_defaults(limits: Limits, given: Values, ceiling: Values | None) -> Limits:
+def with_agent_defaults(
+    limits: Limits, given: Values, ceiling: Values | None, saved: Limits | None = None
+) -> Limits:
     """Raise the limits that have their ordinary defaults to `AGENT_LIMITS`, as far as a policy allows.
 
     Args:
         limits: The limits of a new or a resumed session.
         given: Those that the user has given. They stay as they are, so the node can refuse them.
         ceiling: The policy's limits; None for a node that is too old to report them.
+        saved: Those of the session that is resumed. If they name `files`, as these defaults do, none is
+            raised, because an ordinary default among them was chosen.
     """
     if ceiling is None:
         return limits
-    found = dict(limits.given)
+    found, may_raise = dict(limits.given), saved is None or saved.files is None
     for name, raised in AGENT_LIMITS.items():
         if given.get(name) is None:
-            saved, maximum = getattr(limits, name), ceiling.get(name)
-            value = raised if saved == DEFAULTS[name] else saved
+            current, maximum = getattr(limits, name), ceiling.get(name)
+            value = raised if may_raise and current == DEFAULTS[name] else current
             found[name] = value if maximum is None else min(value, maximum)
     return Limits.of(found)

@@ -253,8 +253,8 @@ class Interpreter:
         if start is not None:
             self._limits = self._limits_for_resumed_session(start)
         if self._has_agent_defaults:
-            given = Limits.of(self._spec.get("limits")).given
-            self._limits = with_agent_defaults(self._limits, given, self._node.max_limits)
+            given, saved = Limits.of(self._spec.get("limits")).given, None if start is None else start.limits
+            self._limits = with_agent_defaults(self._limits, given, self._node.max_limits, saved)
         if start is not None:
             if self._is_new:
                 options.pop("files", None)  # the saved ones replace them
