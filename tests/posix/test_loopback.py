@@ -1,6 +1,7 @@
 """Sockets on a sandbox's own loopback."""
 
 import asyncio
+import random
 import subprocess
 import sys
 
@@ -203,6 +204,13 @@ async def test_listener_is_reachable_only_from_its_own_sandbox(node, host_port):
         assert other == "ECONNREFUSED"
         assert await value_of(first, "select.select([server], [], [], 0)[0]") == []
         assert await value_of(first, "error_of(listener, '192.0.2.1')") == "EADDRNOTAVAIL"
+
+
+async def test_choosing_a_port_leaves_the_hosts_random_generator_alone(node):
+    async with node.interpreter() as python:
+        before = random.getstate()
+        assert await value_of(python, "listener()[1][1]") > 0
+        assert random.getstate() == before
 
 
 @pytest.mark.slow

@@ -11,7 +11,7 @@ Invariants:
 from __future__ import annotations
 
 import errno
-import random
+import os
 import threading
 from collections import deque
 from typing import TYPE_CHECKING, Final
@@ -136,7 +136,8 @@ class Loopback:
             return port
 
     def _free_port(self, version: int) -> int:
-        start = random.randrange(len(SERVER_PORTS))  # noqa: S311 - a port is not secret
+        # Not with `random`: a guest would advance the host program's generator, and learn its state.
+        start = int.from_bytes(os.urandom(4)) % len(SERVER_PORTS)
         for numbers in (SERVER_PORTS[start:], SERVER_PORTS[:start]):
             for number in numbers:
                 if (version, number) not in self._ports:
