@@ -5,9 +5,10 @@ import os
 from pathlib import Path
 
 import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
 from shared_files import sandbox_process
 
-from wetware import Dir
+from wetware import Dir, Node
 from wetware.wasm.posix.mounts import Mounts
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, ProcessFiles
 from wetware.wasm.wasi2.file_store import FileStore
@@ -86,6 +87,15 @@ def test_the_time_of_the_last_status_change_is_the_kernels_however_a_file_was_op
                 os.utime(granted / name)
             with files.open(f"/w/{name}", write=write) as file:  # tar compares two such calls
                 assert [file.stat().changed, file.stat().changed] == [changed, changed]
+
+
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.timeout(400)
+async def test_python_reads_a_file_that_is_dated_before_1970(granted):
+    os.utime(granted / "top", (-100, -100))
+    source = "import os; print(open('/r/top').read(), os.stat('/r/top').st_mtime)"
+    async with Node() as node:
+        assert (await node.run(source, dirs={"/r": Dir(granted)})).stdout == "top 0.0\n"
 
 
 def test_walking_and_reading_need_no_engine(granted):

@@ -227,11 +227,14 @@ def _stat_at(_caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tup
     return _stat_fields(at.files.stat_at(at.number, _lookup_flag_bits(path_flags), path))
 
 
+def _times_of(found: Stat) -> list[tuple[int, int]]:
+    """Return a file's times in seconds and nanoseconds. WASI cannot express a time before 1970."""
+    times = found.accessed, found.modified, found.changed
+    return [divmod(time, _NANOSECONDS_PER_SECOND) if time > 0 else (0, 0) for time in times]
+
+
 def _stat_fields(found: Stat) -> tuple[Any, ...]:
-    times = [
-        divmod(time, _NANOSECONDS_PER_SECOND) for time in (found.accessed, found.modified, found.changed)
-    ]
-    return TYPE_NAMES.get(found.filetype, "unknown"), found.links, found.size, *times
+    return TYPE_NAMES.get(found.filetype, "unknown"), found.links, found.size, *_times_of(found)
 
 
 def file_identity_hash(found: Stat) -> tuple[int, int]:
@@ -249,9 +252,7 @@ def _stat_as_u64_values(found: Stat) -> tuple[int, ...]:
     Each optional timestamp is preceded by a 1, which means that the timestamp is present.
     """
     kind = _TYPE_NUMBERS.get(found.filetype, 0)
-    accessed, modified, changed = (
-        divmod(time, _NANOSECONDS_PER_SECOND) for time in (found.accessed, found.modified, found.changed)
-    )
+    accessed, modified, changed = _times_of(found)
     return kind, found.links, found.size, 1, *accessed, 1, *modified, 1, *changed
 
 
