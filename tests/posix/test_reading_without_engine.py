@@ -122,3 +122,10 @@ def test_a_file_that_is_open_for_reading_is_changed_only_with_the_right_and_neve
             with pytest.raises(FileError):
                 file.set_times(0, 0, 5)
         assert (granted / "top").stat().st_mtime > 0
+
+
+def test_a_file_that_is_open_for_reading_can_be_changed_after_the_sandbox_has_renamed_it(granted):
+    with sandbox_process(Dir(granted, "/w", writable=True)) as files, files.open("/w/inner/file") as file:
+        files.rename("/w/inner", "/w/moved")
+        file.set_times(0, 10**9, 5)
+    assert (granted / "moved/file").stat().st_mtime == 1

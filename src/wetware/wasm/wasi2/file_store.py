@@ -265,7 +265,7 @@ class FileStore:
     def open_to_read(self, directory: int, lookup: int, path: str, *, folder: bool) -> int | None:
         """Open a folder or else a regular file without the engine, or return None if that is not possible.
 
-        Once such a folder has been renamed, paths that start at its descriptor may not be found.
+        Once another sandbox or the host has renamed such a folder, paths that start at its descriptor may not be found.
         """
         self._check_locked()
         if self._free <= 0 or (kernel := self._kernel_stat) is None:
@@ -657,6 +657,10 @@ class FileStore:
     def rename(self, directory: int, path: str, other: int, new: str) -> None:
         if needs_folder := bool(self._nested.protected) and "/" in (path[-1:], new[-1:]):
             path, new = path.rstrip("/") or path, new.rstrip("/") or new
+        for descriptor in [each for each in self._paths if each >= _FIRST_KERNEL_FD]:
+            if descriptor not in self._engine_copies:  # afterwards, its path may no longer lead to it
+                with contextlib.suppress(FileError):
+                    self._in_engine(descriptor)
         with (
             self._changing(directory, 0, path, content=True, place=True) as (source, _, old_name),
             self._changing(other, 0, new, place=True) as (target, _, new_name),
