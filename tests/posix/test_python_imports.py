@@ -79,6 +79,26 @@ seen.append(origin("given", "-I", PYTHONPATH="/path", cwd="/work"))
         assert await value_of(session, "import given; given.__file__") == bundled.replace("part", "__init__")
 
 
+async def test_preloaded_package_yields_to_a_path_that_is_added_later(node, granted):
+    files = {"user/__init__.py": "from given import part; print('executed')"}
+    make_wheel(granted[1], "user", files=files)
+    source = """
+write("/src/given/__init__.py"); write("/src/given/part.py"); write("/flat/it.py")
+show = "import user; print(user.part.__file__, user.part is sys.modules['given.part'])"
+finder = EDITABLE_FINDER.replace("append(", "insert(0, ")
+(
+    python("-c", f"import sys; {show}"),
+    python("-c", f"import sys; sys.path.insert(0, '/src'); {show}"),
+    python("-c", f"{finder}import given; print(given.__file__)"),
+    python("-c", "import given, sys; sys.path[:0] = ['/src']; import user; print(user.part is given.part)"),
+)
+"""
+    spec = {"imports": ["user"], "values": {"EDITABLE_FINDER": EDITABLE_FINDER}}
+    async with node.interpreter(packages=["user", *granted], **spec) as session:
+        seen = await value_of(session, source)
+    assert seen == ["/python/given/part.py True", "executed\n/src/given/part.py True", "/flat/it.py", "True"]
+
+
 async def test_local_module_wins_over_the_standard_library_but_not_for_the_runtime(node):
     source = """
 for name in "statistics", "token", "ast", "tokenize", "code", "os", "html/__init__":

@@ -22,9 +22,10 @@ VALUE = [42, 1, True, "words", "1.0"]
 async def test_native_module_is_linked_and_importable(node, tmp_path, python_extension):
     library = "shapes/_area.cpython-314-wasm32-wasi.so"
     files = {
-        "shapes/__init__.py": "import os\nfrom shapes._area import area\nhere = os.path.dirname(__file__)",
+        "shapes/__init__.py": "import os, unit\nfrom shapes._area import area\nhere = os.path.dirname(__file__)",
         library: python_extension("_area").read_bytes(),
         "shapes/text": "words",
+        "unit.py": "",
     }
     make_wheel(tmp_path, "shapes", files=files, tag="cp314-cp314-wasi_0_0_0_wasm32")
     for more in ({}, {}, {"isolation": "process"}, {"imports": ["shapes"]}, {"imports": ["shapes"]}):
@@ -34,6 +35,10 @@ async def test_native_module_is_linked_and_importable(node, tmp_path, python_ext
     code = "import shapes; print(shapes.area(6, 7))"  # a subprocess's smaller tables must fit the module
     result = await node.run(child, values={"code": code}, packages=["shapes", tmp_path])
     assert (result.stdout, result.stderr) == ("42\n", "")
+    spec = {"values": {"code": code}, "packages": ["shapes", tmp_path], "imports": ["shapes"]}
+    result = await node.run(child, files={"unit.py": ""}, **spec)
+    assert result.stdout == "42\n"
+    assert "shapes uses the granted copy of unit, and not yours" in result.stderr
 
 
 def native_wheel(folder, name, text):

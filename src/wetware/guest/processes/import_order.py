@@ -6,7 +6,8 @@ its `.pth` files, and last the program's files, which include the granted packag
 
 Invariants:
 
-1. A module that the memory image has already imported yields to one that precedes it when the command starts.
+1. A standard module that the memory image has already imported yields to one that precedes it when the
+   command starts. For other modules of the image, see `preloaded_packages.py`.
 2. The runtime's own code always gets the standard library's modules.
 """
 
@@ -21,6 +22,7 @@ from importlib.machinery import FileFinder, ModuleSpec, PathFinder, SourceFileLo
 from importlib.util import spec_from_file_location
 from typing import TYPE_CHECKING, Final, Protocol
 
+from wetware.guest.processes import preloaded_packages
 from wetware.guest.runner import ready_modules
 from wetware.guest.runner.library_path import LIBRARY, PREFIX
 from wetware.guest.runner.package_patches import patch_when_executed
@@ -75,6 +77,7 @@ def install(snapshot: Snapshot, program: Program) -> None:
         FINDER.install()
         return
     _installed.append((snapshot, program))
+    preloaded_packages.hide(program)
     _image_modules.update(sys.modules)
     FINDER.install()
     FINDER.watches = False
@@ -262,13 +265,8 @@ def forget(names: Iterable[str]) -> None:
 
 def forget_overridden_modules() -> None:
     """Establish invariant 1, once `sys.path` is complete."""
-    for snapshot, program in _installed:
+    for snapshot, _ in _installed:
         forget(_overridden(snapshot.modules))
-        for name in _image_modules.keys() - snapshot.modules.keys() - {"__main__"}:
-            if "." not in name and (f"{name}/__init__.py" in program.files or f"{name}.py" in program.files):
-                spec = PathFinder.find_spec(name)
-                if spec is None or not isinstance(spec.loader, _ProgramLoader):
-                    forget([name])
 
 
 @contextlib.contextmanager

@@ -381,6 +381,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
             sys.path.append(loader.root)
         if imports:
             preload.import_all(imports)
+            preload.record_packages(own - SNAPSHOT_IMPORTER.modules.keys() - sys.stdlib_module_names)
             if (
                 host.file_usage_flags() == host.FILES_ACCESSED_FLAG
             ):  # handles from preloading must not leak into later processes

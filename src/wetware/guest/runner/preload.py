@@ -15,15 +15,25 @@ import importlib
 import io
 import os
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
+from types import FunctionType, ModuleType
 from typing import Any, Final
 
 from wetware.guest.runner.integer_width import warn_of_32_bit_numpy
 
-__all__ = ["PRELOAD_LIST_FILE", "import_all", "reseed", "reset_per_process_state"]
+__all__ = [
+    "PRELOAD_LIST_FILE",
+    "USED_PACKAGES",
+    "import_all",
+    "record_packages",
+    "reseed",
+    "reset_per_process_state",
+]
 
 PRELOAD_LIST_FILE: Final = ".imports"
 """The file in a program that lists the modules to preload, one per line."""
+USED_PACKAGES: Final[dict[str, set[str]]] = {}
+"""For each of the program's preloaded packages, the others whose objects its modules hold."""
 
 _fork_hooks: Final[list[Callable[[], object]]] = []
 _imported: Final[list[str]] = []
@@ -48,6 +58,29 @@ def import_all(names: Sequence[str]) -> None:
     if reason:
         print(reason, file=sys.stderr, flush=True)  # noqa: T201 - for the host
         os._exit(1)
+
+
+def record_packages(own: Collection[str]) -> None:
+    """Fill `USED_PACKAGES`. `own` has the program's top-level names."""
+    USED_PACKAGES.update({name: set() for name in sys.modules if name in own and name != "__main__"})
+    for name, module in list(sys.modules.items()):
+        if (used := USED_PACKAGES.get(name.partition(".")[0])) is not None:
+            homes = {_home_of(value) for value in list(_namespace(module).values())}
+            used.update(USED_PACKAGES.keys() & homes)
+
+
+def _namespace(module: object) -> dict[str, object]:
+    """Return a module's names. Unlike `vars`, this does not make a lazy module load."""
+    return object.__getattribute__(module, "__dict__") if issubclass(type(module), ModuleType) else {}
+
+
+def _home_of(value: object) -> str:
+    """Return the top-level name of the module that has defined a value, or else its class."""
+    if issubclass(kind := type(value), ModuleType):
+        home = _namespace(value).get("__name__")
+    else:
+        home = getattr(value if issubclass(kind, (type, FunctionType)) else kind, "__module__", None)
+    return home.partition(".")[0] if isinstance(home, str) else ""
 
 
 def _os_getattr(name: str) -> Any:
