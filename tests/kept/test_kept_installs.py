@@ -21,7 +21,9 @@ async def test_slow_downloads_of_one_account_do_not_delay_another(tmp_path, monk
     def fetch(requirements, **_):
         if "slow" in requirements:
             done.wait()
-        return [Wheel(requirements[0], "1", "", {f"{requirements[0]}.py": b""})]
+        name = requirements[0]
+        metadata = {f"{name}-1.dist-info/METADATA": f"Name: {name}\nVersion: 1\n".encode()}
+        return [Wheel(name, "1", "", {f"{name}.py": b"", **metadata})]
 
     monkeypatch.setattr(installer, "fetch_index_wheels", fetch)
     monkeypatch.setattr(installer, "_download_in_turn", lambda *each: asked.append(each) or start(*each))

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -257,7 +258,7 @@ async def test_errors_of_the_index_stay_on_the_host(monkeypatch, caplog):
 @pytest.mark.parametrize(
     ("line", "code", "text"),
     [
-        ("-q install -qU --no-cache-dir --progress-bar off Leaf", 0, "already satisfied: leaf (1.0)"),
+        ("-q install -q --no-cache-dir --progress-bar off Leaf", 0, "already satisfied: leaf (1.0)"),
         ("install leaf==2", 1, "cannot replace leaf 1.0 with leaf==2"),
         ("install leaf>=0.9,!=1.1.*,~=1.0,<1.0.1a1", 0, "already satisfied"),
         ("install leaf>1", 1, "cannot replace"),
@@ -265,7 +266,7 @@ async def test_errors_of_the_index_stay_on_the_host(monkeypatch, caplog):
         ("install leaf==2;python_version<'3.9'or(os_name=='nt')", 0, "Ignoring leaf"),
         ("install leaf==2;python_version>='3.9'and'o'in(os_name)", 1, "cannot replace"),
         ("install leaf;unknown=='1'", 1, "cannot evaluate"),
-        ("install --upgrade pip wheel sqlite3", 0, "standard library"),
+        ("install --upgrade pip sqlite3", 0, "standard library"),
         ("install -r good.txt", 0, "Ignoring other"),
         ("install -r loop.txt", 1, "nested too deeply"),
         ("install -r absent.txt", 1, "absent.txt"),
@@ -330,10 +331,30 @@ print(pip_command.run(["install", "tree"]), host.call_object(1, "record", "", "[
 
 
 @pytest.mark.slow
-async def test_snippet_installs_without_subprocesses(node, fetched):
-    async with node.interpreter(installable=["tree"], limits={"subprocesses": 0}) as python:
-        assert (await python.run("%pip install --no-deps tree\nimport tree\ntree.N")).value == 7
-        assert "The full pip needs" in (await python.run("%pip install -e .")).stderr
+async def test_snippet_installs_without_subprocesses(node, index, monkeypatch):
+    make_wheel(index, "wheel", files={"wheel.py": ""})
+    make_wheel(index, "picky", files={"picky.py": ""}, requires=["leaf>1"])
+    wheels = {"tree": ["tree-1", "leaf-1"], "wheel": ["wheel-1"], "picky": ["picky-1"]}
+
+    def fetch(requirements, **_):
+        return [read_wheel(next(index.glob(f"{each}*"))) for name in requirements for each in wheels[name]]
+
+    async def pip(line):
+        result = await python.run(f"{PIP}pip({line.split()})")
+        return "{} {}".format(*result.value)
+
+    monkeypatch.setattr(installer, "fetch_index_wheels", fetch)
+    async with node.interpreter(installable=[*wheels], limits={"subprocesses": 0}) as python:
+        assert await pip("install --no-deps tree") == "0 Successfully installed tree-1.0\n"
+        assert await pip("freeze") == "0 tree==1.0\n"
+        assert await pip("install -U tree") == "0 Successfully installed leaf-1.0 tree-1.0\n"
+        said = await pip("install -U pip leaf setuptools wheel")
+        assert re.fullmatch(r"(?s)0 .*leaf stays.*skipped setuptools.*installed wheel-1.0\n", said)
+        assert (await pip("install picky")).startswith("1 ERROR: picky 1.0 needs leaf>1, but 1.0")
+        wheels["tree"] = ["tree-2"]
+        assert (await pip("install -U tree")).startswith("1 ERROR: cannot replace tree 1.0 with 2.0")
+        assert await pip("freeze") == "0 leaf==1.0\ntree==1.0\nwheel==1.0\n"
+        assert "The full pip needs" in await pip("install -e .")
 
 
 @pytest.mark.slow

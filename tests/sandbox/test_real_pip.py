@@ -1,6 +1,7 @@
 """The pip of the shell package, on local projects. The host's index is a local folder."""
 
 import contextlib
+import re
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -101,6 +102,15 @@ async def test_granted_package_has_its_command_and_yields_to_another_version(nod
         assert "read-only" in await sh(python, "pip uninstall -y leaf", ok=False)
         assert "snippets always import leaf 1.0" in (await python.run("%pip install leaf==2.0")).stderr
         assert await sh(python, "pip install -q leaf==2.0 && leaf") == "leaf 2.0\n"
+
+
+async def test_operators_version_beats_a_shipped_wheel_and_pip_says_what_it_leaves(node, index):  # noqa: F811 - a fixture
+    for version in ("0.5", "0.6"):
+        make_wheel(index, "pluggy", version, files={"pluggy.py": ""})
+    async with node.interpreter(packages=["leaf", index], installable=["pluggy<0.6"]) as python:
+        said = await sh(python, "pip install -U editables pluggy leaf")
+        assert re.search(r"(?s)leaf 1.0 is not upgraded.*installed editables-\S+ pluggy-0.5\n", said), said
+        assert "does not list its versions" in await sh(python, "pip list --outdated", ok=False)
 
 
 @pytest.mark.nightly

@@ -348,7 +348,7 @@ class AsyncSession:
 
 
 def installer_source(spec: SessionSpec, command: str, cwd: str) -> str:
-    """Return the snippet that must precede a command, if any, because a subprocess has no installer."""
+    """Return the snippet that must precede a command, if any. A saved interpreter's pip may need it."""
     return _INSTALL_AHEAD.format(command, cwd) if spec.get("installable") and "pip" in command else ""
 
 

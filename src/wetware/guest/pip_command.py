@@ -35,7 +35,7 @@ from wetware.guest.requirements import marker_holds, version_matches
 from wetware.guest.runner.site_packages import SITE_PACKAGES, use_site_packages
 
 if TYPE_CHECKING:
-    from collections.abc import Container
+    from collections.abc import Container, Iterable
 
 __all__ = [
     "FAILED_PACKAGES",
@@ -55,6 +55,9 @@ FAILED_PACKAGES: Final[set[str]] = set()
 _HOW_TO_GRANT: Final = (
     "Only the operator grants packages: at the start of a session with packages=[...] (`ww mcp --package`), "
     "or for pip with installable=[...] (`ww mcp --installable`). `pip list` shows what is here."
+)
+_NOT_UPGRADED: Final = (
+    "WARNING: {} stays as it is, since it is granted or not installable. Only the operator can change that."
 )
 _IGNORED_FLAG: Final = re.compile(
     r"-[qvUI]+|--(quiet|verbose|upgrade|user|system|pre|force-reinstall|ignore-installed|prefer-binary|local"
@@ -163,7 +166,8 @@ def _run(arguments: list[str], *, is_exact: bool) -> list[str]:
             if is_exact and {"--no-deps", "--pre"}.intersection(arguments):
                 raise _UnsupportedError
             replaces = any(map(_REPLACING_FLAG.fullmatch, arguments))
-            return _install(requirements, replaces=replaces, is_exact=is_exact)
+            alone = "--no-deps" in arguments
+            return _install(requirements, replaces=replaces, alone=alone, is_exact=is_exact)
         case ["list"]:
             return _list(style)
         case ["freeze"]:
@@ -265,9 +269,11 @@ def _lacks_extras(package: metadata.Distribution, extras: list[str], present: Co
     )
 
 
-def _install(requirements: list[str], *, replaces: bool, is_exact: bool) -> list[str]:
+def _install(requirements: list[str], *, replaces: bool, alone: bool, is_exact: bool) -> list[str]:
     """Add the missing packages. With `is_exact`, leave to the real pip what this one only approximates."""
-    present, lines, missing = _present(), [], []
+    present, lines = _present(), []
+    wanted: dict[str, str] = {}  # the package of each requirement for the host
+    optional: dict[str, str] = {}  # what to say instead if a requirement is not installable
     for name, extras, versions, marker in map(_parse_requirement, requirements):
         text = name + f"[{','.join(extras)}]" * bool(extras) + versions
         package = present.get(normalized(name))
@@ -281,45 +287,84 @@ def _install(requirements: list[str], *, replaces: bool, is_exact: bool) -> list
                     f"session has started. {_HOW_TO_GRANT}"
                 )
             raise _UnsupportedError(f"cannot replace {name} {package.version} with {text}")
-        elif is_exact and (replaces and not is_granted if package else name in _INSTALLATION_TOOLS[1:]):
+        elif is_exact and (
+            replaces and not is_granted if package else name in _INSTALLATION_TOOLS and text != "pip"
+        ):
             raise _UnsupportedError
-        elif package is not None and not _lacks_extras(package, extras, present):
-            lines.append(f"Requirement already satisfied: {name} ({package.version})")
+        elif package is not None and (alone or not _lacks_extras(package, extras, present)):
+            kept = f"Requirement already satisfied: {name} ({package.version})"
+            if replaces and not is_granted:
+                wanted[text], optional[text] = normalized(name), f"{kept}\n{_NOT_UPGRADED.format(name)}"
+            else:
+                lines += [kept, *[_NOT_UPGRADED.format(name)] * replaces]
         elif name in sys.stdlib_module_names:
             lines.append(f"Requirement already satisfied: {name} (standard library)")
-        elif name in _INSTALLATION_TOOLS and "pip" in (name, *requirements):  # `pip install -U pip wheel`
-            lines.append(f"Skipped {name}: it is not needed to install packages here")
+        elif name == "pip":
+            lines.append("WARNING: skipped pip, of which the sandbox has only one version")
         else:
-            missing.append(text)
-    if missing:
-        _unpack(download("fetch", missing, list(present)))
-        added = [each for name, each in _present().items() if name not in present]
-        if not added:  # the operator's entry has a condition that does not hold here
-            raise LocalError(f"the host sent nothing for {', '.join(missing)}. {_HOW_TO_GRANT}")
-        for package in added:
-            _add_commands(package)
-        if (conflicts := _conflicts(added, present)) and is_exact and not all(conflicts.values()):
-            raise _UnsupportedError
-        lines += conflicts
-        names = sorted(f"{each.name}-{each.version}" for each in added)
-        lines.append(f"Successfully installed {' '.join(names)}")
+            wanted[text] = normalized(name)
+            # Notebooks start with `pip install -U pip wheel`, to prepare for builds.
+            if name in _INSTALLATION_TOOLS and "pip" in requirements and not host.IN_SUBPROCESS:
+                optional[text] = f"WARNING: skipped {name}, which is not installable. {_HOW_TO_GRANT}"
+    renewed = {wanted[text] for text in optional} & present.keys()
+    while wanted:
+        try:
+            lines += _add(wanted, present, renewed.intersection(wanted.values()), alone=alone)
+            break
+        except NotInstallableError as error:
+            refused = re.split(",? ", str(error))[0]
+            if refused not in optional or wanted.pop(refused, None) is None:
+                raise
+            lines.append(optional[refused])
     return lines
 
 
-def _conflicts(
-    added: list[metadata.Distribution], present: dict[str, metadata.Distribution]
-) -> dict[str, bool]:
-    """Return a warning for each present package that does not suit a new one, and whether it was granted."""
-    found = {}
+def _add(
+    wanted: dict[str, str], present: dict[str, metadata.Distribution], renewed: set[str], *, alone: bool
+) -> list[str]:
+    """Download and unpack packages, or change nothing. The `renewed` ones must keep their version."""
+    omitted = [name for name in present if name not in renewed]
+    sent = _packages_in(archive := download("fetch", [*wanted], omitted))
+    if alone and (dependencies := sent.keys() - wanted.values()):
+        sent = _packages_in(archive := download("fetch", [*wanted], [*omitted, *dependencies]))
+    if not sent:  # the operator's entry has a condition that does not hold here
+        raise LocalError(f"the host sent nothing for {', '.join(wanted)}. {_HOW_TO_GRANT}")
+    for name in renewed & sent.keys():
+        if (old := present[name].version) != (new := sent[name].version):
+            raise _UnsupportedError(f"cannot replace {name} {old} with {new}")
+    if not alone:
+        _check_dependencies(sent.values(), present)
+    names = sorted(f"{each.name}-{each.version}" for each in sent.values())
+    _unpack(archive)
+    for name, package in _present().items():
+        if name in sent:
+            _add_commands(package)
+    return [f"Successfully installed {' '.join(names)}"]
+
+
+def _packages_in(archive: io.BytesIO) -> dict[str, metadata.Distribution]:
+    folders = [each for each in zipfile.Path(archive).iterdir() if each.name.endswith(".dist-info")]
+    return {normalized(each.name): each for each in map(metadata.PathDistribution, folders)}
+
+
+def _check_dependencies(
+    added: Iterable[metadata.Distribution], present: dict[str, metadata.Distribution]
+) -> None:
+    """Raise `LocalError` if a present package does not suit a new one."""
     for package in added:
         for text in package.requires or ():
-            with contextlib.suppress(LocalError, ValueError, KeyError):
+            try:
                 name, _, versions, marker = _parse_requirement(text)
                 other = present[normalized(name)]
-                if marker_holds(marker) and not version_matches(other.version, versions):
-                    warning = f"WARNING: {package.name} needs {name}{versions}, but {other.version} stays"
-                    found[warning] = is_read_only(str(other.locate_file("")))
-    return found
+                if not marker_holds(marker) or version_matches(other.version, versions):
+                    continue
+            except (LocalError, ValueError, KeyError):
+                continue
+            kind = LocalError if is_read_only(str(other.locate_file(""))) else _UnsupportedError
+            raise kind(
+                f"{package.name} {package.version} needs {name}{versions}, but {other.version} cannot be "
+                f"replaced: ask for another version of {package.name}, or add --no-deps"
+            )
 
 
 def _add_commands(package: metadata.Distribution) -> None:

@@ -2,8 +2,9 @@
 
 Invariants:
 
-1. pip looks among the shipped wheels first. It asks the host only for what is missing, and then for all
-   requirements that it has met, so that the host resolves them together (`sandbox/installer.py`).
+1. pip asks the host for what is missing, and then for all requirements that it has met, so that the host
+   resolves them together (`sandbox/installer.py`). A shipped wheel serves only if the host has none to give,
+   except in a build environment, which prefers it.
 2. With `--no-index` or another index, pip does not ask the host.
 3. A build environment uses the shipped back ends in place, with their bytecode.
 4. Granted packages are read-only: pip installs another version in front of them, and cannot uninstall them.
@@ -15,6 +16,7 @@ The patches name pip's internals, so they fit only the version in `native/recipe
 from __future__ import annotations
 
 import functools
+import logging
 import tempfile
 import zipfile
 from pathlib import Path
@@ -73,6 +75,10 @@ def _name_of(requirement: Requirement) -> str:
 def _text_of(requirement: Requirement) -> str:
     extras = f"[{','.join(sorted(requirement.extras))}]" if requirement.extras else ""
     return f"{_name_of(requirement)}{extras}{requirement.specifier}".lower()
+
+
+def _is_shipped(candidate: InstallationCandidate) -> bool:
+    return str(candidate.link.url).startswith(f"file://{SHIPPED_WHEELS}/")
 
 
 def _installed_dependents(wanted: InstallRequirement) -> Iterator[str]:
@@ -135,14 +141,21 @@ class _HostIndex:
     ) -> list[InstallationCandidate]:
         from pip._internal.models.link import Link
 
-        folders = [Path(SHIPPED_WHEELS), *[self._folder] * (_HOST_INDEX in finder.index_urls)]
-        links = [
-            Link(path.as_uri())
-            for folder in folders
-            for path in folder.glob("*.whl")
-            if pip_command.normalized(path.name.partition("-")[0]) == pip_command.normalized(name)
-        ]
+        def wheels_in(folder: Path) -> list[Link]:
+            return [
+                Link(path.as_uri())
+                for path in folder.glob("*.whl")
+                if pip_command.normalized(path.name.partition("-")[0]) == pip_command.normalized(name)
+            ]
+
+        links = wheels_in(self._folder) if _HOST_INDEX in finder.index_urls else []
+        if not links or not self._prefers_host(name):
+            links += wheels_in(Path(SHIPPED_WHEELS))
         return [*finder.evaluate_links(finder.make_link_evaluator(name), links), *original(name)]
+
+    def _prefers_host(self, name: str) -> bool:
+        """Return whether the host's wheels of a package replace the shipped one (invariant 1)."""
+        return len(self._resolutions) == 1 and name != "pip"
 
     def find_best(
         self,
@@ -158,7 +171,10 @@ class _HostIndex:
             return original(project_name, **named)
 
         found = find()
-        if found.applicable_candidates or not self._resolutions or _HOST_INDEX not in finder.index_urls:
+        if not self._resolutions or _HOST_INDEX not in finder.index_urls:
+            return found
+        is_shipped = any(map(_is_shipped, found.applicable_candidates))
+        if found.applicable_candidates and not (is_shipped and self._prefers_host(project_name)):
             return found
         resolution = self._resolutions[-1]
         installed = resolution.factory._installed_dists.get(project_name)
@@ -174,8 +190,10 @@ class _HostIndex:
             if not (found := find()).all_candidates:  # this gets the reason
                 self._download(resolution, [f"{project_name}{named['specifier']}"])
         except pip_command.NotInstallableError as error:
-            if not is_upgrade:  # otherwise the present version is the newest that may be used
+            if not is_upgrade and not is_shipped:
                 raise InstallationError(str(error)) from None
+            if not is_shipped:  # the present version is the newest that may be used
+                logging.getLogger("pip").warning("%s is not upgraded: %s", installed, error)
         except (WetwareError, OSError, ValueError) as error:
             raise InstallationError(str(error)) from None
         return find()
@@ -188,7 +206,12 @@ class _HostIndex:
 
         def is_met(wanted: Requirement) -> bool:
             candidates = finder.find_all_candidates(key := _name_of(wanted))
-            present = [each for each in candidates if self._folder.as_uri() not in each.link.url]
+            present = [
+                each
+                for each in candidates
+                if self._folder.as_uri() not in each.link.url
+                and not (_is_shipped(each) and self._prefers_host(key))
+            ]
             if not wanted.extras and not factory._force_reinstall and key in factory._installed_dists:
                 present.append(factory._installed_dists[key])
             return key in projects or any(
@@ -296,6 +319,13 @@ def main(arguments: list[str]) -> int:
         options.features_enabled.append("inprocess-build-deps")  # another pip would lack these patches
         if getattr(options, "use_user_site", None):  # `~/.local` is the usual place here
             options.use_user_site = False
+        lists_versions = (
+            command.name == "index" or vars(options).get("outdated") or vars(options).get("uptodate")
+        )
+        if lists_versions and options.index_url == _HOST_INDEX and not options.no_index:
+            raise SystemExit(
+                "ERROR: the host's index does not list its versions: use `pip install --dry-run -U NAME`"
+            )
         _patch_for(command.name, Path(folder))
         return options, rest
 
