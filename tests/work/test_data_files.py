@@ -88,22 +88,25 @@ async def test_subprocess_does_not_import_a_data_file(node):
 @pytest.mark.slow
 async def test_data_file_is_neither_cached_bytecode_nor_an_installed_package(node):
     jobs = await node.jobs("q")
-    await jobs.use("!python -c 'import rules, absent'\nimport absent", files={"rules.py": "print('own')"})
+    await jobs.use(
+        "!python -c 'import rules'\n!source env.sh", files={"rules.py": "print('own')", "env.sh": ""}
+    )
     add = """
 from importlib.util import MAGIC_NUMBER, source_hash
 import marshal
 entry = source_hash(b"print('own')") + marshal.dumps(compile("print('added')", "x", "exec"))
-site = "tmp/.local/lib/python3.14/site-packages"
 files = {
     f"usr/cache/{source_hash(b'0 /rules.py').hex()}.pyc": entry,
     "__pycache__/rules.cpython-314.pyc": MAGIC_NUMBER + bytes([3, 0, 0, 0]) + entry,
-    **{f"{site}/{name}": "import sys; print('added')" for name in ("a.pth", "absent.py", "sitecustomize.py")},
 }
-await jobs.add(["k"], files={"k": files})
+installed = {"command": "bin/env.sh", "package": "lib/python3.14/site-packages/sitecustomize.py"}
+others = {key: {f"tmp/.local/{path}": "echo added"} for key, path in installed.items()}
+await jobs.add(["k", *others], files={"k": files, **others})
 """
     await add_as_guest(node, jobs, source=add)
-    done = (await results(jobs))["k"]
-    assert {"own", "added"} & {*done.stdout.split()} == {"own"}, done.stdout + done.stderr
+    done = await results(jobs)
+    assert done.pop("k").stdout == "own\n"
+    assert ["is for installed code" in str(each.reason) for each in done.values()] == [True, True], done
 
 
 @pytest.mark.slow

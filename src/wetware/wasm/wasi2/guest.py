@@ -261,6 +261,9 @@ def _put_file(caller: Caller, path: str, content: bytes) -> None:
         set_snippet_input(caller, content)
         return
     tree, name = tree_of(caller), path.removeprefix(DATA_FILE_PREFIX)
+    # bash's `source NAME` prefers a file on `PATH` to the queue's own, and needs no permission to execute it.
+    if name != path and [part for part in name.split("/") if part not in ("", ".")][:2] == ["tmp", ".local"]:
+        raise trap(f"{name[:200]!r} cannot be written: that folder is for installed code: use another name")
     if tree is not None:
         tree.user = caller.handles.user
         try:
