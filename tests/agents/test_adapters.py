@@ -82,7 +82,7 @@ async def test_long_text_is_cut_in_the_middle(adapter):
 @every_adapter
 async def test_every_picture_and_new_file_is_returned_but_no_cache(adapter):
     source = """import os
-os.mkdir('.pytest_cache')
+os.mkdir('.pytest_cache'); os.mkdir('.git'); open('.git/index', 'w').close()
 for name, content in {'a.csv': b'a,b', 'b.bin': bytes([255]) * 99_000, '.pytest_cache/c': b'c'}.items():
     with open(name, 'wb') as file: file.write(content)
 display({'image/png': b'picture'}, {'text/html': '<chart>'}, raw=True)"""

@@ -48,7 +48,7 @@ _MAX_DEPTH: Final = 100
 _NAMED_TUPLES: Final = re.compile(r"\[?[\w.]{1,200}\(\w{1,200}=.{0,9000}", re.DOTALL)
 """The `repr` of a named tuple or a list of them, unless it is so long that the guest may have cut it."""
 _CACHE_DIRECTORIES: Final = frozenset(
-    {"__pycache__", ".pytest_cache", ".mypy_cache", ".hypothesis", ".cache"}
+    {"__pycache__", ".pytest_cache", ".mypy_cache", ".hypothesis", ".cache", ".git"}
 )
 _UNKNOWN_TYPE: Final = "application/octet-stream"
 _DISPLAY_SUFFIXES: Final = {
@@ -145,7 +145,7 @@ def join_texts(*texts: str, max_length: int = MAX_PROMPT_CHARACTERS) -> str:
 
 
 def attachments_of(result: Result) -> list[Attachment]:
-    """Return what a step displayed and wrote, except the caches of Python and its tools."""
+    """Return what a step displayed and wrote, except the caches of Python's tools, and git's own files."""
     files: dict[str, Attachment] = {}
     for given, content in islice(result.files.items(), MAX_ATTACHMENTS):
         path = PurePosixPath(name := encodable(given))
