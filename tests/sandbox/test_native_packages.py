@@ -22,7 +22,7 @@ VALUE = [42, 1, True, "words", "1.0"]
 async def test_native_module_is_linked_and_importable(node, tmp_path, python_extension):
     library = "shapes/_area.cpython-314-wasm32-wasi.so"
     files = {
-        "shapes/__init__.py": "import os, unit\nfrom shapes._area import area\nhere = os.path.dirname(__file__)",
+        "shapes/__init__.py": "import os, unit\nfrom ._area import area\nhere = os.path.dirname(__file__)",
         library: python_extension("_area").read_bytes(),
         "shapes/text": "words",
         "unit.py": "",
