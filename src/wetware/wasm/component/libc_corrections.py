@@ -64,10 +64,25 @@ METADATA_HASH_IMPORT: Final = "[method]descriptor.metadata-hash"
 POLL_IMPORT: Final = "poll"
 IMPORT_WRAPPER_PREFIX: Final = "host:"
 """Precedes the names of the wrappers of host functions, because libc has a `poll` too."""
+_PATH_FUNCTIONS: Final = {
+    **dict.fromkeys(("chdir", "opendir", "rmdir", "unlink"), "path"),
+    **dict.fromkeys(("access", "lstat", "mkdir", "stat"), "path i32"),
+    **dict.fromkeys(("link", "rename", "symlink"), "path path"),
+    **dict.fromkeys(("open", "readlink"), "path i32 i32"),
+    **dict.fromkeys(("mkdirat", "unlinkat"), "i32 path i32"),
+    **dict.fromkeys(("faccessat", "fstatat", "openat", "readlinkat", "utimensat"), "i32 path i32 i32"),
+    "linkat": "i32 path i32 path i32",
+    "renameat": "i32 path i32 path",
+    "symlinkat": "path i32 path",
+    "truncate": "path i64",
+}
+"""The parameters of the functions in which libc takes an empty path for the working directory."""
+_STAT_FUNCTIONS: Final = ("stat", "lstat", "fstat", "fstatat")
 WRAPPED_FUNCTIONS: Final = frozenset(
     {
-        *("lseek", "__wasilibc_tell", "read", "write", "close", "fcntl"),
-        *("stat", "lstat", "fstat", "fstatat", "localtime_r"),
+        *_PATH_FUNCTIONS,
+        *_STAT_FUNCTIONS,
+        *("lseek", "__wasilibc_tell", "read", "write", "close", "fcntl", "localtime_r"),
         *("socket", "recv", "send", "accept", "accept4", "shutdown", "setsockopt", "poll", "select"),
     }
 )
@@ -80,6 +95,7 @@ _GET_LOCK, _SET_LOCK = 12, 13
 _EAGAIN: Final = 6
 _EINTR: Final = 27
 _EIO: Final = 29
+_ENOENT: Final = 44
 _ESPIPE: Final = 70
 _ETIMEDOUT: Final = 73
 _SOL_SOCKET, _SO_ACCEPTCONN = 0x7FFF_FFFF, 30
@@ -300,14 +316,9 @@ _MODULE_BODY_WAT: Final = f"""
     (import "libc" "fsync" (func $fsync (param i32) (result i32)))
     (import "libc" "__errno_location" (func $errno (result i32)))
     (import "libc" "{RESET_PREOPENS_FUNCTION}" (func $forget))
-    (import "libc" "stat" (func $stat (param i32 i32) (result i32)))
-    (import "libc" "lstat" (func $lstat (param i32 i32) (result i32)))
     (import "libc" "fstat" (func $fstat (param i32 i32) (result i32)))
-    (import "libc" "fstatat" (func $fstatat (param i32 i32 i32 i32) (result i32)))
     (import "libc" "read" (func $read (param i32 i32 i32) (result i32)))
     (import "libc" "close" (func $close (param i32) (result i32)))
-    (import "libc" "readlink" (func $readlink (param i32 i32 i32) (result i32)))
-    (import "libc" "readlinkat" (func $readlinkat (param i32 i32 i32 i32) (result i32)))
     (import "libc" "localtime_r" (func $localtime_r (param i32 i32) (result i32)))
     (import "libc" "gmtime_r" (func $gmtime_r (param i32 i32) (result i32)))
     (import "libc" "getenv" (func $getenv (param i32) (result i32)))
@@ -470,12 +481,37 @@ def is_libc(module: Buffer) -> bool:
     return any(each.name == RESET_PREOPENS_FUNCTION for each in read_module(module).exports)
 
 
+def _refusing_empty_paths(name: str, parameters: list[str]) -> tuple[str, str]:
+    """Return the import of a function, and a wrapper `$name` that fails with ENOENT for an empty path.
+
+    Otherwise `os.path.exists("")` would be true, and `shutil.rmtree("")` would empty the working directory.
+    """
+    kind = f"(param {' '.join(parameters).replace('path', 'i32')}) (result i32)"
+    export = "" if name in _STAT_FUNCTIONS else f'(export "{name}")'
+    checks = " ".join(
+        f"""(if (i32.eqz (i32.load8_u (local.get {at}))) (then
+          (i32.store (call $errno) (i32.const {_ENOENT}))
+          (return (i32.const {0 if name == "opendir" else -1}))))"""
+        for at, each in enumerate(parameters)
+        if each == "path"
+    )
+    given = " ".join(f"(local.get {at})" for at in range(len(parameters)))
+    return (
+        f'(import "libc" "{name}" (func $libc_{name} {kind}))',
+        f"(func ${name} {export} {kind} {checks} (call $libc_{name} {given}))",
+    )
+
+
 def corrections_wat(libc: Buffer) -> str:
     """Return the WAT source of the module that wraps libc functions to correct their behaviour.
 
     The module imports from "libc". It also imports the host's functions, under the same names that libc uses.
     """
     imports, functions = [], []
+    for name, parameters in _PATH_FUNCTIONS.items():
+        imported, wrapper = _refusing_empty_paths(name, parameters.split())
+        imports.append(imported)
+        functions.append(wrapper)
     for number, each in enumerate(read_module(libc).imports):
         if not isinstance(each.type, FuncType) or not (
             is_wrapped_import(each.name) or each.name == INSTANCE_NETWORK_IMPORT
