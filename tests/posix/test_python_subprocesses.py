@@ -52,6 +52,17 @@ def test_expected_output_is_that_of_linux(name, tmp_path, monkeypatch):
     assert printed.split() == expected.split()
 
 
+async def test_python_command_runs_blocking_calls_in_threads(session):
+    child = """
+import asyncio, threading
+async def main():
+    asyncio.get_running_loop().call_soon((ready := threading.Event()).set)
+    print(await asyncio.to_thread(ready.wait, 20))
+asyncio.run(main())
+"""
+    assert (await session.commands.run(["python", "-c", child])).stdout == "True\n"
+
+
 async def test_child_has_neither_the_capabilities_nor_the_requests_of_its_session(node):
     child = """
 import asyncio, sys

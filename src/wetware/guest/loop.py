@@ -330,9 +330,10 @@ class GuestLoop(asyncio.SelectorEventLoop):
         """Whether blocking calls run in threads by default.
 
         Running such calls synchronously is faster, and keeps the session saveable. However, a synchronous
-        call would deadlock if it waited for a thread that needs the event loop.
+        call would deadlock if it waited for a thread that needs the event loop. A subprocess is never saved,
+        and runs code that was written for Linux.
         """
-        return self._default_executor is not None or threads.has_other_threads()
+        return bool(host.IN_SUBPROCESS) or self._default_executor is not None or threads.has_other_threads()
 
     def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]  # generic in both
         """Run the function in the executor.
