@@ -168,7 +168,8 @@ class Installer:
             return [*listed, name + found["extras"] + found["versions"]]
         if not listed or not _extras(text) <= {extra for entry in listed for extra in _extras(entry)}:
             entries = ", ".join(entry for _, entry in self._installable)
-            raise PermissionError(f"{text} is not installable here; these are: {entries}")
+            why = " because its entry lacks the extra" if listed else ""
+            raise PermissionError(f"{text} is not installable here{why}; these are: {entries}")
         return [*listed, name + found["versions"]]
 
 
