@@ -196,6 +196,12 @@ async def test_quota_covers_the_bucket_but_not_replaced_blobs(s3, tmp_path):
         await replace()
 
 
+async def test_first_write_of_a_limited_account_can_create_the_store(s3, tmp_path):
+    async with cluster_with(tmp_path, URL, ada=f'{TENANT}\nlimits = {{ blobs = "2MB" }}') as cluster:
+        await write(await cluster.login("ada"), "key")
+        assert s3.parts()
+
+
 async def test_purge_deletes_the_objects_of_one_account(s3, tmp_path):
     s3.objects["blobs/ww2/foreign"] = s3.objects["blobs/ww/foreign"] = b"not ours"
     async with cluster_with(tmp_path, URL, ada=TENANT, bob=TENANT) as cluster:
@@ -487,6 +493,12 @@ async def test_named_session_that_ends_while_the_bucket_is_down_is_saved_later(
         s3.failure = 500, "InternalError"
         with pytest.raises(BrokenError, match="saves it when the bucket is back"):
             await python.close()
+        if saver == "retry":
+            with monkeypatch.context() as patch:
+                patch.setattr(
+                    kept.keeper().ledger, "check", check := AsyncMock(side_effect=BrokenError("no leader"))
+                )
+                await until(lambda: check.called)
         other = (await cluster.login("ada", 1)).node
         with pytest.raises(WetwareError, match="waits for a bucket"):
             await other.interpreter(keep="notes").__aenter__()

@@ -82,6 +82,11 @@ async def test_failure_is_explained_without_the_credentials(s3, monkeypatch, cap
     assert not bucket.problem
 
 
+async def test_other_variables_may_have_any_value(s3, monkeypatch):
+    monkeypatch.setenv("AWS_PAGER", "less \n")
+    assert not (await open_bucket("s3://blobs/ww")).failure
+
+
 async def test_callers_share_one_probe_during_an_outage(s3, monkeypatch):
     monkeypatch.setattr(objects, "PROBE_INTERVAL_SECONDS", 3600)
     bucket, s3.failure = await open_bucket("s3://blobs/ww"), (500, "InternalError")

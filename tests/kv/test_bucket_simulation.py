@@ -286,6 +286,32 @@ async def test_earlier_state_of_the_store_deletes_nothing_and_uploads_what_has_g
 
 
 @virtual_time.in_virtual_time
+async def test_marks_from_a_lost_state_of_the_store_remove_no_upload_in_progress():
+    node = SimulatedNode(world := World(0))
+    await node.save("ada", "kept", [b"kept"])
+    await node.collect()
+    snapshot = copy.deepcopy(world.store.keyspace.state())
+    for number in range(10):
+        await node.save("ada", "key", [b"%d" % number])
+        await node.collect()
+    world.store.keyspace.restore(snapshot)
+    del world.objects[next(name for name in world.objects if name.endswith("/sweeps"))]
+    put = world.put_async
+
+    async def put_slowly(name, content, **options):
+        await asyncio.sleep(6 if content == b"large" else 0)
+        await put(name, content, **options)
+
+    world.put_async = put_slowly
+    saving = asyncio.create_task(SimulatedNode(world).save("ada", "new", [b"large"]))
+    await asyncio.sleep(2)
+    await node.collect()
+    await saving  # `World.check` would find the part without a record
+    await collect_all(node)
+    assert b"large" in world.objects.values()
+
+
+@virtual_time.in_virtual_time
 async def test_copy_of_the_store_elsewhere_deletes_nothing_and_keeps_saying_so():
     node = SimulatedNode(world := World(0))
     await node.save("ada", "key", [b"content"])

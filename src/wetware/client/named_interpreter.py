@@ -35,7 +35,7 @@ class RemoteNamedInterpreter(NamedInterpreter):
     _node: RemoteNode
     _held: HeldSession | None = None
     _cid = ""
-    _is_confirmed = _is_closing = False
+    _is_confirmed = False
 
     async def _take_name(self) -> Start | None:
         if self._held is None:
@@ -104,12 +104,6 @@ class RemoteNamedInterpreter(NamedInterpreter):
         state = cast("RemoteSession", taken).state
         saving = self._held.save(state=state, timeout=self._timeout, last=self._is_closing)
         self._cid = (await self._node.await_slow_request(saving)).cid
-
-    async def close(self) -> None:
-        """Save the session, and end its process."""
-        async with self._lock:  # an idle save that is in progress may fail, and let the process go on
-            self._is_closing = True
-        await super().close()
 
     async def _release_name(self) -> None:
         held, self._held = self._held, None

@@ -58,6 +58,7 @@ class NamedInterpreter(Interpreter):
     """
 
     _keeps_files = True
+    _is_closing = False  # the process runs no more code after this save
     _unsaved: SavedSession | None = None  # the files of an ended process, until they are stored
 
     def __init__(
@@ -202,6 +203,7 @@ class NamedInterpreter(Interpreter):
         try:
             async with self._lock:
                 if not self._suspended:
+                    self._is_closing = True
                     try:
                         if super().alive:
                             await self._save_under_name(force=True)
@@ -210,6 +212,7 @@ class NamedInterpreter(Interpreter):
                         await self._save_files()
         finally:
             self._current_files = self._unsaved = None
+            self._is_closing = False
             await self._release_name()
 
 

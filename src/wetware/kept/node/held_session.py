@@ -139,14 +139,11 @@ class _HeldSession(wire.HeldSession_Server):
                 async with self._saving:
                     if self._postponed is not None:
                         await self._save_and_release(self._postponed, "")
-            except WetwareError as error:
-                if not self._waits_for_bucket(error):
-                    raise
+            except FencedError:
+                raise
+            except BrokenError:  # also of the store, which the same outage may have cut off
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._stopping.wait(), _BUCKET_RETRY_SECONDS)
-
-    def _waits_for_bucket(self, error: WetwareError) -> bool:
-        return self._keeper.ledger.sessions.bucket is not None and error.error_code == NOT_REPLICATED
 
     def _end_lease(self) -> None:
         if not self._is_stopping:  # the last save needs the lease, which ends with the node
@@ -195,7 +192,8 @@ class _HeldSession(wire.HeldSession_Server):
             try:
                 cid = await ledger.save(self._claim, snapshot, lambda each: each.with_timeout(seconds))
             except WetwareError as error:
-                if not (last and self._files is not None and self._waits_for_bucket(error)):
+                is_outage = ledger.sessions.bucket is not None and error.error_code == NOT_REPLICATED
+                if not (last and is_outage and self._files is not None):
                     raise
                 self._postponed = snapshot
                 raise BrokenError(

@@ -199,7 +199,7 @@ class BucketBlobs:
             raise NoBlobError(f"the blob {cid} is no longer on this node")
         parts = await asyncio.to_thread(divide, manifest, hold.owner)
         if hold.owner and catalog is None and (limit := self._blobs.rights_of(hold.owner).limit) is not None:
-            await self._store.get(())  # this may be the write that creates the store
+            await self.catalog.folder()  # a node follows the catalog only once the store has a key
             await self.wait_for_catalog()
             admit = self.quota.admitting(hold.owner, parts, limit, is_checked=not limited)
 

@@ -131,7 +131,9 @@ class Collector:
         if listing.damaged:  # its parts would look unused
             raise LocalError(f"no objects are deleted, because {min(listing.damaged.values())}")
         folder = await self._count_sweep()
-        for owner, epoch in marks.items():
+        for owner, mark in marks.items():
+            # If the store has gone back to an earlier state, the mark's epoch never began in it.
+            epoch = min(mark, listing.versions.get(EPOCH_PREFIX + owner, 0))
             blobs = listing.unreferenced(owner, references)
             await self._remove(
                 listing, blobs if candidates is None else blobs.intersection(candidates), epoch

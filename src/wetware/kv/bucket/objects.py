@@ -88,8 +88,8 @@ def _cause(error: Exception) -> str:
 
 def _check_variables() -> None:
     """Raise `LocalError` for a value that would make obstore panic, or fail without naming it."""
-    for name, value in os.environ.items():
-        if not name.startswith("AWS_") or not value:
+    for name in (*_ENDPOINT_VARIABLES, *_WORD_VARIABLES, "AWS_SECRET_ACCESS_KEY", "AWS_ALLOW_HTTP"):
+        if not (value := os.environ.get(name)):
             continue
         if value != value.strip() or not value.isprintable():
             problem = "has a line ending, a control character or surrounding spaces: remove them"
