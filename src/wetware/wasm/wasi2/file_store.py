@@ -265,7 +265,7 @@ class FileStore:
     def open_to_read(self, directory: int, lookup: int, path: str, *, folder: bool) -> int | None:
         """Open a folder or else a regular file without the engine, or return None if that is not possible.
 
-        Once another sandbox or the host has renamed such a folder, paths that start at its descriptor may not be found.
+        Once someone else has renamed such a folder, paths that start at its descriptor may not be found.
         """
         self._check_locked()
         if self._free <= 0 or (kernel := self._kernel_stat) is None:
