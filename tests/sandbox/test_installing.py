@@ -141,13 +141,21 @@ async def test_host_fetches_only_listed_packages(fetched, text):
     assert not fetched
 
 
+@pytest.mark.slow
+async def test_operators_version_also_binds_a_dependency(index):
+    make_wheel(index, "leaf", "2.0", files={"leaf/__init__.py": ""})
+    each = Installer(["tree", "leaf[all] <2"])
+    await each.fetch_wheels(["tree"], [], [])
+    assert re.findall(rb"leaf-(\d)\.0-py3", each.read(0))[0] == b"1"
+
+
 async def test_claimed_dependency_only_constrains_versions(monkeypatch):
     calls = []
     monkeypatch.setattr(
         installer, "fetch_index_wheels", lambda *each, **named: calls.append((*each, named)) or []
     )
     await Installer(["tree<2"]).fetch_wheels(["tree", "other[all]>1"], ["leaf<2"], [])
-    assert (calls[0][0], calls[0][1]["constraints"]) == (["tree", "tree<2"], ["leaf<2", "other>1"])
+    assert (calls[0][0], calls[0][1]["constraints"]) == (["tree", "tree<2"], ["leaf<2", "other>1", "tree<2"])
     with pytest.raises(ValueError, match="invalid requirement"):
         await Installer(["tree"]).fetch_wheels(["tree"], ["--pre"], [])
 

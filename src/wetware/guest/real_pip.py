@@ -101,8 +101,8 @@ class _Resolution:
 class _HostIndex:
     """Offers the shipped wheels, and those that the host sends to `folder`, to pip's finder."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
+    def __init__(self, folder: Path, *, allows_pre: bool) -> None:
+        self._folder, self._allows_pre = folder, allows_pre
         self._resolutions: list[_Resolution] = []
 
     def resolve(
@@ -225,6 +225,8 @@ class _HostIndex:
         return sorted(missing) or [name]
 
     def _download(self, resolution: _Resolution, requested: list[str]) -> None:
+        if self._allows_pre:  # the host takes no options, but a bound that is a pre-release admits them all
+            requested = [each + ("," if set(each) & set("<=>") else "") + ">=0.dev0" for each in requested]
         if requested not in resolution.asked:
             present = list(resolution.factory._installed_dists)
             content = pip_command.download("fetch_wheels", requested, resolution.constraints, present)
@@ -260,7 +262,7 @@ def _refuse_granted(original: Callable[..., _Result], wanted: InstallRequirement
     return original(**named)
 
 
-def _patch_for(command: str, folder: Path) -> None:
+def _patch_for(command: str, folder: Path, *, allows_pre: bool) -> None:
     """Patch only what the command uses, since the other modules are slow to import."""
     from pip._internal.metadata.base import BaseDistribution
 
@@ -280,7 +282,7 @@ def _patch_for(command: str, folder: Path) -> None:
         from pip._internal.resolution.resolvelib.provider import PipProvider
         from pip._internal.resolution.resolvelib.resolver import Resolver
 
-        index = _HostIndex(folder)
+        index = _HostIndex(folder, allows_pre=allows_pre)
         _wrap(Resolver, "resolve", index.resolve)
         _wrap(Factory, "collect_root_requirements", index.note_roots)
         _wrap(Factory, "_make_requirements_from_install_req", index.note_requirement)
@@ -326,7 +328,7 @@ def main(arguments: list[str]) -> int:
             raise SystemExit(
                 "ERROR: the host's index does not list its versions: use `pip install --dry-run -U NAME`"
             )
-        _patch_for(command.name, Path(folder))
+        _patch_for(command.name, Path(folder), allows_pre=bool(vars(options).get("pre")))
         return options, rest
 
     _wrap(ConfigOptionParser, "_get_ordered_configuration_items", _with_defaults)

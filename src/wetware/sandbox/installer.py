@@ -98,6 +98,8 @@ class Installer:
         check_requirements(installable)
         self._account = account
         self._installable = [(package_name_of(each), each) for each in installable]
+        # The operator's versions also hold for a package that arrives as a dependency.
+        self._pins = {re.sub(r"\[.*?\]", "", each, count=1) for each in installable if set(each) & set("<=>")}
         self._downloads = 0
         self._request: _Request | None = None
         self._download: asyncio.Future[_Archive | str] | None = None
@@ -107,7 +109,8 @@ class Installer:
         """Prepare a zip file of packages and dependencies, except those `present`. Return its size."""
         _check_counts(len(requested), len(present))
         requirements = {each for text in requested for each in self._requirements(text)}
-        return await self._prepare(_Request(sorted(requirements), [], frozenset(present), as_wheels=False))
+        request = _Request(sorted(requirements), sorted(self._pins), frozenset(present), as_wheels=False)
+        return await self._prepare(request)
 
     async def fetch_wheels(self, requested: list[str], constraints: list[str], present: list[str]) -> int:
         """Prepare a zip file of the wheels of packages and dependencies. Return its size.
@@ -116,7 +119,7 @@ class Installer:
         Wheels with native modules are left out, and must be `present`.
         """
         _check_counts(len(requested), len(present) + len(constraints))
-        requirements, refusals, pins = set(), [], set(map(_without_extras, constraints))
+        requirements, refusals, pins = set(), [], {*self._pins, *map(_without_extras, constraints)}
         for text in requested:
             try:
                 requirements.update(self._requirements(text))
