@@ -149,6 +149,11 @@ async def test_operators_version_also_binds_a_dependency(index):
     assert re.findall(rb"leaf-(\d)\.0-py3", each.read(0))[0] == b"1"
 
 
+async def test_refusal_of_an_extra_names_the_reason():
+    with pytest.raises(PermissionError, match="because its entry lacks the extra; these are: tree"):
+        await Installer(["tree"]).fetch_wheels(["tree[all]"], [], [])
+
+
 async def test_claimed_dependency_only_constrains_versions(monkeypatch):
     calls = []
     monkeypatch.setattr(
