@@ -83,7 +83,14 @@ def test_agent_frameworks_are_installed_only_for_the_slower_suites(make):
     pyproject = (ROOT / "pyproject.toml").read_text()
     dev, agents = ({*make.requirements(pyproject, level)[1]} for level in ("dev", "agents"))
     assert dev < agents
-    frameworks = ["deepagents", "inspect-ai", "langchain", "langchain-tests", "smolagents"]
+    frameworks = [
+        "deepagents",
+        "inspect-ai",
+        "kubernetes-validate",
+        "langchain",
+        "langchain-tests",
+        "smolagents",
+    ]
     assert sorted(need.partition(">")[0] for need in agents - dev) == frameworks
 
 

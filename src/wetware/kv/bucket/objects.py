@@ -196,9 +196,7 @@ class Bucket:
         return result
 
     def _error(self) -> BucketError:
-        return BucketError(f"the blob store's bucket is unavailable: {self.failure}").with_code(
-            BUCKET_UNAVAILABLE
-        )
+        return BucketError(f"the blob store's bucket is unavailable: {self.failure}")
 
     async def check_available(self) -> None:
         """After a failure, raise `BucketError` until a request succeeds. All callers share one probe."""
