@@ -673,12 +673,12 @@ type Session_local Session
 const Session_TypeID = 0xc65521f186b6e059
 
 func NewSession(s *capnp.Segment) (Session, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 8})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 9})
 	return Session(st), err
 }
 
 func NewRootSession(s *capnp.Segment) (Session, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 8})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 9})
 	return Session(st), err
 }
 
@@ -811,6 +811,30 @@ func (s Session_local) SetRestrictsNodes(v bool) {
 	capnp.Struct(s).SetBit(81, v)
 }
 
+func (s Session_local) MaxLimits() (Limits, error) {
+	p, err := capnp.Struct(s).Ptr(8)
+	return Limits(p.Struct()), err
+}
+
+func (s Session_local) HasMaxLimits() bool {
+	return capnp.Struct(s).HasPtr(8)
+}
+
+func (s Session_local) SetMaxLimits(v Limits) error {
+	return capnp.Struct(s).SetPtr(8, capnp.Struct(v).ToPtr())
+}
+
+// NewMaxLimits sets the maxLimits field to a newly
+// allocated Limits struct, preferring placement in s's segment.
+func (s Session_local) NewMaxLimits() (Limits, error) {
+	ss, err := NewLimits(capnp.Struct(s).Segment())
+	if err != nil {
+		return Limits{}, err
+	}
+	err = capnp.Struct(s).SetPtr(8, capnp.Struct(ss).ToPtr())
+	return ss, err
+}
+
 func (s Session) View() View {
 	p, _ := capnp.Struct(s).Ptr(2)
 	return View(p.Interface().Client())
@@ -923,7 +947,7 @@ type Session_List = capnp.StructList[Session]
 
 // NewSession creates a new list of Session.
 func NewSession_List(s *capnp.Segment, sz int32) (Session_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 32, PointerCount: 8}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 32, PointerCount: 9}, sz)
 	return capnp.StructList[Session](l), err
 }
 
@@ -942,6 +966,9 @@ type Session_local_Future struct{ *capnp.Future }
 func (f Session_local_Future) Struct() (Session_local, error) {
 	p, err := f.Future.Ptr()
 	return Session_local(p.Struct()), err
+}
+func (p Session_local_Future) MaxLimits() Limits_Future {
+	return Limits_Future{Future: p.Future.Field(8, nil)}
 }
 func (p Session_Future) View() View {
 	return View(p.Future.Field(2, nil).Client())
