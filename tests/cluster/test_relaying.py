@@ -93,6 +93,7 @@ async def test_reachable_pair_is_relayed_only_until_its_direct_path_works(networ
     server, one, other = await network.build(3, 0)
     network.apart.append({one.me, other.me})
     one.peers.abort_connections(other.me, "cut by the test")
+    one._relaying._recent_helpers = float("inf"), []  # a ranking from before the server was known
     held = await one.peers.session(other.me)
     assert one.peers.is_relayed(other.me)
     network.apart.clear()

@@ -158,7 +158,10 @@ class Relaying:
         Raises:
             UnreachableError: all attempts have failed.
         """
-        ways = [partial(self._open_through, relay, peer) for relay in self._relays_for(peer)]
+        if not (relays := self._relays_for(peer)):
+            self.helpers()  # the last ranking may predate the only member that can relay
+            relays = self._relays_for(peer)
+        ways = [partial(self._open_through, relay, peer) for relay in relays]
         if link := self.links.get(peer):
             ways.insert(0, partial(self._open_reversed, link))
         if not ways:
