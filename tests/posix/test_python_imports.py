@@ -99,6 +99,18 @@ finder = EDITABLE_FINDER.replace("append(", "insert(0, ")
     assert seen == ["/python/given/part.py True", "executed\n/src/given/part.py True", "/flat/it.py", "True"]
 
 
+async def test_child_of_a_snippet_runs_sitecustomize(node):
+    source = f"""
+import multiprocessing
+write("{SITE}/sitecustomize.py", "open('/tmp/customized', 'w').close()")
+child = multiprocessing.get_context("spawn").Process(target=int)
+child.start(); child.join()
+os.path.exists("/tmp/customized")
+"""
+    async with node.interpreter() as session:
+        assert await value_of(session, source) is True
+
+
 async def test_local_module_wins_over_the_standard_library_but_not_for_the_runtime(node):
     source = """
 for name in "statistics", "token", "ast", "tokenize", "code", "os", "html/__init__":

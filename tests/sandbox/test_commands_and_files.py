@@ -147,8 +147,8 @@ async def test_command_gets_its_input_directory_and_environment(session, monkeyp
     assert (
         await run("echo 1; echo 2 >&2; exec 2>&-; echo 3", stdin=LARGE, merge_stderr=True)
     ).stdout == "1\n2\n3\n"
-    with pytest.raises(FileNotFoundError, match="git"):
-        await run(["git"])
+    with pytest.raises(FileNotFoundError, match="perl"):
+        await run(["perl"])
     with pytest.raises(FileNotFoundError, match="nowhere"):
         await run("true", cwd="nowhere")
 

@@ -26,7 +26,7 @@ from wetware.guest.processes import preloaded_packages
 from wetware.guest.runner import ready_modules
 from wetware.guest.runner.library_path import LIBRARY, PREFIX
 from wetware.guest.runner.package_patches import patch_when_executed
-from wetware.guest.runner.site_packages import FINDER, FORMER_SITE_PACKAGES
+from wetware.guest.runner.site_packages import FINDER, FORMER_SITE_PACKAGES, use_site_packages
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -75,6 +75,9 @@ def install(snapshot: Snapshot, program: Program) -> None:
     """Set up `sys.path` without the script's folder, as the start of CPython and `site` do."""
     if _PROGRAM_ORDER in vars(sys)["_xoptions"]:
         FINDER.install()
+        if not sys.flags.no_site:
+            use_site_packages()
+            _run_sitecustomize()
         return
     _installed.append((snapshot, program))
     preloaded_packages.hide(program)
@@ -144,6 +147,10 @@ def _add_site_packages(program: Program, bundled: list[str]) -> None:
     )
     for name in sorted(each for each in program.files if each.endswith(".pth") and "/" not in each):
         site.addpackage(program.root, name, None)
+    _run_sitecustomize()
+
+
+def _run_sitecustomize() -> None:
     if PathFinder.find_spec("sitecustomize"):
         vars(site)["execsitecustomize"]()
 

@@ -46,7 +46,7 @@ def chown(path: Any, uid: int, gid: int, *, dir_fd: int | None = None, follow_sy
     When run as root, `tarfile` calls `os.chown` for each member that it extracts.
     """
     os.stat(path, dir_fd=dir_fd, follow_symlinks=follow_symlinks)
-    if {uid, gid} - {own := user_id(), -1}:
+    if {operator.index(uid), operator.index(gid)} - {own := user_id(), -1}:
         raise PermissionError(errno.EPERM, f"a guest has only user {own} and group {own}", path)
 
 
