@@ -108,7 +108,7 @@ async def test_wrapping_a_socket_in_tls_is_supported_only_for_https_requests(nod
 async def test_sockets_reach_only_granted_addresses(node, echo):
     granted = [f"echo.test:7={echo}", f"closed.test:9=127.0.0.1:{reserve_port()}"]
     lines = await run(node, PROGRAMS / "network.py", "sockets", tcp=granted)
-    assert lines == ["True 7", "PermissionError", "ConnectionRefusedError", "ConnectionRefusedError"]
+    assert lines == ["True 7", "PermissionError", "PermissionError", "ConnectionRefusedError"]
 
 
 @python_guest

@@ -196,11 +196,11 @@ print(urllib.request.urlopen("http://localhost:8000/page").read())"""
 
 async def test_listener_is_reachable_only_from_its_own_sandbox(node, host_port):
     async with node.interpreter(values={"port": host_port}) as first:
-        assert (
-            await value_of(first, "error_of(socket.create_connection, ('127.0.0.1', port))") == "ECONNREFUSED"
-        )
+        assert await value_of(first, "error_of(socket.create_connection, ('127.0.0.1', port))") == "EACCES"
         await value_of(first, "server, _ = listener('0.0.0.0', port)")  # the host's port is not in the way
-        other = await value_of(node, f"error_of(socket.create_connection, ('127.0.0.1', {host_port}))")
+        other = await value_of(
+            node, f"listener(); error_of(socket.create_connection, ('127.0.0.1', {host_port}))"
+        )
         assert other == "ECONNREFUSED"
         assert await value_of(first, "select.select([server], [], [], 0)[0]") == []
         assert await value_of(first, "error_of(listener, '192.0.2.1')") == "EADDRNOTAVAIL"

@@ -44,7 +44,7 @@ urllib.request.urlopen("http://" + not_granted)
     with caplog.at_level(logging.DEBUG):
         result = await node.run(source, http=http, values={"not_granted": other.at})
     assert "hello" in result.stdout
-    assert "ConnectionRefusedError" in result.stderr
+    assert "PermissionError" in result.stderr or "HTTP Error 403" in result.stderr
     assert [asked.headers.get("authorization") for asked in site.asked] == [SECRET] * 3
     assert [asked.headers.get("authorization") for asked in other.asked] == ["mine"]
     for told in (result.stdout, result.stderr, caplog.text, repr(http), repr(node.ps())):

@@ -25,7 +25,7 @@ class Network:
     def lookup(self, name):
         return [] if " " in name else ["198.18.0.1"]
 
-    def connect(self, address, port):
+    def connect(self, address, port, *, own_loopback):
         self.asked.append((address, port))
         end = SimpleNamespace(close=lambda: None)
         channel = None if self.problem else SimpleNamespace(reader=end, writer=end)
@@ -90,7 +90,7 @@ def test_bind_follows_the_wasi_socket_state_machine():
 
 def test_unspecified_address_never_reaches_the_network():
     socket = Socket()
-    assert socket.connect(("ipv4", (80, (0, 0, 0, 0)))) == (False, "connection-refused")
+    assert socket.connect(("ipv4", (80, (0, 0, 0, 0)))) == (False, "access-denied")
     assert not socket.caller.network.asked
 
 

@@ -19,6 +19,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import threading
+from functools import partial
 from ipaddress import IPv4Address, IPv4Network
 from typing import TYPE_CHECKING, Final
 
@@ -96,8 +97,8 @@ class _GuestSocket:
             self._network.loop.call_soon_threadsafe(self._on_closed_by_guest)
 
     # --- on the loop
-    def start_connecting(self, host: str, port: int) -> None:
-        self._task = self._network.loop.create_task(self._run(host, port))
+    def start_connecting(self, host: str, port: int, *, own_loopback: bool) -> None:
+        self._task = self._network.loop.create_task(self._run(host, port, own_loopback=own_loopback))
         self._task.add_done_callback(self._on_done)  # a task that is cancelled early runs no `finally`
 
     def _on_done(self, _task: object) -> None:
@@ -124,10 +125,13 @@ class _GuestSocket:
             waiting.wake()
         self._network.wake()
 
-    async def _run(self, host: str, port: int) -> None:
+    async def _run(self, host: str, port: int, *, own_loopback: bool) -> None:
         network = self._network
         connection, problem = await network.dial(host, port)
-        if connection is None and (problem != ACCESS_DENIED_CODE or not network.may_proxy(host, port)):
+        may_proxy = network.http is not None and not (
+            own_loopback and network.lacks_loopback_grant(host, port)
+        )
+        if connection is None and not (problem == ACCESS_DENIED_CODE and may_proxy):
             self._finish_connecting(None, problem)
             return
         channel = Channel()
@@ -245,7 +249,7 @@ class GuestNetwork:
                 self._names.append(host)
         return [str(PLACEHOLDER_NETWORK[at + 1])]
 
-    def connect(self, address: str, port: int) -> _GuestSocket:
+    def connect(self, address: str, port: int, *, own_loopback: bool = False) -> _GuestSocket:
         link = _GuestSocket(self)
         host = address
         parsed = parse_ip_literal(address)
@@ -258,7 +262,7 @@ class GuestNetwork:
                 link.problem = "new-socket-limit"
                 return link
             self.open += 1
-        self.loop.call_soon_threadsafe(link.start_connecting, host, port)
+        self.loop.call_soon_threadsafe(partial(link.start_connecting, host, port, own_loopback=own_loopback))
         return link
 
     def poll_activity(self, waker: Waker) -> bool:
@@ -298,15 +302,15 @@ class GuestNetwork:
         for usage in self._usages:
             usage.requests += 1
 
-    def may_proxy(self, host: str, port: int) -> bool:
-        """Return whether a connection that the TCP capability has denied goes to the HTTP proxy."""
+    def lacks_loopback_grant(self, host: str, port: int) -> bool:
+        """Return whether this is a loopback address that the HTTP capability is known not to grant."""
         address = parse_ip_literal(host)
         if self._http_scope is not None and (host == "localhost" or (address and address.is_loopback)):
             try:
                 self._http_scope.find_route(host, port)
             except WetwareError:
-                return False
-        return self.http is not None
+                return True
+        return False
 
     async def dial(self, host: str, port: int) -> tuple[Connection | None, str]:
         """Open a TCP connection. Return `(connection, "")`, or `(None, WASI error code)` on failure.

@@ -57,6 +57,8 @@ LOOKUP_REQUEST: Final = 9
 """A host name to resolve; answered by `LOOKUP_RESPONSE`."""
 CONNECT_REQUEST: Final = 10
 """The connection id and port (u32 each), and the address to connect to; answered by `CONNECT_RESPONSE`."""
+OWN_LOOPBACK_FLAG: Final = 1 << 31
+"""Added to that port for the argument `own_loopback` of `Network.connect`."""
 CONNECTION_CLOSED: Final = 11
 """A notice that the guest has closed a connection. The payload is the connection id (u32)."""
 SNAPSHOT_WRITTEN: Final = 12

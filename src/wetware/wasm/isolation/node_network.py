@@ -79,7 +79,8 @@ class NodeNetwork:
             self._link.receive()
         return self._lookup_responses.pop()
 
-    def connect(self, address: str, port: int) -> _ConnectionAttempt:
+    def connect(self, address: str, port: int, *, own_loopback: bool = False) -> _ConnectionAttempt:
+        port |= messages.OWN_LOOPBACK_FLAG if own_loopback else 0
         self._count += 1
         number = U32.pack(self._count)
         connecting = _ConnectionAttempt(partial(self._hang_up, self._count))

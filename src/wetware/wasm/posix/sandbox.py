@@ -110,6 +110,11 @@ class Sandbox:
         """Return a process that has not ended."""
         return self._processes.get(pid)
 
+    @property
+    def has_subprocesses(self) -> bool:
+        """Whether a subprocess has not ended."""
+        return len(self._processes) > 1
+
     def running(self) -> list[str]:
         """Describe the subprocesses that have neither ended nor been killed."""
         with self.lock:

@@ -98,11 +98,13 @@ class Loopback:
 
     Attributes:
         alias: The address that a granted network has returned for `localhost`, or None.
+        was_bound: Whether it has ever had a port.
     """
 
     def __init__(self, root: Caller) -> None:
         self.lock = threading.RLock()
         self.alias: Address | None = None
+        self.was_bound = False
         self._root: Caller | None = root
         self._ports: dict[tuple[int, int], dict[Address, Port]] = {}  # by IP version and number
         self._clients = 0
@@ -132,7 +134,7 @@ class Loopback:
             if not self.charge(_OBJECT_BYTES):
                 raise SocketError("out-of-memory")
             port = taken[address] = Port(self, events, address, number)
-            self._ports[address.version, number] = taken
+            self._ports[address.version, number], self.was_bound = taken, True
             return port
 
     def _free_port(self, version: int) -> int:

@@ -38,8 +38,11 @@ class Network(Protocol):
         The list is empty if the name is invalid, or if too many names have been looked up.
         """
 
-    def connect(self, address: str, port: int) -> ConnectionAttempt:
-        """Start connecting to an address, which may come from `lookup`."""
+    def connect(self, address: str, port: int, *, own_loopback: bool = False) -> ConnectionAttempt:
+        """Start connecting to an address, which may come from `lookup`.
+
+        With `own_loopback`, the sandbox may be polling for its own server, so no proxy stands in for a port.
+        """
 
     def poll_activity(self, waker: Waker) -> bool:
         """Return whether any socket has had activity since the last call of this method.

@@ -348,6 +348,12 @@ def _finish_bind(_caller: Caller, socket: _Socket) -> Any:
     return True, None
 
 
+def _is_own_port(caller: Caller, loopback: Loopback, address: IPv4Address | IPv6Address) -> bool:
+    """Return whether a program can mean a port of its own sandbox, and not only the host's."""
+    has_subprocesses = caller.posix is not None and caller.posix.sandbox.has_subprocesses
+    return address.is_loopback and (loopback.was_bound or has_subprocesses)
+
+
 def _start_connect(
     caller: Caller, socket: _Socket, _network: object, address: tuple[str, object]
 ) -> tuple[bool, str | None]:
@@ -368,11 +374,12 @@ def _start_connect(
         except SocketError as error:
             return False, str(error)
     if socket.end is None:
+        is_own = _is_own_port(caller, loopback, remote[0])
         if caller.network is None or ip.is_unspecified:
-            return False, "connection-refused" if remote[0].is_loopback else "access-denied"
+            return False, "connection-refused" if is_own else "access-denied"
         if not socket.memory.hold(socket, BUFFER_BYTES):
             return False, "out-of-memory"
-        socket.connecting = caller.network.connect(str(ip), port)
+        socket.connecting = caller.network.connect(str(ip), port, own_loopback=is_own)
     socket.local, socket.remote, socket.state = local, remote, _State.CONNECTING
     return True, None
 
@@ -390,7 +397,9 @@ def _finish_connect(caller: Caller, socket: _Socket) -> tuple[bool, str | tuple[
         socket.state = _State.CLOSED
         socket.memory.hold(socket, 0)
         # Without a grant for it, the address is the sandbox's own, where nothing listens.
-        is_own = connecting.problem == "access-denied" and socket.remote[0].is_loopback
+        is_own = connecting.problem == "access-denied" and _is_own_port(
+            caller, socket.loopback, socket.remote[0]
+        )
         return False, "connection-refused" if is_own else connecting.problem
     socket.output = _Output(connecting.channel, socket.memory)
     return True, socket.establish(connecting.channel.reader, socket.output)
