@@ -86,6 +86,9 @@ async def test_forced_pause_keeps_the_files_of_code_that_never_yields(sandbox):
         (awake,) = keeper.awake.values()
         used = awake.python._spawner.process.cpu_and_memory
         await until(lambda start=used()[0]: used()[0] > start + 0.2)  # noqa: B008
+        # A worker sends the changes of running code on a timer, which a busy machine delays.
+        while await awake.python.snapshot_files() is None:  # noqa: ASYNC110 - there is no event for it
+            await asyncio.sleep(0.05)
         assert await box.pause(force=True)
         with pytest.raises(BrokenError, match="because it was paused"):
             await running

@@ -319,6 +319,7 @@ async def test_backup_keeps_the_objects_that_it_needs(s3, tmp_path):
         await bucket_of(cluster).collector.collect_now(cluster.root.id)
         source = (await snapshot.source(cid=cid.binary)).source
         assert bytes((await source.pieces(cid=cid.binary, first=0, count=3)).content) == CONTENT
+        await until(lambda: bucket_of(cluster).catalog.listing.has_backup)  # this copy lags behind the store
         release(snapshot)
         await until(lambda: not bucket_of(cluster).catalog.listing.has_backup)
         await bucket_of(cluster).collector.collect_now(cluster.root.id)
