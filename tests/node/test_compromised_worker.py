@@ -71,7 +71,7 @@ class MockWorker:
             raise KeyError(name)
         return ["198.18.0.1"]
 
-    def connect(self, _address, _port):
+    def connect(self, _address, _port, *, own_loopback):
         self.connections.add(channel := Channel(connected=True))
         return SimpleNamespace(
             ready=lambda _: True, channel=channel, close=lambda: self.connections.remove(channel)
