@@ -1,6 +1,8 @@
 """Writes data with one version of wetware, for the tests of all later versions to read.
 
-    python tests/compat/versions.py 6 tests/compat/make_data.py tests/compat/data_v6
+    python tests/compat/versions.py 10 tests/compat/make_data.py /tmp/data_v10
+
+Then move the folder to `tests/compat/`. A store records its path, so write it outside your home directory.
 
 The folder will contain:
 
@@ -16,6 +18,8 @@ The folder will contain:
 - `deployed` (since format 6): a node's directory with tokens, templates, pauses, groups and the application
   `programs/shop`.
 - `full` (since format 6): a node's directory whose store has opened its reserve, and that store's snapshot.
+- `restricted` (since format 10): a node's directory that was moved, with a queue with account isolation, a
+  sandbox without internet, and a deployment that has yet to prune.
 - `cache`: one compiled program, of which only the name is valid.
 - `sent`: messages and tokens, as bytes.
 - `programs`: a C program and a Python program with a generated module, both from `ww build`.
@@ -247,6 +251,19 @@ def make_deployed(folder):
     return {"tokens": tokens, "access token": access}
 
 
+def make_restricted(folder):
+    """Write the directory of a node that was moved and has restricted work; return facts about that work."""
+    env = environment(TREE, folder)
+    with NodeProcess(env, "--data", folder / "unmoved", *LOOPBACK) as node:
+        ww(env, "template", "set", "small", PROGRAMS / "small.toml")
+        assert node.stop() == 0
+    (folder / "unmoved").rename(folder / "restricted")
+    with NodeProcess(env, "--data", folder / "restricted", *LOOPBACK) as node:
+        facts = json.loads(run_program(env, "write_restricted.py"))
+        assert node.stop() == 0
+    return facts
+
+
 async def make_full_store(folder, limit=16_000):
     """Fill a store that has a small limit, and then its reserve. The log also has the refused writes."""
     with mock.patch.object(keyspace, "MAX_STORE_BYTES", limit), tempfile.TemporaryDirectory() as scratch:
@@ -326,6 +343,7 @@ def main(folder):
     expected["node"] = make_node(folder)
     expected["work"] = make_work(folder)
     expected["deployed"] = make_deployed(folder)
+    expected["restricted"] = make_restricted(folder)
     expected["full"] = asyncio.run(make_full_store(folder / "full"))
     (folder / "raft").mkdir()
     with tempfile.TemporaryDirectory() as name:

@@ -1,4 +1,4 @@
-"""Step limits work in a session that an earlier version saved with limits for its whole lifetime."""
+"""Step limits work in a session that an earlier version saved with them, or with limits for its lifetime."""
 
 import subprocess
 import sys
@@ -30,12 +30,33 @@ async def main():
                 print(reason.allowed, (await py.run("x")).value, (await py.save()).limits.cpu == 20)
 asyncio.run(main())
 """
+SPIN = """
+import asyncio, wetware, wetware.sandbox.interpreter
+wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS = 30
+async def main():
+    async with wetware.Node() as node:
+        for _ in range(2):  # the second one resumes what the current version saved
+            async with node.interpreter(keep="ada") as py:
+                print((await py.run("while True: pass")).reason.allowed, (await py.run("x")).value)
+asyncio.run(main())
+"""
 
 
-def test_session_of_format_5_keeps_its_budget_and_arguments_until_options_replace_them(tmp_path):
+@pytest.fixture
+def run(tmp_path):
     def run(tree, source):
         env = versions.environment(tree, tmp_path)
         return subprocess.check_output([sys.executable, "-P", "-c", source], env=env, text=True, timeout=600)
 
+    return run
+
+
+def test_session_of_format_5_keeps_its_budget_and_arguments_until_options_replace_them(run):
     run(versions.checkout_or_skip(5), SAVE)
     assert run(versions.ROOT, RESUME).splitlines() == ["0.2 7 True", "0.2 7 False"]
+
+
+@pytest.mark.parametrize("version", versions.formats(first=10))
+def test_session_keeps_its_saved_step_limits(run, version):
+    run(versions.checkout_or_skip(version), SAVE.replace("limits=", 'step_limits={"cpu": 0.3}, limits='))
+    assert run(versions.ROOT, SPIN).splitlines() == ["0.3 7", "0.3 7"]

@@ -35,6 +35,7 @@ FORMATS = {
     7: "61ca4b1e",
     8: "d1ff7626",
     9: "38a13816",
+    10: "48373243",
 }
 WORK_FORMATS = [version for version in FORMATS if version >= 4]
 """The formats that have jobs, services, durable functions and secrets."""
