@@ -78,6 +78,7 @@ async def test_failed_upload_changes_nothing(gateway, isolation):
                 response.text
             )
             assert ".upload-" not in response.text
+            assert "may have been written" not in response.text
         response = await box.post("/files?path=script", gzip.compress(large), content_encoding="gzip")
         assert (response.status_code, await box.value("tree() == before")) == (507, "True")
 
@@ -118,6 +119,7 @@ async def test_no_file_is_partly_written_whenever_the_node_or_the_space_is_lost(
             states.add(await box.value(f"[*{sizes}.values(), *set(open('old').read())]"))
             if response.status_code == 200:
                 break
+            assert "may have been written" in response.text or states == {"[300000, '1']"}
         assert states == {"[300000, '1']", "[400000, 300000, '1']", "[400000, 600000, '2']"}
 
         for mishap, status, content in (
@@ -127,6 +129,65 @@ async def test_no_file_is_partly_written_whenever_the_node_or_the_space_is_lost(
             await box.value(reset)
             assert (await box.upload({"old": b"2" * 1_500_000})).status_code == status, mishap
             assert await box.value(f"open('old').read() == {content}") == "True"
+
+
+@pytest.mark.slow
+async def test_interrupted_overwrite_in_chunks_mixes_no_file_and_is_reported(gateway, monkeypatch):
+    call, calls_left = Files._call, 0
+
+    async def call_of_an_old_node(self, operation, *args, **options):
+        nonlocal calls_left
+        if (calls_left := calls_left - 1) < 0:
+            raise BrokenError("lost")
+        if operation == "replace":
+            raise os_error(errno.EINVAL)
+        return await call(self, operation, *args, **options)
+
+    monkeypatch.setattr(Files, "_call", call_of_an_old_node)
+    async with gateway.client() as http:
+        box = Box(http, await http.post("/sandboxes"))
+        reset = "import os; [*map(os.remove, os.listdir())]; open('f', 'w').write('1' * 300_000); None"
+        state = "os.path.exists('f') and (os.path.getsize('f'), *set(open('f').read()))"
+        states = set()
+        for count in itertools.count():
+            calls_left = count
+            await box.value(reset)
+            response = await box.upload({"f": b"2" * 299_000})
+            states.add(found := await box.value(state))
+            if response.status_code == 200:
+                break
+            if found == "False":
+                assert response.status_code == 503
+                assert "may have been written" in response.text
+                assert "'/home/user/f' may be missing" in response.text
+        assert states == {"(300000, '1')", "False", "(299000, '2')"}
+
+
+@pytest.mark.slow
+async def test_move_keeps_the_mode_on_an_old_node_or_warns(gateway, monkeypatch, caplog):
+    call, is_old = Files._call, True
+
+    async def call_without_chmod(self, operation, path, *args, **options):
+        if operation == "chmod" and (is_old or path):
+            raise os_error(errno.EINVAL)
+        return await call(self, operation, path, *args, **options)
+
+    async def moved_mode(box):
+        await box.value("import os; open('/tmp/f', 'w').close(); os.chmod('/tmp/f', 0o750)")
+        body = json.dumps({"source": "/tmp/f", "destination": "f"})
+        moved = await box.post("/filesystem.Filesystem/Move", body, content_type="application/json")
+        return moved.json()["entry"]["mode"] if moved.is_success else moved.json()["code"]
+
+    monkeypatch.setattr(Files, "_call", call_without_chmod)
+    async with gateway.client() as http:
+        assert await moved_mode(Box(http, await http.post("/sandboxes"))) == 0o750
+        assert "lost its mode" not in caplog.text
+        await gateway.admin.set_template("default", {"accounts": "all", "limits": {"subprocesses": 0}})
+        box = Box(http, await http.post("/sandboxes"))
+        assert await moved_mode(box) == 0o644
+        assert "lost its mode 750" in caplog.text
+        is_old = False  # then the error comes from the file system
+        assert await moved_mode(box) == "invalid_argument"
 
 
 @pytest.mark.slow

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
@@ -30,6 +30,7 @@ class Caller:
         settings: the gateway's settings.
         charge: counts the bytes that the gateway holds for the request.
         queued_until: until when it may wait for capacity, by `time.monotonic`; 0 if it may not.
+        effects: what the route may have changed so far. If the request fails, its error says so.
     """
 
     credential: Credential
@@ -39,6 +40,7 @@ class Caller:
     settings: Settings
     charge: Charge
     queued_until: float = 0.0
+    effects: list[str] = field(default_factory=list)
 
     def access_token(self, sandbox: str) -> str:
         """Return a credential that reaches only this sandbox, and ends with the caller's token."""

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import json
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from starlette.responses import Response
 
 from wetware.errors import BrokenError, ClosedError, InternalError, LimitError, LocalError, WetwareError
 from wetware.kept.records import StateLostError
 from wetware.tokens.errors import InvalidTokenError
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 __all__ = ["HttpError", "error_response", "status_of"]
 
@@ -45,9 +48,12 @@ def status_of(error: WetwareError) -> int:
     return next((status for kind, status in _STATUSES if isinstance(error, kind)), 400)
 
 
-def error_response(error: WetwareError) -> Response:
-    """Return the response for an error, in the form that E2B's clients show to their users."""
+def error_response(error: WetwareError, effects: Sequence[str] = ()) -> Response:
+    """Return the response for an error, in the form that E2B's clients show to their users.
+
+    `effects` says what the request may have changed before it failed.
+    """
     status = status_of(error)
     # `JSONResponse` would fail if the message quotes a lone surrogate of the request.
-    body = json.dumps({"code": status, "message": str(error)})
+    body = json.dumps({"code": status, "message": "; ".join([str(error), *effects])})
     return Response(body, status, _HEADERS.get(status), "application/json")

@@ -22,7 +22,7 @@ from starlette.responses import JSONResponse
 from wetware.base.metrics import Histogram, Metric
 from wetware.errors import InternalError, WetwareError
 from wetware.gateway.admission import Admission
-from wetware.gateway.caller import SCOPE_KEY, Caller
+from wetware.gateway.caller import SCOPE_KEY, Caller, caller_of
 from wetware.gateway.errors import HttpError, error_response
 from wetware.gateway.exchange import Exchange, check_body_size
 from wetware.gateway.headers import HostNames, credential_of, read_headers
@@ -92,7 +92,8 @@ class Guard:
             if not isinstance(error, WetwareError):
                 log.exception("%s %.200r failed", scope["method"], scope["path"])
                 error = InternalError("the gateway has failed: see its log")
-            response = error_response(as_retryable(error) if queued_until else error)
+            effects = caller_of(scope).effects if SCOPE_KEY in scope else ()
+            response = error_response(as_retryable(error) if queued_until else error, effects)
             status = response.status_code
             # If a response has begun, the server closes the connection, so that it does not look complete.
             if not exchange.status:

@@ -14,7 +14,7 @@ from wetware.sandbox.run import as_bytes
 from wetware.wasm.sandbox_access import CHUNK_BYTES, FileInfo, text_of
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Sequence
+    from collections.abc import AsyncIterator, Awaitable, MutableSequence, Sequence
 
     from wetware.sandbox.connection import Connect
     from wetware.schema.sandbox_capnp import Sandbox_FileResults
@@ -82,36 +82,41 @@ class Files:
         """Raise `OSError` unless an existing regular file can be written. It stays unchanged."""
         await self._call("write", path)
 
-    async def _replace(self, path: _Path, content: bytes | _Path) -> None:
-        """Overwrite a file in one step, with at most `CHUNK_BYTES` or with the content of another file."""
-        try:
-            if isinstance(content, bytes):
-                await self._call("replace", path, content=content)
-            else:
-                await self._call("replace", path, target=content)
-        except OSError as error:
-            if error.errno != errno.EINVAL:
-                raise
-            # An older node takes only chunks.
-            await self.write(path, content if isinstance(content, bytes) else self.read_chunks(content))
+    async def _replace(self, path: _Path, content: bytes | _Path) -> bool:
+        """Overwrite a file in one step, with at most `CHUNK_BYTES` or with the content of another file.
+
+        Return False if the node is too old for that.
+        """
+        if isinstance(content, bytes):
+            return await self._is_supported("replace", self._call("replace", path, content=content))
+        return await self._is_supported("replace", self._call("replace", path, target=content))
 
     async def _overwrite(self, path: _Path, size: int, content: bytes | AsyncIterable[bytes]) -> None:
         """Overwrite a file in chunks. It is not emptied first: a full sandbox might not let it grow again."""
+        if await self._is_supported("shorten", self._call("shorten", path, size)):
+            await self._write_from(path, 0, _chunks(content))
+        else:
+            await self.write(path, content)
+
+    async def _chmod(self, path: _Path, mode: int) -> bool:
+        """Set a regular file's permission bits. Return False if the node is too old for that."""
+        return await self._is_supported("chmod", self._call("chmod", path, mode))
+
+    async def _is_supported(self, operation: FileOperation, call: Awaitable[object]) -> bool:
+        """Await a call of an operation. Return False if the node is too old to know that operation."""
         try:
-            await self._call("shorten", path, size)
+            await call
         except OSError as error:
             if error.errno != errno.EINVAL:
                 raise
-            await self.write(path, content)  # an older node
-            return
-        await self._write_from(path, 0, _chunks(content))
-
-    async def _chmod(self, path: _Path, mode: int) -> None:
-        try:
-            await self._call("chmod", path, mode)
-        except OSError as error:
-            if error.errno != errno.EINVAL:  # an older node
-                raise
+            # The arguments or the file system can cause EINVAL too. An empty path gives ENOENT instead.
+            try:
+                await self._call(operation, "")
+            except OSError as probed:
+                if probed.errno == errno.EINVAL:
+                    return False
+            raise
+        return True
 
     async def stat(self, path: _Path) -> FileInfo:
         """Describe a file or directory. A link is followed."""
@@ -127,19 +132,18 @@ class Files:
         With `mounts`, the listing is that of commands: it also has the granted directories, `/tmp`, `/dev`
         and `/bin`. A node that is too old for that raises `LocalError`.
         """
-        found = await self._pages("list", path)
+        found: list[FileInfo] = []
+        await self._add_pages("list", path, found)
         if not mounts:
-            return found
-        try:
-            added = await self._pages("list-mounts", path)
-        except OSError as error:
-            if error.errno != errno.EINVAL:
-                raise
-            raise LocalError("the node is too old to list mounts: upgrade it, or run `ls`") from None
+            return sorted(found)
+        added: list[FileInfo] = []
+        if not await self._is_supported("list-mounts", self._add_pages("list-mounts", path, added)):
+            raise LocalError("the node is too old to list mounts: upgrade it, or run `ls`")
         return sorted({each.name: each for each in (*found, *added)}.values())
 
-    async def _pages(self, operation: FileOperation, path: _Path) -> Sequence[FileInfo]:
-        found: list[FileInfo] = []
+    async def _add_pages(
+        self, operation: FileOperation, path: _Path, found: MutableSequence[FileInfo]
+    ) -> None:
         cookie = 0
         for _ in range(MAX_ENTRIES):
             page = await self._call(operation, path, cookie)
@@ -147,7 +151,7 @@ class Files:
             if len(found) > MAX_ENTRIES:
                 break
             if not (cookie := int.from_bytes(page.content[:8], "little")):
-                return sorted(found)
+                return
         raise _too_many_entries(path)
 
     async def mkdir(self, path: _Path) -> None:

@@ -88,7 +88,7 @@ async def _upload(request: Request, path: str = "") -> Response:
         turn = _upload_turns.setdefault((caller_of(request).credential.token, sandbox.id), asyncio.Lock())
         try:
             async with turn:
-                await write_all(sandbox.files, dict(files))
+                await write_all(sandbox.files, dict(files), caller_of(request).effects)
         except OSError as error:
             if error.errno != errno.ENOSPC:
                 raise
@@ -179,7 +179,7 @@ async def _move(sandbox: KeptSandbox, given: _Move) -> object:
                 "moving a directory or a link to another file system, except with `mv`,"
             ) from None
         # Programs for E2B expect /tmp to be on the same file system as all else.
-        await uninterrupted(move_across(sandbox.files, source, target, stat.S_IMODE(info.mode)))
+        await uninterrupted(move_across(sandbox, source, target, stat.S_IMODE(info.mode)))
     return await _stat(sandbox, _Path(target))
 
 

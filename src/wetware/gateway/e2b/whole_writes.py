@@ -3,10 +3,12 @@
 Invariants:
 
 1. Content of several chunks goes to a temporary file first, so a lost process, token or node leaves no file
-   partly written. Only if the sandbox cannot hold that copy is an existing file overwritten in chunks.
+   partly written. If the sandbox cannot hold that copy, or its node is too old to use it, an existing file is
+   overwritten under a temporary name. No path ever leads to a mixture of old and new content.
 2. New files are written first, and removed after an error.
 3. Existing files are replaced last, once it is known that they can be written and that their growth fits. A
    rename would lose their permissions and links, and both versions would count towards the limit `files`.
+4. If a failure may have left a change, its error says so.
 
 Tests: `tests/gateway/test_e2b_uploads.py`.
 """
@@ -15,23 +17,29 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import posixpath
 import secrets
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import ClosedError, WetwareError
+from wetware.errors import ClosedError, LimitError, LocalError, WetwareError
 from wetware.kept.records import StateLostError
 from wetware.wasm.sandbox_access import CHUNK_BYTES, MAX_REPLACEMENT_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterable, AsyncIterator, Mapping
 
+    from wetware.kept.client import KeptSandbox
     from wetware.sandbox.files import Files
 
 __all__ = ["Content", "move_across", "write_all"]
 
+_log: Final = logging.getLogger("wetware.gateway")
+
 _MAX_LINKS: Final = 40
+_CHMOD: Final = "import os, sys; os.chmod(sys.argv[1], int(sys.argv[2]))"
+_MAY_BE_WRITTEN: Final = "some of the files may have been written: upload all of them again"
 _STAGING_FOLDER: Final = "/tmp"  # noqa: S108 - in the sandbox, where only its memory limits it
 
 
@@ -42,20 +50,26 @@ class Content(NamedTuple):
     source: bytes | AsyncIterable[bytes]
 
 
-async def write_all(files: Files, contents: Mapping[str, Content]) -> None:
+async def write_all(files: Files, contents: Mapping[str, Content], effects: list[str]) -> None:
     """Write files, by their absolute paths. Raises `WetwareError`.
 
     A cancellation takes effect once the new files are removed, or else all files are written.
+    After either, `effects` says what may have changed.
     """
-    await uninterrupted(_write_all(files, contents, asyncio.current_task()))
+    await uninterrupted(_write_all(files, contents, effects, asyncio.current_task()))
 
 
-async def move_across(files: Files, source: str, target: str, mode: int) -> None:
+async def move_across(sandbox: KeptSandbox, source: str, target: str, mode: int) -> None:
     """Move a regular file to another file system. As in a rename, a link at `target` is not followed."""
+    files = sandbox.files
     created: list[str] = []
     try:
         staged = await _stage(files, target, posixpath.dirname(target), files.read_chunks(source), created)
-        await files._chmod(staged, mode)  # noqa: SLF001 - not a public method
+        if not await _set_mode(sandbox, staged, mode):
+            _log.warning(
+                "%.200r in the sandbox %s has lost its mode %o in a move: upgrade the sandbox's node",
+                *(target, sandbox.id, mode),
+            )
         await files.rename(staged, target)
     except WetwareError as error:
         await _undo(files, created)
@@ -65,8 +79,21 @@ async def move_across(files: Files, source: str, target: str, mode: int) -> None
     await files.remove(source)
 
 
+async def _set_mode(sandbox: KeptSandbox, path: str, mode: int) -> bool:
+    """Set a file's mode. Return False if the node is too old for that, and cannot run a command instead."""
+    files = sandbox.files
+    if await files._chmod(path, mode):  # noqa: SLF001 - not a public method
+        return True
+    if (await files.stat(path)).mode & 0o777 == mode & 0o777:
+        return True
+    try:
+        return (await sandbox.commands.run(["python", "-I", "-c", _CHMOD, path, str(mode & 0o777)])).ok
+    except (OSError, LimitError, LocalError):
+        return False
+
+
 async def _write_all(
-    files: Files, contents: Mapping[str, Content], caller: asyncio.Task[object] | None
+    files: Files, contents: Mapping[str, Content], effects: list[str], caller: asyncio.Task[object] | None
 ) -> None:
     def check_caller() -> None:
         if caller and caller.cancelling():  # a gateway that stops cannot wait for thousands of files
@@ -74,6 +101,8 @@ async def _write_all(
 
     created: list[str] = []
     folders, existing, placeholders = {"/", "//"}, {}, {}  # both are their own parents
+    can_undo = True
+    effects.append(_MAY_BE_WRITTEN)
     try:
         for path, content in contents.items():
             check_caller()
@@ -100,16 +129,35 @@ async def _write_all(
             if path in placeholders:
                 with contextlib.suppress(FileNotFoundError):
                     await files.remove(placeholders[path])
-            if replacement is None:
-                await files._overwrite(path, *contents[path])  # noqa: SLF001 - not a public method
-                continue
-            await files._replace(path, replacement)
+            can_undo = False
+            if replacement is None or not await files._replace(path, replacement):
+                await _overwrite(files, path, contents[path], effects)
             if isinstance(replacement, str):
                 with contextlib.suppress(OSError):  # other code has emptied the folder
                     await files.remove(replacement)
     except WetwareError:
-        await _undo(files, created)
+        if await _undo(files, created) and can_undo:
+            effects.clear()
         raise
+
+
+async def _overwrite(files: Files, path: str, content: Content, effects: list[str]) -> None:
+    """Overwrite a file in place. If that takes several requests, it has a temporary name meanwhile."""
+    if isinstance(content.source, bytes) and content.size <= CHUNK_BYTES:
+        await files.write(path, content.source)
+        return
+    target = await _target_of(files, path)
+    temporary = _temporary_path(posixpath.dirname(target))
+    effects.append(f"{path!r} may be missing, and its content left in {temporary!r}")
+    try:
+        await files.rename(target, temporary)
+    except OSError:  # its folder is read-only; `write` empties the file first
+        effects[-1] = f"{path!r} may have only the beginning of its new content"
+        await files.write(path, content.source)
+    else:
+        await files._overwrite(temporary, *content)  # noqa: SLF001 - not a public method
+        await files.rename(temporary, target)
+    effects.pop()
 
 
 async def _replacement(files: Files, path: str, content: Content, created: list[str]) -> bytes | str | None:
@@ -118,16 +166,17 @@ async def _replacement(files: Files, path: str, content: Content, created: list[
         return content.source
     if content.size > MAX_REPLACEMENT_BYTES:
         return None
-    try:
-        return await _stage(files, path, _STAGING_FOLDER, content.source, created)
-    except OSError:  # the memory is nearly full, or the folder is read-only
-        with contextlib.suppress(OSError):
-            await files.remove(created[-1])
-        return None
+    for folder in _STAGING_FOLDER, posixpath.dirname(await _target_of(files, path)):
+        try:
+            return await _stage(files, path, folder, content.source, created)
+        except OSError:  # the memory is nearly full, or the folder is read-only
+            with contextlib.suppress(OSError):
+                await files.remove(created[-1])
+    return None
 
 
-async def _undo(files: Files, created: list[str]) -> None:
-    """Remove what was created, unless the sandbox is gone."""
+async def _undo(files: Files, created: list[str]) -> bool:
+    """Remove what was created. Return False if the sandbox cannot be reached."""
 
     async def remove_all() -> None:
         made = set(created)
@@ -141,6 +190,8 @@ async def _undo(files: Files, created: list[str]) -> None:
             await remove_all()
         except StateLostError:  # `common.reporting_losses` passes it on
             await remove_all()
+        return True
+    return False
 
 
 async def _reserve(files: Files, path: str, size: int, created: list[str]) -> str:
@@ -158,7 +209,7 @@ async def _stage(
     files: Files, path: str, folder: str, source: bytes | AsyncIterable[bytes], created: list[str]
 ) -> str:
     """Write a temporary file for `path` in a folder. Add it to `created`, and return its path."""
-    created.append(temporary := posixpath.join(folder, f".upload-{secrets.token_hex(8)}"))
+    created.append(temporary := _temporary_path(folder))
     try:
         await files.write(temporary, source)
     except OSError as error:
@@ -166,6 +217,10 @@ async def _stage(
             error.filename = path
         raise
     return temporary
+
+
+def _temporary_path(folder: str) -> str:
+    return posixpath.join(folder, f".upload-{secrets.token_hex(8)}")
 
 
 async def _size_of(files: Files, path: str) -> int | None:
