@@ -11,7 +11,7 @@ import json
 from pathlib import Path
 
 import pytest
-from versions import FORMATS, ROOT, NodeProcess, environment, restore, ww
+from versions import FORMATS, LATEST_FIRST, ROOT, NodeProcess, environment, restore, ww
 
 from wetware import Node
 from wetware.capnp.rpc.sturdy import Sealer, SturdyRef, SturdyRefs
@@ -195,6 +195,7 @@ def test_blob_transfer_left_unfinished_by_an_earlier_version_keeps_its_chunks(st
         assert set(here) == {0, 1}
 
 
+@pytest.mark.parametrize("written", LATEST_FIRST, indirect=True)
 def test_native_code_cached_by_another_version_is_recompiled(stored):
     cache = stored / "cache" / "compiled"
     [stub] = cache.glob("*.cwasm")

@@ -34,7 +34,7 @@ async def test_every_page_of_a_large_site_is_fetched_once(tmp_path, pages):
 @pytest.mark.parametrize(
     ("names", "kills"),
     [
-        (THREE, [(0.3, "other")]),
+        pytest.param(THREE, [(0.3, "other")], marks=pytest.mark.nightly),  # `test_crawler.py` has this kill
         (THREE, [(0.3, "starter")]),
         # with three workers, one survivor would not be a majority
         (FIVE, [(0.3, "other"), (0.5, "starter")]),

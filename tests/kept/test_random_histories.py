@@ -403,8 +403,9 @@ async def play(fleet, count, seed, steps):
 
 
 @pytest.mark.seeds(range(10))
-async def test_random_use_loses_no_files(fleet, seed):
-    await play(fleet, 1, seed, [CHANGES, LIFECYCLE] * 4 + [RARE] * 2)
+@pytest.mark.parametrize("rounds", [2, pytest.param(4, marks=pytest.mark.nightly)])
+async def test_random_use_loses_no_files(fleet, seed, rounds):
+    await play(fleet, 1, seed, [CHANGES, LIFECYCLE] * rounds + [RARE] * 2)
 
 
 @pytest.mark.seeds(range(1, 11))
