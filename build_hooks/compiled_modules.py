@@ -1,6 +1,6 @@
 """List the modules to compile to native code, and build them.
 
-    python build_hooks/compiled_modules.py build/compiled
+    python build_hooks/compiled_modules.py [--unless-current] build/compiled [OPTIMIZATION]
 
 mypyc builds extension modules from the same typed files that otherwise run as Python. Python prefers an
 extension module to the source next to it, and runs the source if there is none.
@@ -23,10 +23,13 @@ Rules:
 
 from __future__ import annotations
 
+import argparse
+import hashlib
 import os
 import re
 import shutil
 import sys
+from importlib import metadata
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -211,6 +214,31 @@ def build(target: Path, *, optimization: str = "2") -> list[Path]:
     return sorted(package.rglob("*.so"))
 
 
+def fingerprint(optimization: str) -> str:
+    """Return a hash of the package's files, this script, and the versions of Python and mypy."""
+    digest = hashlib.sha256(f"{optimization} {sys.version} {metadata.version('mypy')}".encode())
+    for path in (Path(__file__).resolve(), *sorted((SOURCES / "wetware").rglob("*"))):
+        if path.is_file() and "__pycache__" not in path.parts:
+            digest.update(os.fsencode(path) + hashlib.sha256(path.read_bytes()).digest())
+    return digest.hexdigest()
+
+
+def main(arguments: list[str]) -> None:
+    """Build into a folder, and record in it what was built."""
+    parser = argparse.ArgumentParser(description="Compile wetware's listed modules to native code.")
+    parser.add_argument("target", type=Path)
+    parser.add_argument("optimization", nargs="?", default="2", help="the C compiler's level")
+    parser.add_argument("--unless-current", action="store_true", help="keep a build of the same sources")
+    given = parser.parse_args(arguments)
+    stamp, wanted = given.target / "fingerprint", fingerprint(given.optimization)
+    if given.unless_current and stamp.is_file() and stamp.read_text() == wanted:
+        print(f"{given.target} is up to date")
+        return
+    stamp.unlink(missing_ok=True)  # or an interrupted build could pass for the previous one
+    made = build(given.target, optimization=given.optimization)
+    stamp.write_text(wanted)
+    print(f"{len(made)} extension modules in {given.target}")
+
+
 if __name__ == "__main__":
-    made = build(Path(sys.argv[1]), optimization=sys.argv[2] if len(sys.argv) > 2 else "2")
-    print(f"{len(made)} extension modules in {sys.argv[1]}")
+    main(sys.argv[1:])

@@ -3,14 +3,17 @@
 import ast
 import os
 import re
+import runpy
 import subprocess
 import sys
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
 ROOT = Path(__file__).parent.parent
 sys.path.insert(0, str(ROOT / "build_hooks"))
+import compiled_modules  # noqa: E402
 from compiled_modules import MODULES  # noqa: E402
 
 # The tests of packages with compiled modules, and of modules that earlier versions generated.
@@ -68,12 +71,31 @@ def test_compiled_base_classes_of_uncompiled_classes_allow_interpreted_subclasse
     assert subclasses == []
 
 
+def test_build_is_kept_only_if_it_was_finished_and_its_sources_are_unchanged(tmp_path, monkeypatch):
+    (source := tmp_path / "wetware" / "errors.py").parent.mkdir()
+    monkeypatch.setattr(compiled_modules, "SOURCES", tmp_path)
+    monkeypatch.setattr(compiled_modules, "build", build := mock.Mock(return_value=[]))
+
+    def is_built(text, *more):
+        source.write_text(text)
+        build.reset_mock()
+        compiled_modules.main(["--unless-current", str(tmp_path), *more])
+        return build.called
+
+    assert [is_built("a"), is_built("a"), is_built("b"), is_built("b", "0")] == [True, False, True, True]
+    build.side_effect = SystemExit
+    with pytest.raises(SystemExit):
+        is_built("c")
+    build.side_effect = None
+    assert is_built("b", "0")
+
+
 @pytest.fixture(scope="module")
 def package():
     """Provide a copy of the package with its compiled modules."""
     target = ROOT / "build" / "compiled"
     made = subprocess.run(
-        [sys.executable, str(ROOT / "build_hooks/compiled_modules.py"), str(target)],
+        [sys.executable, str(ROOT / "build_hooks/compiled_modules.py"), "--unless-current", str(target)],
         capture_output=True,
         text=True,
         check=False,
@@ -137,12 +159,13 @@ def test_weak_references_are_cleared_with_their_objects(package):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("suite", SUITES)
-def test_existing_test_suites_also_pass_with_the_compiled_modules(package, suite):
+def test_existing_test_suites_also_pass_with_the_compiled_modules(package):
+    """One parallel run: the cases of this file would run one after the other, and leave a core idle."""
     paths = os.pathsep.join([str(package), str(ROOT / "tests" / "support")])
     options = ["-o", f"pythonpath={package} tests/support", "-m", "not slow and not interpreted", "-q"]
+    options += runpy.run_path(str(ROOT / "make.py"))["side_by_side"](os.cpu_count() or 1)
     done = subprocess.run(
-        [sys.executable, "-m", "pytest", *options, f"tests/{suite}"],
+        [sys.executable, "-m", "pytest", *options, *(f"tests/{suite}" for suite in SUITES)],
         cwd=ROOT,
         env=os.environ | {"PYTHONPATH": paths},
         capture_output=True,
