@@ -89,6 +89,14 @@ async def test_restored_store_keeps_its_versions_and_blobs_after_a_restart(saved
         assert (await node.store.get("z")).value == b"third"
 
 
+async def test_second_restore_of_a_file_repeats_no_version_of_the_first(saved, tmp_path):
+    versions = []
+    for name in "first", "second":
+        async with Node(data=tmp_path / name) as node:
+            versions += [await restore(node, saved[0]), await node.store.put("z", name)]
+    assert versions == sorted(set(versions))
+
+
 @pytest.mark.slow
 async def test_backup_and_restore_warn_of_omitted_blobs_and_of_another_account(tmp_path):
     async with tenant_cluster(tmp_path, 2, ada='grant = "all"') as cluster:

@@ -318,7 +318,7 @@ async def test_copied_data_directory_and_its_original_delete_nothing_until_one_i
         await write(before.root, "key")
     shutil.copytree(tmp_path / "original/data", tmp_path / "copy/data")
     async with cluster_with(tmp_path / "copy", None, like=before) as cluster:  # it must still tell the bucket
-        assert "fencing tokens repeat" in caplog.text
+        assert "copied or moved" in caplog.text
         await cluster.nodes[0].guests.store.blobs._reconcile_blob_replicas()
     for name in "copy", "original":
         async with cluster_with(tmp_path / name, URL, like=before) as cluster:

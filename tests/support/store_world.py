@@ -19,6 +19,7 @@ from wetware.errors import BrokenError, OutcomeUnknownError, WetwareError
 from wetware.kv import local_replica, replica_directory
 from wetware.kv.cluster_store import ClusterStore
 from wetware.kv.core.group import REPLICA_META_KEY, VOTE_META_ENTRIES
+from wetware.kv.core.revision_skips import SKIP_META_ENTRY
 from wetware.kv.core.transaction import Lease, Transaction
 from wetware.raft.node import running
 from wetware.raft.node.store import MemoryLog
@@ -48,7 +49,10 @@ class Disk:
         self.histories, self.reasons, self.inherited = {}, {}, {}
 
     # --- `ReplicaDirectory` interface
-    is_copy = False
+    is_copy = must_skip_revisions = False
+
+    def record_skip(self):
+        self.must_skip_revisions = False
 
     def record_place(self):
         return False  # like an image of a whole disk, which only other replicas can recognise
@@ -67,6 +71,7 @@ class Disk:
         if reason:
             self.reasons[path] = reason
         self.saved, self.histories, self.inherited = None, {}, {}
+        self.must_skip_revisions = False
         return path
 
     def replica_backups(self):
@@ -148,7 +153,7 @@ class Host:
         self.known = {}  # peer -> time and content of its last heartbeat
         self.links = {}
         self.vote, self.reach, self.silent_seeds = None, Reach.DIRECT, []
-        self.frozen = False
+        self.frozen, self.can_skip = False, True
 
     @property
     def up(self):
@@ -157,7 +162,8 @@ class Host:
     def said(self):
         copy = self.store.replica_state
         vote = () if self.vote is None else (VOTE_META_ENTRIES[self.vote],)
-        return () if copy is None else (f"{REPLICA_META_KEY}={copy}", *vote)
+        skip = (SKIP_META_ENTRY,) if self.can_skip else ()
+        return () if copy is None else (f"{REPLICA_META_KEY}={copy}", *vote, *skip)
 
     def records(self):
         return [

@@ -336,7 +336,9 @@ class ClusterStore:
 
     def _local_engine(self) -> EmbeddedEngine | None:
         """Return this node's engine if it can accept a write immediately; see `StoreService.local_engine`."""
-        own = self.own.engine
+        own, fence = self.own.engine, self.own.fence
+        if fence is None or fence.is_pending:
+            return None
         return own if own is not None and self._cached_engine() is own and own.has_leader else None
 
     async def _find_engine(self) -> Engine:
@@ -419,7 +421,7 @@ class ClusterStore:
             try:
                 engine = await self._select_engine()
                 self._check_majority()
-                return await self._await_response(request(engine))
+                return await self._await_response(request, engine)
             except (BrokenError, ClosedError) as error:
                 limit = QUORUM_WAIT_SECONDS if isinstance(error, NoMajorityError) else READ_TIMEOUT_SECONDS
                 if self._closing.is_set() or (not forever and loop.time() - started >= limit):
@@ -439,18 +441,20 @@ class ClusterStore:
                     raise
             await asyncio.sleep(_RETRY_DELAY_SECONDS)
         try:
-            return await self._await_response(change(engine))
+            return await self._await_response(change, engine)
         except (NoMajorityError, OutcomeUnknownError) as error:
             why = self.own.failure or error
             raise OutcomeUnknownError(f"{why}; the write may or may not have been applied") from None
 
-    async def _await_response(self, response: Awaitable[T]) -> T:
-        """Wait for an engine's response. Raises `NoMajorityError` once the store has lost its quorum."""
+    async def _await_response(self, request: Callable[[Engine], Awaitable[T]], engine: Engine) -> T:
+        """Make a request to an engine. Raises `NoMajorityError` once the store has lost its quorum."""
         waiting = asyncio.timeout(None)
         try:
             async with waiting:
                 self._waiting[waiting] = None
-                return await response
+                if (fence := self.own.fence) is not None and fence.is_pending and engine is self.own.engine:
+                    await fence.wait()
+                return await request(engine)
         except TimeoutError:
             if not waiting.expired():
                 raise

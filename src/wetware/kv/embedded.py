@@ -24,6 +24,7 @@ from wetware.kv.core.entries import (
     encode_commit_entry,
     encode_grant_lease_entry,
     encode_revoke_leases_entry,
+    encode_skip_entry,
     encode_snapshot_parts,
     outcome_of,
     read_snapshot,
@@ -321,6 +322,10 @@ class EmbeddedEngine:
         status = self.node.status()
         if needs_reserve(self.keyspace) and {*status.voters, *status.learners} == {status.id}:
             await self.open_reserve()
+
+    async def skip_to(self, revision: int) -> None:
+        """Advance the store to at least `revision`. See `core/revision_skips.py` for the conditions."""
+        await self._commit_log_entry(encode_skip_entry(revision))
 
     async def grant_lease(self, lease: Lease) -> int:
         """See `Engine.grant_lease`."""

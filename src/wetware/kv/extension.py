@@ -125,6 +125,7 @@ class KvExtension(Extension):
             VOTER_META_ENTRY,
         )
         from wetware.kv.core.reserve import RESERVE_META_ENTRY
+        from wetware.kv.core.revision_skips import SKIP_META_ENTRY
 
         voter, replica = [VOTER_META_ENTRY] if self.store.own.is_voter else [], self.store.replica_state
         if replica is None:
@@ -132,7 +133,8 @@ class KvExtension(Extension):
         if (vote := self._cluster.vote) is not None:
             voter.append(VOTE_META_ENTRIES[vote])
         abstains = not replica.store and (vote is False or self.store.own.abstains)
-        return [*voter, RESERVE_META_ENTRY, f"{REPLICA_META_KEY}={ABSTAINING_SPARE if abstains else replica}"]
+        formats = RESERVE_META_ENTRY, SKIP_META_ENTRY
+        return [*voter, *formats, f"{REPLICA_META_KEY}={ABSTAINING_SPARE if abstains else replica}"]
 
     async def metrics(self) -> Sequence[Metric]:
         from wetware.kv.metrics import store_metrics

@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import WetwareError
 from wetware.kv.core.transaction import Lease
+from wetware.kv.embedded import EmbeddedEngine
+from wetware.kv.remote import RemoteEngine
 
 if TYPE_CHECKING:
     from wetware.kv.cluster_store import ClusterStore
@@ -29,8 +31,8 @@ async def advance_revision_to(store: ClusterStore, revision: int) -> None:
     """Advance the store's revision to at least `revision`, retrying until that succeeds.
 
     Each step grants and ends a batch of leases. This advances the revision without changing a key or emitting
-    an event. A dedicated kind of log entry is not used, because it would stop members that run an earlier
-    version.
+    an event. The log entry that skips revisions is used only for large gaps, because it needs upgraded
+    members.
     """
     granted: list[int] = []
     while True:
@@ -41,6 +43,11 @@ async def advance_revision_to(store: ClusterStore, revision: int) -> None:
             if missing <= 0:
                 return
             if missing > MAX_SKIPPED_REVISIONS:
+                engine, neighbours = await store.engine(), store.neighbours
+                can_skip = neighbours is not None and not neighbours.members_unable_to_skip()
+                if can_skip and isinstance(engine, EmbeddedEngine | RemoteEngine):
+                    await engine.skip_to(revision)
+                    return
                 log.warning(
                     "fencing tokens up to %d may be issued again: back up the store, and restore it with "
                     "--skip-versions %d",

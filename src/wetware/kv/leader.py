@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core import group
 from wetware.kv.core.group import Change, ReplicaState, next_change, unfit_candidates
-from wetware.kv.core.reserve import ReserveSupport, eligible_replicas
+from wetware.kv.core.reserve import ReserveSupport
 from wetware.kv.lease_expiry import LeaseExpiry
 from wetware.kv.voter_paths import VoterPaths
 
@@ -162,7 +162,7 @@ class Leader:
                 self._silent_since[member] = (
                     now - group.VOTER_LOST_AFTER_SECONDS
                 )  # still lost once its replacement votes
-        copies = eligible_replicas(self._engine.keyspace, copies, self._neighbours.supporting_reserve())
+        copies = self._neighbours.eligible_replicas(self._engine.keyspace, copies)
         if (change := await self._choose_change(copies, silent)) is None:
             return
         started = asyncio.get_running_loop().time()

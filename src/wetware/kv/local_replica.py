@@ -16,9 +16,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
+from wetware.kv.copy_fence import CopyFence, FencedClientServer
 from wetware.kv.core.group import ReplicaState, must_drop_replica
 from wetware.kv.core.keyspace import State
 from wetware.kv.core.pre_upgrade_voters import (
@@ -26,7 +28,7 @@ from wetware.kv.core.pre_upgrade_voters import (
     MIN_UPTIME_TO_RECORD_VOTERS_SECONDS,
     select_pre_upgrade_voters,
 )
-from wetware.kv.core.transaction import VERSIONS_SKIPPED_ON_RESTORE
+from wetware.kv.core.revision_skips import revision_after_gap
 from wetware.kv.embedded import EmbeddedEngine, describe_failure, encode_initial_snapshot
 from wetware.kv.leader import Leader
 from wetware.kv.replica_directory import Identity, ReplicaDirectory, new_member_id, new_store_id
@@ -60,6 +62,7 @@ class LocalReplica:
         guard: detects whether the replica was rolled back or cloned; None without a replica, or outside a
             cluster.
         leader: performs the leader's duties; None if `guard` is.
+        fence: delays requests if the replica is a copy; None if `engine` is.
         divergences: the number of replicas that were moved to a backup directory because their history may
             have diverged from the store's history.
         abandoned_revision: the highest revision that such a replica may have issued; see `fencing.py`.
@@ -72,6 +75,7 @@ class LocalReplica:
         self.engine: EmbeddedEngine | None = None
         self.guard: ReplicaGuard | None = None
         self.leader: Leader | None = None
+        self.fence: CopyFence | None = None
         self.divergences = 0
         self.abandoned_revision = 0
         self.is_stopped = False
@@ -126,6 +130,7 @@ class LocalReplica:
         # While it is reopened, the node still claims its replica: else the leader would replace it.
         self._closed_state = self.state or ReplicaState()
         engine, self.engine, self.guard, self.leader = self.engine, None, None, None
+        self.fence = None
         leading, self._leader_task = self._leader_task, None
         if leading is not None:
             leading.cancel()
@@ -185,6 +190,8 @@ class LocalReplica:
         """Return the replica's problems that need an operator's attention."""
         aside = {} if self._directory is None else self._directory.replica_backups()
         found = [_replica_backup_message(path, reason) for path, reason in aside.items()]
+        if self.fence is not None and (problem := self.fence.problem()):
+            found.append(problem)
         if self.guard is not None:
             found += map(self.guard.describe, self.guard.conflicts)
         if self.leader is not None:
@@ -200,6 +207,8 @@ class LocalReplica:
         """Return the Raft capability for a remote member to call, or for a client if `member` is 0."""
         if self._identity is None or self.engine is None or self._identity.store != store:
             raise BrokenError(f"this node has no replica of the store {store[:8]}")
+        if not member and self.fence is not None and self.fence.is_pending:
+            return FencedClientServer(self.engine, self.fence)
         return self.engine.node.peer(member) if member else self.engine.node.client
 
     def record_cluster_store_id(self, copies: Mapping[str, ReplicaState]) -> None:
@@ -263,11 +272,12 @@ class LocalReplica:
             if self._directory.record_place():
                 log.warning(
                     "this node's data directory was copied or moved. If all replicas of the store are old "
-                    "copies, later writes are lost and fencing tokens repeat: to go back safely, use "
-                    "`ww kv backup` now, and `ww kv restore` on empty data directories"
+                    "copies, later writes are lost. The store skips versions to keep fencing tokens "
+                    "increasing, unless `ww kv status` names a member that must be upgraded first"
                 )
         await engine.start()
         self._identity, self.engine = identity, engine
+        self.fence = CopyFence(engine, self._directory, lambda: self._neighbours)
         self._pre_upgrade_voters = self._directory.pre_upgrade_voters()
         self._opened_at = asyncio.get_running_loop().time()
         self._start_cluster_tasks()
@@ -336,13 +346,13 @@ class LocalReplica:
             is_successor = old is not None or bool(content)
             replaced = (*self.replaced_store_ids, previous) if is_successor else ()
             if not content and engine is not None:
-                engine.keyspace.skip_revisions(
-                    VERSIONS_SKIPPED_ON_RESTORE
-                )  # only now: the old group must never see these revisions
+                # Only now: the old group must never see these revisions.
+                last = engine.keyspace.revision
+                engine.keyspace.skip_revisions(revision_after_gap(last, time.time()) - last)
                 content = await engine.snapshot_bytes()
-            content = content or encode_initial_snapshot(
-                State(VERSIONS_SKIPPED_ON_RESTORE, 0, {}, {}, (VERSIONS_SKIPPED_ON_RESTORE, []))
-            )
+            if not content:
+                revision = revision_after_gap(0, time.time())
+                content = encode_initial_snapshot(State(revision, 0, {}, {}, (revision, [])))
             identity = Identity(new_store_id(), new_member_id(), founder=True, replaced=replaced)
             self._directory.create(identity)
             self._directory.save_store_id("")

@@ -15,7 +15,7 @@ from wetware.kv.core.group import (
     choose_route,
     next_change,
 )
-from wetware.kv.core.reserve import eligible_replicas, space_problems
+from wetware.kv.core.reserve import space_problems
 from wetware.kv.core.status_notes import REFUSED_PREFIX, TOO_OLD
 from wetware.kv.etcd import EtcdEngine
 
@@ -257,7 +257,7 @@ class Operations:
             learners = [row["member"] for row in rows if row["role"] == "learner"]
             store = next((each.store for each in copies.values() if each.member in voters), "")
             if own.engine is not None:
-                copies = eligible_replicas(own.engine.keyspace, copies, self._neighbours.supporting_reserve())
+                copies = self._neighbours.eligible_replicas(own.engine.keyspace, copies)
             silent = dict.fromkeys(lost, VOTER_LOST_AFTER_SECONDS)
             change = next_change(store, voters, learners, copies, silent, passed_over=passed_over)
             if change is not None and change.goal != "gone":

@@ -16,6 +16,7 @@ from wetware.kv.core.entries import (
     encode_commit_entry,
     encode_grant_lease_entry,
     encode_revoke_leases_entry,
+    encode_skip_entry,
     outcome_of,
 )
 from wetware.kv.core.transaction import CompactedError
@@ -109,6 +110,10 @@ class RemoteEngine:
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
         return await self._commit_log_entry(encode_commit_entry(transaction))
+
+    async def skip_to(self, revision: int) -> None:
+        """See `EmbeddedEngine.skip_to`."""
+        await self._commit_log_entry(encode_skip_entry(revision))
 
     async def grant_lease(self, lease: Lease) -> int:
         """See `Engine.grant_lease`."""

@@ -7,6 +7,7 @@
         inherited       voters that predate the check of the policy (`core/pre_upgrade_voters.py`)
         place           the inode and the path of this directory, which differ in a copy
         copied          present in a copy, until the store's bucket has been told (`bucket/collector.py`)
+        unskipped       present in a copy, until the store has skipped revisions (`copy_fence.py`)
     store.before/       a replica that was set aside; further ones are store.before.2 and so on
         REASON          present if it may hold data that the store lacks; it is then never deleted
     store.known         the id of the last store with data that the node has used
@@ -201,7 +202,8 @@ class ReplicaDirectory:
         place = b"%d %s %s\n" % (inode, generation.hex().encode(), os.fsencode(self._path.resolve()))
         former = read_private(path) if path.exists() else None
         if has_changed := former not in (None, place):
-            write_private(self._path / "copied", b"", replace=True)  # first, or a crash would hide the copy
+            for note in "copied", "unskipped":  # first, or a crash would hide the copy
+                write_private(self._path / note, b"", replace=True)
         if former != place:
             write_private(path, place, replace=True)
         return has_changed
@@ -215,6 +217,15 @@ class ReplicaDirectory:
         """Treat the directory as an original from now on."""
         if self.is_copy:  # a read-only disk refuses to remove even a missing file
             (self._path / "copied").unlink()
+
+    @property
+    def must_skip_revisions(self) -> bool:
+        """Whether `record_place` has found a copy since the last `record_skip`."""
+        return (self._path / "unskipped").exists()
+
+    def record_skip(self) -> None:
+        """Record that the store has skipped the revisions that the original may have issued."""
+        (self._path / "unskipped").unlink()
 
     def last_store_id(self) -> str:
         """Return the id of the last store that the node has used; empty if there is none."""

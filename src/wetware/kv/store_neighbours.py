@@ -11,7 +11,8 @@ from wetware.capnp.client import hook_of
 from wetware.cluster.core.heartbeat import Reach
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core.group import VOTE_META_ENTRIES, ReplicaState, Vote
-from wetware.kv.core.reserve import RESERVE_META_ENTRY
+from wetware.kv.core.reserve import RESERVE_META_ENTRY, eligible_replicas
+from wetware.kv.core.revision_skips import SKIP_META_ENTRY
 from wetware.kv.remote import ReplicaConnector
 from wetware.schema.store_capnp import Member
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.routing_table import Record
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.cluster_peers import ClusterPeers
+    from wetware.kv.core.keyspace import Keyspace
     from wetware.schema.raft_capnp import Raft
     from wetware.schema.store_capnp import Member_Server
     from wetware.schema.store_capnp import Store as StoreCapability
@@ -291,8 +293,24 @@ class StoreNeighbours:
 
     def supporting_reserve(self) -> set[str]:
         """Return the live nodes that support the store's reserve."""
-        reported = (each.beat.peer.text for each in self._records() if RESERVE_META_ENTRY in each.beat.meta)
-        return {self.me, *reported}
+        return self._reporting(RESERVE_META_ENTRY)
+
+    def members_unable_to_skip(self) -> set[str]:
+        """Return the live nodes that have a replica, but cannot apply the entry that skips revisions."""
+        return {peer for peer, copy in self.replicas().items() if copy.store} - self._reporting(
+            SKIP_META_ENTRY
+        )
+
+    def eligible_replicas(
+        self, state: Keyspace, replicas: Mapping[str, ReplicaState]
+    ) -> dict[str, ReplicaState]:
+        """Return those `replicas` whose nodes can apply the log of a store with this state."""
+        replicas = eligible_replicas(state, replicas, self.supporting_reserve())
+        able = self._reporting(SKIP_META_ENTRY) if state.skipped_to else replicas.keys()
+        return {peer: each for peer, each in replicas.items() if peer in able}
+
+    def _reporting(self, entry: str) -> set[str]:
+        return {self.me, *(each.beat.peer.text for each in self._records() if entry in each.beat.meta)}
 
     def zones(self) -> Mapping[str, str]:
         """Return the zone of each node that has one, by peer id."""

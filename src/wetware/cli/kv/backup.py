@@ -116,7 +116,8 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> BackupRe
     "--skip-versions",
     type=click.IntRange(1, 1 << 52),
     metavar="N",
-    help="Skip N versions, to exceed any that the old store issued after the backup; by default a billion.",
+    help="Skip N versions, to exceed any that the old store issued after the backup. By default, "
+    "versions continue at the time in microseconds, and skip at least a billion.",
 )
 @client_options
 @json_option
@@ -126,21 +127,20 @@ def restore(*, file: Path, skip_versions: int | None, **options: Any) -> BackupR
     Keys keep their versions, and later writes get higher versions and fencing tokens. If FILE is -, the
     backup is read from stdin. Needs the grant `backup`.
     """
-    from wetware.kv.backup.client import (
-        VERSIONS_SKIPPED_ON_RESTORE,
-        backup_capability_of,
-        open_backup,
-        restore_backup,
-    )
+    from wetware.kv.backup.client import backup_capability_of, open_backup, restore_backup
 
     warnings: list[str] = []
 
     async def run() -> int:
         async with cluster_connection(**options) as client:
-            gap = skip_versions or VERSIONS_SKIPPED_ON_RESTORE
             backups = backup_capability_of(client.session)
             return await restore_backup(
-                backups, reader, gap=gap, report=report, warn=warnings.append, account=str(client.key.peer)
+                backups,
+                reader,
+                gap=skip_versions,
+                report=report,
+                warn=warnings.append,
+                account=str(client.key.peer),
             )
 
     source = Path("/dev/stdin") if str(file) == "-" else file

@@ -19,6 +19,7 @@ import logging
 import os
 import shutil
 import tempfile
+import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
@@ -27,7 +28,7 @@ from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.backup.chunks import decode_chunk
 from wetware.kv.backup.file import CONTENT, ITEMS, MANIFEST, BackupReader, BackupWriter, Summary
 from wetware.kv.blob_owners import key_owner
-from wetware.kv.core.transaction import VERSIONS_SKIPPED_ON_RESTORE
+from wetware.kv.core.revision_skips import revision_after_gap
 from wetware.kv.durability import BUCKET_UNAVAILABLE
 from wetware.schema.backup_capnp import Backups
 from wetware.schema.blobs_capnp import BlobSource_Server
@@ -49,7 +50,6 @@ if TYPE_CHECKING:
     """
 
 __all__ = [
-    "VERSIONS_SKIPPED_ON_RESTORE",
     "backup_capability_of",
     "open_backup",
     "restore_backup",
@@ -223,13 +223,14 @@ async def restore_backup(
     backups: Backups,
     backup: BackupReader,
     *,
-    gap: int = VERSIONS_SKIPPED_ON_RESTORE,
+    gap: int | None = None,
     report: Report = _ignore_progress,
     warn: Callable[[str], object] = _log.warning,
     account: str = "",
 ) -> int:
     """Restore a backup into an empty store, and return the store's new version.
 
+    `gap` is the number of versions to skip; by default, `revision_after_gap` decides.
     `warn` is called for each problem with the restored data, such as secrets that cannot be decrypted.
     With the caller's `account`, it is also called if all restored work belongs to other accounts.
 
@@ -237,7 +238,9 @@ async def restore_backup(
         RemoteError: the store is not empty.
         LimitError: the store or the nodes have no capacity for the backup.
     """
-    restore = (await backups.restore(revision=backup.summary.revision + gap)).restore
+    last = backup.summary.revision
+    revision = revision_after_gap(last, time.time()) if gap is None else last + gap
+    restore = (await backups.restore(revision=revision)).restore
     try:
         keys, source, owners = 0, _BackupSource(backup), set[str]()
         for place in backup.chunks:

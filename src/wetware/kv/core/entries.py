@@ -1,6 +1,6 @@
 """The binary encoding of the store's log entries, their outcomes, and snapshots.
 
-    entry       format, kind; then the transaction, the terms of a lease, or the leases that end
+    entry       format, kind; then the transaction, the terms of a lease, the leases that end, or a revision
     outcome     kind, revision; then the current items, or the reason for the rejection
     snapshot    format, revisions, counts; then leases, items, events
 
@@ -9,7 +9,8 @@ Invariants:
 1. The first byte of an entry or a snapshot is its format version. A member that does not know the version
    stops, because it would otherwise diverge from the other members.
 2. An entry uses the lowest format that can express it, which makes rolling upgrades possible. Only the
-   entry that opens the reserve, and the snapshots after it, have format 2.
+   entry that opens the reserve, and the snapshots after it, have format 2. The entry that skips revisions
+   has format 3.
 3. A transaction may end with a byte for its `Space`. Earlier versions do not read that byte, and it has no
    effect until the reserve is open.
 
@@ -38,6 +39,7 @@ __all__ = [
     "encode_commit_entry",
     "encode_grant_lease_entry",
     "encode_revoke_leases_entry",
+    "encode_skip_entry",
     "encode_snapshot_parts",
     "outcome_of",
     "read_snapshot",
@@ -46,11 +48,13 @@ __all__ = [
 
 FORMAT_VERSION: Final = 1
 _RESERVE_FORMAT_VERSION: Final = 2
+_SKIP_FORMAT_VERSION: Final = 3
 # the kinds of entries
 _COMMIT: Final = 0
 _GRANT: Final = 1
 _END: Final = 2
 _OPEN_RESERVE: Final = 3
+_SKIP: Final = 4
 # the kinds of outcomes
 _DONE: Final = 0
 _VERSION_MISMATCH: Final = 1
@@ -60,6 +64,7 @@ _ENTRY_HEADER: Final = struct.Struct("<BB")  # format, kind
 _ENTRY_HEADER_BYTES: Final = _ENTRY_HEADER.size
 _COMMIT_ENTRY_HEADER: Final = _ENTRY_HEADER.pack(FORMAT_VERSION, _COMMIT)
 OPEN_RESERVE_ENTRY: Final = _ENTRY_HEADER.pack(_RESERVE_FORMAT_VERSION, _OPEN_RESERVE)
+_SKIP_ENTRY_HEADER: Final = _ENTRY_HEADER.pack(_SKIP_FORMAT_VERSION, _SKIP)
 _TRANSACTION_HEADER: Final = struct.Struct("<QBBB")  # lease; numbers of expected keys, puts and deletes
 _TRANSACTION_HEADER_BYTES: Final = _TRANSACTION_HEADER.size
 _EXPECTED_VERSION_HEADER: Final = struct.Struct("<HQ")  # key length, version
@@ -146,6 +151,11 @@ def encode_revoke_leases_entry(leases: Iterable[int]) -> bytes:
     return _ENTRY_HEADER.pack(FORMAT_VERSION, _END) + b"".join(map(_UINT64.pack, leases))
 
 
+def encode_skip_entry(revision: int) -> bytes:
+    """Encode the log entry that advances the store to at least `revision`."""
+    return _SKIP_ENTRY_HEADER + _UINT64.pack(revision)
+
+
 def apply(keyspace: Keyspace, entry: bytes) -> bytes:
     """Apply a log entry, and return its encoded outcome for `outcome_of`.
 
@@ -153,7 +163,9 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
         NewerEntryError: this version does not know the entry's format.
     """
     version, kind = _ENTRY_HEADER.unpack_from(entry)
-    if (version != FORMAT_VERSION or kind > _END) and entry != OPEN_RESERVE_ENTRY:
+    if (version != FORMAT_VERSION or kind > _END) and not (
+        entry == OPEN_RESERVE_ENTRY or entry.startswith(_SKIP_ENTRY_HEADER)
+    ):
         raise NewerEntryError(
             "the store's log has an entry written by a newer version of wetware: upgrade this node"
         )
@@ -168,6 +180,8 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
             keyspace.grant_lease(Lease(seconds, entry[at + _LEASE_DURATION_FORMAT.size :].decode()))
         elif kind == _OPEN_RESERVE:
             keyspace.has_reserve = True
+        elif kind == _SKIP:
+            keyspace.skip_to(_UINT64.unpack_from(entry, at)[0])
         else:
             keyspace.revoke_leases([number for (number,) in _UINT64.iter_unpack(entry[at:])])
     except LimitError as error:

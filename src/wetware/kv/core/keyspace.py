@@ -66,6 +66,8 @@ ROW_HEADER: Final = struct.Struct("<QQQ")
 Each item is a single bytes object. An `Item` would take 160 more bytes, and slow down garbage collection.
 """
 _ROW_HEADER_BYTES: Final = 24
+_GAP_KEY: Final = ".ww/gap"
+"""The reserved key of the event that ends a gap in the revisions. Its value is the last one before it."""
 
 
 class State(NamedTuple):
@@ -110,12 +112,14 @@ class Keyspace:
         size: the total bytes of all keys and values.
         leases: the active leases, by number.
         has_reserve: whether the log has opened the reserve (`reserve.py`).
+        skipped_to: the target of the last `skip_to`; 0 if there was none since the snapshot that was loaded.
     """
 
     def __init__(self) -> None:
         self.revision = 0
         self.size = 0
         self.has_reserve = False
+        self.skipped_to = 0
         self.leases: dict[int, Lease] = {}
         self._rows: dict[str, bytes] = {}
         self._keys: Any = SortedList()
@@ -261,9 +265,10 @@ class Keyspace:
 
     def changed_keys(self, prefix: str, since: int) -> set[str] | None:
         """Return the keys with `prefix` that changed after `since`; None if those events were compacted."""
-        if since < self._compacted:
+        start = self._count_events_through(since)
+        if since < self._compacted or self._is_in_gap(since, start):
             return None
-        recent = self._events[self._count_events_through(since) :]
+        recent = self._events[start:]
         return {key for key, _, _ in recent if key.startswith(prefix)}
 
     def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
@@ -279,11 +284,15 @@ class Keyspace:
                 f"the events after version {since} were compacted, up to {self._compacted}: "
                 "get the store's revision, read the items, then watch since that revision"
             )
+        start = self._count_events_through(since)
+        if self._is_in_gap(since, start):
+            raise CompactedError(
+                f"the store has gone back to a state before version {since}: "
+                "get the store's revision, read the items, then watch since that revision"
+            )
         found: list[Event] = []
         size = 0
-        for at in range(
-            self._count_events_through(since), len(self._events)
-        ):  # `islice` would iterate from the start
+        for at in range(start, len(self._events)):  # `islice` would iterate from the start
             key, value, version = self._events[at]
             if (
                 found
@@ -295,6 +304,13 @@ class Keyspace:
                 found.append(Event(key, value, version))
                 size += len(value or b"")
         return found, self.revision
+
+    def _is_in_gap(self, revision: int, next_event: int) -> bool:
+        """Return whether a revision was skipped, given the index of the first event after it."""
+        if next_event == len(self._events):
+            return False
+        key, value, _ = self._events[next_event]
+        return key == _GAP_KEY and value is not None and revision > int(value)
 
     def _count_events_through(self, revision: int) -> int:
         """Return the number of retained events up to and including a revision."""
@@ -316,6 +332,18 @@ class Keyspace:
         return State(
             self.revision, self.size, self.leases.copy(), self._rows.copy(), events, self.has_reserve
         )
+
+    def skip_to(self, revision: int) -> None:
+        """Advance the revision counter to `revision`, unless it has reached that already.
+
+        Only watches from a skipped revision fail: they have seen changes that this store lacks.
+        """
+        self.skipped_to = revision
+        if revision > self.revision:
+            gap_start = b"%d" % self.revision
+            self._events.append((_GAP_KEY, gap_start, revision))
+            self._event_bytes += len(gap_start)
+            self.revision = revision
 
     def skip_revisions(self, revisions: int) -> None:
         """Advance the revision counter by `revisions`.
