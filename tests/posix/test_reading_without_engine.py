@@ -11,7 +11,7 @@ from shared_files import sandbox_process
 from wetware import Dir, Node
 from wetware.wasm.posix.mounts import Mounts
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, ProcessFiles
-from wetware.wasm.wasi2.file_store import FileStore
+from wetware.wasm.wasi2.direct_reads import DirectReadStore
 from wetware.wasm.wasi2.file_types import FileError
 from wetware.wasm.wasi2.kernel_stat import KernelStatLookup
 
@@ -70,7 +70,7 @@ def test_fast_paths_equal_the_slow_ones_and_reach_nothing_outside(granted, monke
         assert len(list(Path("/proc/self/fd").iterdir())) <= before
         for owner, name in (
             *((Mounts, "_locate_plain"), (ProcessFiles, "_plain_folder")),
-            *((FileStore, "open_to_read"), (KernelStatLookup, "stat_at")),
+            *((DirectReadStore, "open_to_read"), (KernelStatLookup, "stat_at")),
         ):
             monkeypatch.setattr(owner, name, lambda *_, **__: None)
         files.sandbox.store._kernel_stat = None

@@ -12,9 +12,13 @@ from pathlib import Path
 import file_operations
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from shared_files import sandbox_process
 
 from wetware import Dir, Node
-from wetware.wasm.wasi2 import delayed_closes
+from wetware.base.range_locks import F_OFD_SETLK, READ_LOCK, WRITE_LOCK, range_lock_request
+from wetware.wasm.unsafe.engine import parse_text_format
+from wetware.wasm.wasi2 import delayed_closes, host_locks
+from wetware.wasm.wasi2.direct_reads import DirectReadStore
 
 pytestmark = PYTHON_GUESTS
 
@@ -264,11 +268,72 @@ async def test_files_that_stay_open_for_the_embedding_program_are_bounded(tmp_pa
             database.execute("commit")
             await value_of(python, read)
         database.execute("begin immediate")
-        for _ in range(3):
-            await value_of(node, read, dirs=dirs)
-        assert open_count(tmp_path / "a.db") <= delayed_closes.MAX_DELAYED_FILES + 51
-    assert "released this program's POSIX lock" in caplog.text
+        results = [await node.run(read, dirs=dirs) for _ in range(4)]
+        assert "OSError" in results[-1].stderr
+        assert "guests cannot open 'a.db' any more" in caplog.text
+        assert open_count(tmp_path / "a.db") <= delayed_closes.MAX_DELAYED_FILES + 101
+        await value_of(node, "open('/data/other', 'w').close(); open('/data/other').close()", dirs=dirs)
+    assert holds_a_lock(tmp_path / "a.db")
+    database.execute("commit")
+    async with Node() as node:
+        await value_of(node, read, dirs=dirs)
     assert open_count(tmp_path / "a.db") == 1
+
+
+def holds_a_lock(path):
+    own = [each.name for each in Path("/proc/self/fd").iterdir() if each.resolve() == path.resolve()]
+    return any("POSIX" in Path(f"/proc/self/fdinfo/{each}").read_text() for each in own)
+
+
+def test_lock_of_the_embedding_program_is_found_behind_that_of_another_holder(tmp_path, dirs):
+    with (tmp_path / "f").open("w+") as other, (tmp_path / "f").open() as own:
+        range_lock_request(other.fileno(), F_OFD_SETLK, READ_LOCK, 0, 0)
+        fcntl.lockf(own, fcntl.LOCK_SH)
+        with sandbox_process(*dirs) as files:
+            files.open("/data/f").release()
+        assert holds_a_lock(tmp_path / "f")
+
+
+@pytest.mark.parametrize("write", [False, True])
+def test_no_transaction_can_start_while_a_guest_closes_the_database(
+    tmp_path, dirs, database, monkeypatch, write
+):
+    finish, outcomes = DirectReadStore._finish_close, []
+
+    def begin_and_finish(*arguments):
+        try:
+            outcomes.append(database.execute("begin immediate"))
+        except sqlite3.OperationalError as error:
+            outcomes.append(str(error))
+        finish(*arguments)
+
+    with sandbox_process(*dirs) as files, monkeypatch.context() as patch:
+        patch.setattr(DirectReadStore, "_finish_close", begin_and_finish)
+        files.open("/data/a.db", write=write).release()
+    assert outcomes == ["database is locked"]
+    database.execute("begin exclusive")
+    assert open_count(tmp_path / "a.db") == 1
+
+
+def test_database_is_reopened_without_limit_while_another_holder_prevents_the_guard(tmp_path, dirs, database):
+    with (tmp_path / "a.db").open("r+") as other, sandbox_process(*dirs) as files:
+        range_lock_request(other.fileno(), F_OFD_SETLK, WRITE_LOCK, 0, 0)
+        for _ in range(150):
+            files.open("/data/a.db").release()
+    delayed_closes.DELAYED_CLOSES.close_unlocked()
+    assert open_count(tmp_path / "a.db") == 1
+
+
+async def test_core_module_that_could_release_a_lock_starts_with_a_warning(
+    node, tmp_path, database, caplog, monkeypatch
+):
+    monkeypatch.setattr(host_locks, "_MANY_DESCRIPTORS", 1 << 30)
+    monkeypatch.setattr(host_locks.HOST_LOCKS, "_search_at", 0)
+    (tmp_path / "a").mkdir()
+    program = await node.load(parse_text_format(b'(module (func (export "_start")))'))
+    for folder in tmp_path / "a", tmp_path:
+        await (await node.spawn(program, dirs={"/data": folder})).wait()
+        assert ("a.db', this program loses its POSIX locks" in caplog.text) == (folder is tmp_path)
 
 
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])

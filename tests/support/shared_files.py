@@ -12,7 +12,7 @@ from wetware.wasm.posix.process_files import ProcessFiles
 from wetware.wasm.posix.sandbox_files import SandboxFiles
 from wetware.wasm.wasi.setup import WasiSetup
 from wetware.wasm.wasi2.file_nodes import DEVICES, StorageSpace
-from wetware.wasm.wasi2.file_store import FileStores
+from wetware.wasm.wasi2.file_store_factory import FileStores
 from wetware.wasm.wasi2.file_tree import FileTree
 
 

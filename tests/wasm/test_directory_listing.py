@@ -11,7 +11,7 @@ from wetware.wasm.wasi import listing
 from wetware.wasm.wasi.listing import Listing, Listings, entries
 from wetware.wasm.wasi.setup import Directory, WasiSetup
 from wetware.wasm.wasi2.descriptors import Descriptor, Entries
-from wetware.wasm.wasi2.file_store import FileStores
+from wetware.wasm.wasi2.file_store_factory import FileStores
 
 
 def raw(count, first=1):

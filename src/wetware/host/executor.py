@@ -72,6 +72,7 @@ from wetware.wasm.streams.inputs import Input
 from wetware.wasm.streams.outputs import FileOutput, Output
 from wetware.wasm.streams.shared_output import SharedOutput
 from wetware.wasm.wasi.setup import WasiSetup, normalize_granted_directories
+from wetware.wasm.wasi2.host_locks import HOST_LOCKS
 from wetware.wasm.wasi2.nested_grants import warn_of_nested_grants
 
 if TYPE_CHECKING:
@@ -213,6 +214,8 @@ class Executor:
                 if len(dirs) > 1 and not program.is_component:
                     warn_of_nested_grants(process.name, wasi.directories)
             fiber = self._create_fiber(process, plan, limits, (stdin, outputs[0], outputs[1]), wasi)
+            if wasi is not None and dirs and not program.is_component and isinstance(fiber, Fiber):
+                HOST_LOCKS.warn_of_locked_files(process.name, wasi.directories)
             fiber.committed, fiber.counted = committed, counted
             capabilities = plan.get("capabilities")
             if capabilities:  # each process has its own names and sockets

@@ -20,7 +20,7 @@ from wetware.wasm.component.handles import Handles
 from wetware.wasm.loading.runnable import ImportTypeError
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.unsafe.component import ComponentImports, ComponentLinker
-from wetware.wasm.wasi2.file_store import FileStores
+from wetware.wasm.wasi2.file_store_factory import FileStores
 from wetware.wasm.wasi2.interfaces import (
     INTERFACES,
     PROVIDED_BY_WASMTIME,

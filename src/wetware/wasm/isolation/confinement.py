@@ -38,6 +38,7 @@ from wetware.wasm.isolation.system_calls import (
 from wetware.wasm.linux_capabilities import read_capabilities, set_capabilities
 from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
 from wetware.wasm.unsafe.memory import make_code_read_only
+from wetware.wasm.wasi2.host_locks import HOST_LOCKS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -100,6 +101,7 @@ def confine(
     if (threads := len(os.listdir("/proc/self/task"))) > 1:  # noqa: PTH208 - a count is all that is wanted
         raise InternalError(f"cannot restrict file access: the worker has {threads} threads instead of one")
     files, writable = bool(task.directories), any(each.writable for each in task.directories)
+    HOST_LOCKS.can_exist = False
     gc.freeze()  # existing garbage may contain callbacks (invariant 4)
     with _step("write-protecting its code"):
         make_code_read_only()

@@ -1,75 +1,98 @@
-"""Keeps a guest's files open while the program that embeds the node has POSIX locks on them.
-
-Closing any descriptor of a file releases all such locks of an operating-system process. A guest could thus
-unlock a database in the middle of that program's transaction, and the next writer would damage it.
+"""Keeps the files of ended guests open while the embedding program has locks on them (`host_locks.py`).
 
 Invariants:
 
-1. While a guest runs, the files that stay open count towards its limit `descriptors`.
-2. After it has ended, at most `MAX_DELAYED_FILES` stay open for all guests, until the engine is closed.
-   A lock that is released beyond these bounds is logged.
+1. While a guest runs, the files that stay open count towards its limit `descriptors`. Afterwards they are
+   kept here, even beyond the end of their node.
+2. Once `MAX_DELAYED_FILES` are kept, no guest can open one of those files again until it is unlocked. That
+   bounds their number without releasing a lock.
 """
 
 from __future__ import annotations
 
-import contextlib
 import logging
 import os
 import threading
-from collections import deque
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.range_locks import READ_LOCK, WRITE_LOCK, lock_holder
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi2.file_types import FileError
+from wetware.wasm.wasi2.host_locks import HOST_LOCKS
+from wetware.wasm.wasi2.kernel_stat import file_number
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-__all__ = ["DelayedCloses", "is_locked_by_this_process"]
+__all__ = ["DELAYED_CLOSES", "DelayedCloses"]
 
 _log: Final = logging.getLogger(__name__)
 MAX_DELAYED_FILES: Final = 64
 
 
-def is_locked_by_this_process(descriptor: int) -> bool:
-    """Return whether this operating-system process has a POSIX lock on an open file."""
-    try:
-        if (holder := lock_holder(descriptor, WRITE_LOCK)) is None:
-            return False
-        # The kernel names only one lock, so another process's read lock could hide our write lock.
-        return os.getpid() in (holder, lock_holder(descriptor, READ_LOCK))
-    except OSError:
-        return False
+class _Group(NamedTuple):
+    """One guest's descriptors, the `file_number` of their files, and the function that closes its store."""
+
+    descriptors: Sequence[int]
+    numbers: frozenset[int]
+    close_store: Callable[[], None]
 
 
 class DelayedCloses:
-    """The locked files of guests that have ended, each group with the function that closes its store."""
+    """The locked files of guests that have ended. Thread-safe.
+
+    Attributes:
+        is_full: Whether each open of a regular file needs `check_openable`.
+    """
 
     def __init__(self) -> None:
-        self._groups: deque[tuple[Sequence[int], Callable[[], None]]] = deque()
+        self.is_full = self._has_warned = False
+        self._groups: list[_Group] = []
         self._lock = threading.Lock()
+        os.register_at_fork(after_in_child=self._forget)
+
+    def _forget(self) -> None:
+        self.is_full, self._groups, self._lock = False, [], threading.Lock()
 
     def add(self, descriptors: Sequence[int], close_store: Callable[[], None]) -> None:
         """Close the host's descriptors and call `close_store`, once none of the files is locked."""
+        numbers = frozenset(file_number(os.fstat(each)) for each in descriptors)
         with self._lock:
-            self._groups.append((descriptors, close_store))
+            self._groups.append(_Group(descriptors, numbers, close_store))
         self.close_unlocked()
 
-    def close_unlocked(self, max_files: int = MAX_DELAYED_FILES) -> None:
-        """Close the groups that are no longer locked, and the oldest ones beyond `max_files`."""
+    def close_unlocked(self) -> None:
+        """Close the groups that are no longer locked."""
         with self._lock:
-            count = 0
-            for _ in range(len(self._groups)):
-                descriptors, close_store = group = self._groups.pop()
-                if any(map(is_locked_by_this_process, descriptors)):
-                    if count + len(descriptors) <= max_files:
-                        count += len(descriptors)
-                        self._groups.appendleft(group)
-                        continue
-                    _log.warning(
-                        "closing a guest's file has released this program's POSIX lock on it, such as that "
-                        'of an SQLite transaction: release the lock earlier, or use isolation="process"'
-                    )
-                for each in descriptors:
-                    with contextlib.suppress(OSError):
-                        os.close(each)
-                close_store()
+            groups, self._groups = self._groups, []
+            at_risk = sum(len(each.descriptors) for each in groups) >= MAX_DELAYED_FILES
+            locked: set[frozenset[int]] = set()  # a check can take long, and most groups have the same file
+            for each in groups:
+                if each.numbers in locked or not HOST_LOCKS.close(
+                    each.descriptors, each.close_store, at_risk=at_risk
+                ):
+                    locked.add(each.numbers)
+                    self._groups.append(each)
+            self.is_full = sum(len(each.descriptors) for each in self._groups) >= MAX_DELAYED_FILES
+            self._has_warned &= self.is_full
+
+    def check_openable(self, number: int, path: str) -> None:
+        """Raise `FileError` if the file with a `file_number` is kept open too often (invariant 2)."""
+        if self._keeps(number):
+            self.close_unlocked()
+        if self.is_full and self._keeps(number):
+            if not self._has_warned:
+                self._has_warned = True
+                _log.warning(
+                    "guests cannot open %.200r any more, because closing it would release this program's "
+                    "POSIX lock, such as that of an SQLite connection: release the lock, or use "
+                    'isolation="process"',
+                    path,
+                )
+            raise FileError(abi.EMFILE)
+
+    def _keeps(self, number: int) -> bool:
+        with self._lock:
+            return any(number in each.numbers for each in self._groups)
+
+
+DELAYED_CLOSES: Final = DelayedCloses()

@@ -1,7 +1,7 @@
 """A component's access to granted directories, through wasmtime's preview 1 in a separate wasmtime store.
 
 Wasmtime's path resolution confines a guest to its directories. The `wasi:filesystem` host functions call it
-through a small module of wrappers in that store.
+through a small module of wrappers in that store. `direct_reads.py` adds the reads that bypass it.
 
 Invariants:
 
@@ -14,8 +14,6 @@ Invariants:
 4. One call transfers at most `MAX_TRANSFER_BYTES`, which the store converts to or from text, or reads at most
    `MAX_LISTING_BYTES` bytes of directory entries. Unused memory costs only address space.
 5. Every change by path passes `_changing`, and every change of metadata by descriptor `_check_unprotected`.
-6. A file that is only read is opened without the engine, if the kernel can confine its path
-   (`kernel_stat.py`). The engine opens it too once a call needs that, and must find the same file.
 """
 
 from __future__ import annotations
@@ -25,18 +23,16 @@ import os
 import struct
 import threading
 import time
-from functools import partial
+from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError
 from wetware.wasm.component.bytes_as_text import text_of
-from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.file_threads import FILE_THREADS
 from wetware.wasm.hostcall import CURRENT_FIBERS
-from wetware.wasm.unsafe.store import HelperFunction, LinkedModule, Linker, Store
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
-from wetware.wasm.wasi2.delayed_closes import DelayedCloses, is_locked_by_this_process
+from wetware.wasm.wasi2.delayed_closes import DELAYED_CLOSES
 from wetware.wasm.wasi2.file_store_wrappers import (
     DATA_ADDRESS,
     IO_VECTOR_ADDRESS,
@@ -44,7 +40,6 @@ from wetware.wasm.wasi2.file_store_wrappers import (
     RESULT_ADDRESS,
     SECOND_PATH_ADDRESS,
     TEXT_ADDRESS,
-    build_wasi_wrapper_module,
     wrapper_function,
 )
 from wetware.wasm.wasi2.file_types import (
@@ -58,14 +53,8 @@ from wetware.wasm.wasi2.file_types import (
     Stat,
 )
 from wetware.wasm.wasi2.host_files import HostFiles, as_file_error
-from wetware.wasm.wasi2.kernel_stat import (
-    VISIBLE_MODE_BITS,
-    KernelStatLookup,
-    file_number,
-    open_entry,
-    stat_entry,
-    stat_fields,
-)
+from wetware.wasm.wasi2.host_locks import HOST_LOCKS
+from wetware.wasm.wasi2.kernel_stat import VISIBLE_MODE_BITS, file_number
 from wetware.wasm.wasi2.limit_reports import report_limit
 from wetware.wasm.wasi2.lock_directories import LockDirectories
 from wetware.wasm.wasi2.nested_grants import NestedGrants
@@ -74,49 +63,22 @@ from wetware.wasm.wasi2.tree_paths import MAX_LINKS
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from wetware.wasm.caller import Caller
     from wetware.wasm.unsafe.memory import Region
-    from wetware.wasm.unsafe.store import Instance
-    from wetware.wasm.wasi.setup import OpenDirectory, WasiSetup
+    from wetware.wasm.unsafe.store import HelperFunction, Instance
+    from wetware.wasm.wasi.setup import OpenDirectory
 
-__all__ = ["FileStore", "FileStores"]
+__all__ = ["FileStore"]
 
 _CREATE_FLAG, _DIRECTORY_FLAG, _EXCLUSIVE_FLAG, _TRUNCATE_FLAG = 1, 2, 4, 8
 _IS_ROOT: Final = os.geteuid() == 0
 _FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
-_FIRST_KERNEL_FD: Final = 1 << 30  # the descriptors from here on are unknown to the engine
 
 _STAT_LAYOUT: Final = struct.Struct("<QQBxxxxxxxQQQQQ")
 _STAT_REUSE_NS: Final = 1_000_000
 """How long `stat_for_identity` may reuse the metadata from the previous call."""
 
 
-class FileStores:
-    """Creates the file stores of one engine."""
-
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
-        self._module = LinkedModule(Linker(engine), engine.compile(wat_to_wasm(build_wasi_wrapper_module())))
-        self._delayed = DelayedCloses()
-        engine.before_close.append(partial(self._delayed.close_unlocked, max_files=0))
-
-    def open(self, caller: Caller, setup: WasiSetup) -> FileStore:
-        """Create a store with a process's directories. Raises `LocalError` if one cannot be opened."""
-        self._delayed.close_unlocked()
-        store = Store(self._engine, preempted=False)
-        caller.for_host = True  # or the store's memory would count against the guest's limit
-        try:
-            setup.apply(store)
-            instance = self._module.instantiate(store)
-            return FileStore(instance, caller.limits.descriptors, setup.directories, self._delayed)
-        except BaseException:
-            store.close()
-            raise
-        finally:
-            caller.for_host = False
-
-
-class FileStore:
+class FileStore(ABC):
     """The open files of a process and its subprocesses.
 
     Attributes:
@@ -128,13 +90,10 @@ class FileStore:
 
     __slots__ = (
         "_created",
-        "_delayed",
-        "_engine_copies",
         "_free",
         "_functions",
         "_host",
         "_instance",
-        "_kernel_stat",
         "_last_stat",
         "_left_open",
         "_locks",
@@ -149,16 +108,12 @@ class FileStore:
         "user",
     )
 
-    def __init__(
-        self, instance: Instance, limit: int, directories: Sequence[OpenDirectory], delayed: DelayedCloses
-    ) -> None:
-        self._instance, self._delayed = instance, delayed
+    def __init__(self, instance: Instance, limit: int, directories: Sequence[OpenDirectory]) -> None:
+        self._instance = instance
         self._left_open: dict[int, int] = {}  # closed files that stay open, by the host's descriptor
         self._region: Region | None = instance.memory(b"memory")
         self._functions: dict[str, HelperFunction] = {}
         self._free = limit - _FIRST_DIRECTORY_FD - len(directories)
-        self._kernel_stat: KernelStatLookup | None = KernelStatLookup(directories)
-        self._engine_copies: dict[int, int] = {}  # see invariant 6
         self._paths: dict[int, tuple[int, str]] = {}  # of open files: directory and path
         self._locks = LockDirectories(self._paths)
         self._created: set[int] = set()  # the descriptors whose `open` created the file
@@ -186,8 +141,6 @@ class FileStore:
         self._check_locked()
         if self._region is None:
             raise FileError(abi.EIO)
-        if name.startswith("fd_") and arguments[0] >= _FIRST_KERNEL_FD:
-            arguments = self._in_engine(arguments[0]), *arguments[1:]
         self._last_stat = None
         function = self._functions.get(name)
         if function is None:
@@ -269,67 +222,22 @@ class FileStore:
         with self._changing(root, 1, path, content=True):
             pass
 
+    # --- what the fast paths of `direct_reads.py` provide ---
+    @abstractmethod
+    def open_to_read(self, directory: int, lookup: int, path: str, *, folder: bool) -> int | None:
+        """Open a folder or else a regular file without the engine, or return None if that is not possible."""
+
+    @abstractmethod
+    def stat_entry(self, folder: int, name: str) -> Stat | None:
+        """Describe a regular file or a folder in a folder from `open_to_read`. Otherwise return None."""
+
+    @abstractmethod
+    def _in_engine(self, descriptor: int) -> int:
+        """Return the engine's descriptor for an open file."""
+
     # --- descriptors ---
     def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
         """Open a file or directory by its path below an open directory; the flags are WASI's `oflags`."""
-        if (
-            read
-            and not (write or flags)
-            and (number := self.open_to_read(directory, lookup, path, folder=False))
-        ):
-            return number
-        return self._open_in_engine(self._in_engine(directory), lookup, path, flags, read=read, write=write)
-
-    def open_to_read(self, directory: int, lookup: int, path: str, *, folder: bool) -> int | None:
-        """Open a folder or else a regular file without the engine, or return None if that is not possible.
-
-        Once someone else has renamed such a folder, paths that start at its descriptor may not be found.
-        """
-        self._check_locked()
-        if self._free <= 0 or (kernel := self._kernel_stat) is None:
-            return None
-        self._last_stat = found = None
-        if directory >= _FIRST_KERNEL_FD:
-            found = open_entry(self._host.host_descriptor(directory), path, folder=folder)
-            directory, parent = self._paths[directory]
-            path = f"{parent}/{path}"
-        elif directory in self.roots:
-            found = kernel.open_to_read(
-                directory - _FIRST_DIRECTORY_FD, path, follow=bool(lookup), folder=folder
-            )
-            if found is None and kernel.is_missing:
-                raise FileError(abi.ENOENT)
-        if found is None:
-            return None
-        self._free -= 1
-        self._host.adopt(number := _FIRST_KERNEL_FD + found[0], directory, found[0], found[1], self.user)
-        self._paths[number] = directory, path
-        if folder:
-            self.folders.add(number)
-        return number
-
-    def _in_engine(self, descriptor: int) -> int:
-        """Return the engine's descriptor for an open file."""
-        if descriptor < _FIRST_KERNEL_FD:
-            return descriptor
-        if self._region is None:
-            raise FileError(abi.EIO)
-        if descriptor not in self._engine_copies:
-            directory, path = self._paths[descriptor]
-            self._free += 1  # it does not count against the guest's limit
-            try:
-                copy = self._open_in_engine(directory, 1, path, 0, read=True, write=False)
-            except FileError:
-                self._free -= 1
-                raise
-            self._engine_copies[descriptor] = copy
-        if self.stat(copy := self._engine_copies[descriptor]).number != self.stat(descriptor).number:
-            raise FileError(abi.ENOENT)  # another file has taken its name
-        return copy
-
-    def _open_in_engine(
-        self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool
-    ) -> int:
         if self._free <= 0:
             self._close_unlocked()
         if self._free <= 0:
@@ -337,8 +245,10 @@ class FileStore:
             report_limit("descriptors")
             raise FileError(abi.EMFILE)
         kind = self._type_of_openable_file(directory, lookup, path)
+        if DELAYED_CLOSES.is_full and kind == abi.FILETYPE_REGULAR:
+            DELAYED_CLOSES.check_openable(self.stat_at(directory, lookup, path).number, path)
         if flags == _DIRECTORY_FLAG and kind == abi.FILETYPE_REGULAR:
-            raise FileError(abi.ENOTDIR)  # the engine would open and close it first (`delayed_closes.py`)
+            raise FileError(abi.ENOTDIR)  # the engine would open and close it first (`host_locks.py`)
         rights = (abi.RIGHT_FD_READ if read else 0) | (abi.RIGHT_FD_WRITE if write else 0)
         if write or flags & (_CREATE_FLAG | _TRUNCATE_FLAG):
             if flags & _CREATE_FLAG and path.endswith("/") and self._nested.protected:
@@ -404,21 +314,20 @@ class FileStore:
                 self._finish_close(descriptor)
             else:
                 self._left_open[left_open] = descriptor
-            if (copy := self._engine_copies.pop(descriptor, None)) is not None:
-                self._free -= 1
-                self.close(copy, keep_locks=True)
+                self._close_unless_locked(left_open, at_risk=False)
 
     def _finish_close(self, descriptor: int) -> None:
         self._free += 1
-        if descriptor < _FIRST_KERNEL_FD:
-            self._call("fd_close", descriptor)
+        self._call("fd_close", descriptor)
+
+    def _close_unless_locked(self, opened: int, *, at_risk: bool) -> None:
+        HOST_LOCKS.close([opened], lambda: self._finish_close(self._left_open.pop(opened)), at_risk=at_risk)
 
     def _close_unlocked(self) -> None:
-        """Close the files that had to stay open, but no longer do (`delayed_closes.py`)."""
-        for each in [each for each in self._left_open if not is_locked_by_this_process(each)]:
-            with contextlib.suppress(OSError):
-                os.close(each)
-            self._finish_close(self._left_open.pop(each))
+        """Close the files that had to stay open, but no longer do (`host_locks.py`)."""
+        for at_risk in False, True:
+            for each in list(self._left_open) if self._free <= 0 else ():
+                self._close_unless_locked(each, at_risk=at_risk)
 
     def stat(self, descriptor: int) -> Stat:
         self._check_locked()
@@ -427,26 +336,7 @@ class FileStore:
         self._call("fd_filestat_get", descriptor, RESULT_ADDRESS)
         return self._read_stat_result(descriptor, 0, None)
 
-    def stat_entry(self, folder: int, name: str) -> Stat | None:
-        """Describe a regular file or a folder in a folder from `open_to_read`. Otherwise return None."""
-        self._check_locked()
-        if folder < _FIRST_KERNEL_FD or self._region is None:
-            return None
-        found = stat_entry(self._host.host_descriptor(folder), name)
-        fields = None if found is None else stat_fields(found)
-        return None if fields is None or fields[2] == abi.FILETYPE_SYMBOLIC_LINK else Stat(fields)
-
     def stat_at(self, directory: int, lookup: int, path: str) -> Stat:
-        if directory >= _FIRST_KERNEL_FD and (found := self.stat_entry(directory, path)) is not None:
-            return self._cache_stat(found, directory, None, path)
-        if directory in self.roots and (kernel := self._kernel_stat):
-            fields = kernel.stat_at(directory - _FIRST_DIRECTORY_FD, path, follow=bool(lookup))
-            if fields is not None:
-                return self._cache_stat(Stat(fields), directory, lookup if kernel.followed else None, path)
-            if kernel.is_missing:
-                self._last_stat = None
-                raise FileError(abi.ENOENT)
-        directory = self._in_engine(directory)
         self._call("path_filestat_get", directory, lookup, *self._copy_path_in(path), RESULT_ADDRESS)
         return self._read_stat_result(directory, lookup, path)
 
@@ -643,12 +533,12 @@ class FileStore:
         kind = self._type_of_openable_file(directory, lookup, path)
         with self._changing(directory, lookup, path, content=True) as (folder, follow, name):
             if follow and kind == abi.FILETYPE_REGULAR:
-                # The engine would open and close the file, and so release its locks (`delayed_closes.py`).
+                # The engine would open and close the file, and so release its locks (`host_locks.py`).
                 with contextlib.ExitStack() as stack:
                     file = None
                     with contextlib.suppress(FileError):
                         file = stack.enter_context(self._open_temporarily(directory, path))
-                    if file is not None and self._host.must_stay_open(file):
+                    if file is not None and self._host.may_be_locked(file):
                         self.set_times(file, accessed, modified, flags)
                         return
             self._call(
@@ -700,10 +590,6 @@ class FileStore:
     def rename(self, directory: int, path: str, other: int, new: str) -> None:
         if needs_folder := bool(self._nested.protected) and "/" in (path[-1:], new[-1:]):
             path, new = path.rstrip("/") or path, new.rstrip("/") or new
-        for descriptor in [each for each in self._paths if each >= _FIRST_KERNEL_FD]:
-            if descriptor not in self._engine_copies:  # afterwards, its path may no longer lead to it
-                with contextlib.suppress(FileError):
-                    self._in_engine(descriptor)
         with (
             self._changing(directory, 0, path, content=True, place=True) as (source, _, old_name),
             self._changing(other, 0, new, place=True) as (target, _, new_name),
@@ -752,13 +638,13 @@ class FileStore:
         if self._region is None:
             return
         if self._left_open or self._host.has_file_to_delay():  # then the store must keep no other file open
-            for descriptor in self._paths.keys() - self._engine_copies.values():
+            while self._paths:  # in order, because closing a file can close a later copy of it
                 with contextlib.suppress(FileError):
-                    self.close(descriptor)
+                    self.close(next(iter(self._paths)))
         left_open = [*self._left_open, *self._host.release()]
         self._left_open.clear()
-        self._region = self._kernel_stat = None
+        self._region = None
         if left_open:
-            self._delayed.add(left_open, self._instance.store.close)
+            DELAYED_CLOSES.add(left_open, self._instance.store.close)
         else:
             self._instance.store.close()

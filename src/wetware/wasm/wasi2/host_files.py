@@ -29,8 +29,8 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.range_locks import F_OFD_GETLK, F_OFD_SETLK, range_lock_request
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.delayed_closes import is_locked_by_this_process
 from wetware.wasm.wasi2.file_types import ENOLCK, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError, FileUser
+from wetware.wasm.wasi2.host_locks import HOST_LOCKS
 from wetware.wasm.wasi2.kernel_stat import (
     file_number,
     open_beneath,
@@ -81,7 +81,7 @@ class _HostFileDescriptor:
         grant: The granted directory in which the file was opened.
         writes: Whether it is open for writing.
         user: The process that opened it.
-        mode: Its mode at that time.
+        mode, size: Its mode and size at that time.
         flocked: Whether it may hold a lock on the whole file.
         ranges: The most recent kind of lock on each byte range (start, length), in the order of the locking
             calls.
@@ -93,6 +93,7 @@ class _HostFileDescriptor:
     writes: bool = False
     user: FileUser | None = None
     mode: int = 0
+    size: int = 0
     flocked: bool = False
     ranges: dict[tuple[int, int], int] = field(default_factory=dict)
 
@@ -121,6 +122,10 @@ def _access_list(descriptor: int) -> list[tuple[int, ...]]:
             return []
         raise
     return [each for each in entries if each[0] in _ACL_MASKED_TAGS]
+
+
+def _may_be_locked(file: _HostFileDescriptor) -> bool:
+    return stat.S_ISREG(file.mode) and HOST_LOCKS.may_be_locked(file.descriptor, file.size)
 
 
 def _set_range_lock(file: _HostFileDescriptor, kind: int, start: int, length: int) -> None:
@@ -172,21 +177,21 @@ class HostFiles:
                 opened = open_beneath(base.descriptor, path, access | os.O_NONBLOCK | os.O_NOCTTY)
                 found = os.fstat(opened)
                 self._files[descriptor] = _HostFileDescriptor(
-                    opened, file_number(found), base.grant, write, user, found.st_mode
+                    opened, file_number(found), base.grant, write, user, found.st_mode, found.st_size
                 )
                 return
 
     def adopt(self, descriptor: int, root: int, opened: int, found: os.stat_result, user: FileUser) -> None:
         """Take over a descriptor for reading, which the kernel has confined to the grant `root`."""
         self._files[descriptor] = _HostFileDescriptor(
-            opened, file_number(found), self._roots[root], False, user, found.st_mode
+            opened, file_number(found), self._roots[root], False, user, found.st_mode, found.st_size
         )
         self._verified.add(descriptor)
 
     def close(self, descriptor: int, *, keep_locks: bool = False) -> int | None:
         """Close a file. As on Linux, that releases all of the process's range locks on it.
 
-        If it must stay open (`delayed_closes.py`), return the host's descriptor, which the caller then owns.
+        If `may_be_locked` holds, leave it open and return the host's descriptor, which the caller then owns.
         """
         self._verified.discard(descriptor)
         file = self._files.pop(descriptor, None)
@@ -200,7 +205,7 @@ class HostFiles:
                     _set_range_lock(holder, UNLOCKED, 0, 0)
                 if file.flocked:
                     fcntl.flock(file.descriptor, fcntl.LOCK_UN)
-        if stat.S_ISREG(file.mode) and is_locked_by_this_process(file.descriptor):
+        if _may_be_locked(file):
             return file.descriptor
         try:  # noqa: SIM105 - `suppress` would double the time
             os.close(file.descriptor)
@@ -208,13 +213,13 @@ class HostFiles:
             pass
         return None
 
-    def must_stay_open(self, descriptor: int) -> bool:
-        """Return whether `close` would have to leave a file open."""
-        return descriptor in self._files and is_locked_by_this_process(self._files[descriptor].descriptor)
+    def may_be_locked(self, descriptor: int) -> bool:
+        """Return whether closing a file could release a lock of the embedding program (`host_locks.py`)."""
+        return descriptor in self._files and _may_be_locked(self._files[descriptor])
 
     def has_file_to_delay(self) -> bool:
         """Return whether `close` would have to leave any of the files open."""
-        return any(map(self.must_stay_open, self._files))
+        return any(map(self.may_be_locked, self._files))
 
     def release(self) -> list[int]:
         """Close all files, because the process has ended. Return those that must stay open, like `close`."""

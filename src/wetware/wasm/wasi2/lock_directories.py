@@ -14,12 +14,12 @@ from wetware.wasm.wasi2.file_types import UNLOCKED, WRITE_LOCK, FileError
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-__all__ = ["LockDirectories"]
+__all__ = ["SQLITE_LOCK_BYTES", "SQLITE_MAGIC", "LockDirectories"]
 
 _SUFFIX: Final = ".lock"
 _MAX_LOCKS: Final = 1024
-_SQLITE_MAGIC: Final = b"SQLite format 3\0"
-_SQLITE_LOCK_BYTES: Final = 1 << 30, 512
+SQLITE_MAGIC: Final = b"SQLite format 3\0"
+SQLITE_LOCK_BYTES: Final = 1 << 30, 512
 """The start and length of the range that SQLite locks."""
 
 
@@ -48,7 +48,7 @@ class LockDirectories:
             for descriptor, opened in self._paths.items():
                 if opened == (directory, path.removesuffix(_SUFFIX)):
                     with contextlib.suppress(FileError):
-                        if files.read(descriptor, len(_SQLITE_MAGIC), 0) in (_SQLITE_MAGIC, b""):
+                        if files.read(descriptor, len(SQLITE_MAGIC), 0) in (SQLITE_MAGIC, b""):
                             return descriptor
         return None
 
@@ -72,7 +72,7 @@ class LockDirectories:
     def _lock(self, files: _Files, descriptor: int, kind: int) -> bool:
         try:
             if descriptor in self._paths:
-                files.lock_host_range(descriptor, kind, *_SQLITE_LOCK_BYTES)
+                files.lock_host_range(descriptor, kind, *SQLITE_LOCK_BYTES)
         except FileError as error:
             return error.code != "would-block"
         return True
