@@ -15,13 +15,25 @@ if TYPE_CHECKING:
 __all__ = ["Ended", "Output", "Process"]
 
 _NODE_LOST_CODE: Final = 0xBFFFFFFF
+_LOOKUP_WARNING: Final = (
+    'a set or dict finds this kind only as "node_lost", not as "node-lost": '
+    'look up `str(kind)`, which is "node_lost", or compare with =='
+)
 
 
 class _NodeLostKind(str):
-    """The kind "node_lost". It also equals "node-lost", which is its spelling outside guests."""
+    """The kind "node_lost". It also equals "node-lost", which is its spelling outside guests.
+
+    The two spellings have different hashes, so no object can be found under both. A lookup therefore warns.
+    """
 
     __slots__ = ()
-    __hash__ = str.__hash__
+
+    def __hash__(self) -> int:
+        import warnings  # most programs never get here
+
+        warnings.warn(_LOOKUP_WARNING, RuntimeWarning, stacklevel=2)
+        return str.__hash__(self)
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, str) and str.__str__(other) in ("node_lost", "node-lost")
