@@ -136,6 +136,10 @@ async def test_work_stops_before_it_acts_on_the_truth_of_a_call(node):
         "if asyncio.wait_for(approve('ada', '?'), 9)",
         "if asyncio.gather(approve('ada', '?'), approve('bob', '?'))",
         "if expect()",
+        "if asyncio.shield(approve('ada', '?'))",
+        "from asyncio import create_task\nif create_task(approve('ada', '?'))",
+        "if not not asyncio.ensure_future(expect())",
+        "task = asyncio.create_task(approve('ada', '?'))\nif asyncio.gather(task)",
         "async def decide(): return await approve('ada', '?')\nif decide()",
     ):
         printed, result = await run_function(node, f"{test}: print('paid')")
@@ -164,6 +168,18 @@ return [type(each).__name__ for each in await asyncio.gather(*calls, return_exce
     _, result = await run_function(node, body)
     assert (result.ok, result.value) == (True, ["TimeoutError"] * 2), result.stderr
     assert not result.stderr
+
+
+async def test_stored_task_is_true_and_its_open_approval_is_reported_at_the_end(node):
+    body = """
+tasks = {each: asyncio.shield(approve('ada', each)) for each in ('forgotten', 'awaited')}
+withdrawn = asyncio.create_task(approve('ada', 'withdrawn'))
+if tasks.get('awaited'): await tasks['awaited']
+if withdrawn: withdrawn.cancel()"""
+    _, result = await run_function(node, body, {"2": True})
+    assert result.ok, result.stderr
+    (warning,) = result.stderr.splitlines()
+    assert "ended before ada answered 'forgotten'" in warning
 
 
 async def test_stored_call_that_is_only_tested_is_reported_at_the_end(node):

@@ -175,6 +175,15 @@ class _DurableFunctionState:
                 file.seek(0)
                 file.write(first) if first else file.truncate(0)
 
+    def warn_about_open_approvals(self) -> None:
+        """Name the approvals that are still open. The function may have taken a stored task for a yes."""
+        for wait in self._waits.values():
+            if wait.approval and not wait.answer.done():
+                sys.stderr.write(
+                    f"warning: the function ended before {wait.to} answered {wait.what[:80]!r}: "
+                    "await the task of that approval, or cancel it\n"
+                )
+
     def _build_status_report(self) -> dict[str, Any]:
         self._ended_at, self._loop_ended_at = time.time(), self._loop.time()
         if self.task.done():
@@ -390,6 +399,7 @@ def result() -> Any:
     for line in dict.fromkeys(_tested_replies.values()):
         sys.stderr.write(f"warning: a reply counted as true, but was never awaited: add `await` in {line}\n")
     value = _mine().task.result()
+    _mine().warn_about_open_approvals()
     unstarted.note_result(value)
     problem = unstarted.first_problem()
     gc.collect()  # a background task logs its exception when it is freed, and this process is never finalized

@@ -37,6 +37,20 @@ _TRUTH_TEST: Final = opcode.opmap.get("TO_BOOL")
 _MAX_NESTING: Final = 8
 _MAIN_TASK_RUNNERS: Final = ("Runner.run", "GuestLoop.run_task")
 """The functions whose variable `task` is a program's main task."""
+_FUTURE_MAKERS: Final = (
+    asyncio.shield,
+    asyncio.gather,
+    asyncio.create_task,
+    asyncio.ensure_future,
+    asyncio.run_coroutine_threadsafe,
+    asyncio.TaskGroup.create_task,
+    asyncio.BaseEventLoop.create_task,
+)
+"""The functions that wrap a call in a task or a future."""
+_CREATE_TASK_IN_SNIPPETS: Final = "SnippetRunner.create_task"
+"""The function that replaces `asyncio.create_task` (`snippets.py`)."""
+_MAX_CACHE_BYTES: Final = 32
+"""More than the inline cache of any instruction."""
 
 
 class _ExcusedName(str):
@@ -81,6 +95,21 @@ def watch(main_task: object = None) -> None:
         sys.monitoring.use_tool_id(_MONITORING_TOOL, "wetware")
         sys.monitoring.register_callback(_MONITORING_TOOL, sys.monitoring.events.RAISE, _on_exception)
         sys.monitoring.set_events(_MONITORING_TOOL, sys.monitoring.events.RAISE)
+        # Replacing these functions would miss earlier imports of them.
+        sys.monitoring.register_callback(_MONITORING_TOOL, sys.monitoring.events.PY_RETURN, _on_new_future)
+        for function in _FUTURE_MAKERS:
+            sys.monitoring.set_local_events(
+                _MONITORING_TOOL, function.__code__, sys.monitoring.events.PY_RETURN
+            )
+
+
+def _on_new_future(_code: CodeType, _offset: int, future: asyncio.Future[object]) -> None:
+    """Refuse `if asyncio.shield(approve(…)):` and the like. A future is always true."""
+    caller = sys._getframe(1).f_back  # noqa: SLF001 - as `inspect` does
+    if caller is not None and caller.f_code.co_qualname == _CREATE_TASK_IN_SNIPPETS:
+        caller = caller.f_back
+    if caller is not None:
+        refuse_as_condition(caller, [future])
 
 
 def _tested_without_await(frame: FrameType) -> LocalError:
@@ -108,10 +137,11 @@ def _raise_at_next_instruction(frame: FrameType) -> None:
         monitoring.set_local_events(_MONITORING_TOOL, code, monitoring.events.INSTRUCTION)
 
 
-def refuse_as_condition(caller: FrameType, tasks: Iterable[asyncio.Task[object]] = ()) -> None:
+def refuse_as_condition(caller: FrameType, tasks: Iterable[asyncio.Future[object]] = ()) -> None:
     """Cancel `tasks` and raise if a frame will test the result of its current call, without keeping it."""
     # The instruction's inline cache consists of zeros.
-    if caller.f_code.co_code[caller.f_lasti + 2 :].lstrip(b"\0")[0] == _TRUTH_TEST:
+    following = caller.f_code.co_code[caller.f_lasti + 2 : caller.f_lasti + 4 + _MAX_CACHE_BYTES]
+    if next(filter(None, following), 0) == _TRUTH_TEST:
         for each in tasks:
             each.cancel()
         raise _tested_without_await(caller)
