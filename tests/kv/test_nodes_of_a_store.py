@@ -267,7 +267,8 @@ def test_node_not_admitted_by_the_policy_does_not_join_the_store(monkeypatch, ca
     assert "node1 takes no part in the store" in caplog.text
 
 
-def test_status_warns_until_a_new_voter_has_the_blobs(monkeypatch):
+@pytest.mark.parametrize("slow", [(Blobs, "fetch"), (named_blobs.ReferencedBlobs, "_to_replicate")])
+def test_status_warns_until_a_new_voter_has_the_blobs(monkeypatch, slow):
     """Otherwise an operator could replace every disk that has a blob before a new one has it."""
 
     async def run(world):
@@ -277,17 +278,18 @@ def test_status_warns_until_a_new_voter_has_the_blobs(monkeypatch):
         first.disk.pins[blob] = "somebody's"
         named, _ = await first.store.blobs.reference(["k"], [blob.binary])
         await first.store.commit(Transaction(puts={"k": b"", **named}))
-        fetch, last = Blobs.fetch, world.hosts[2]
+        step, last = getattr(*slow), world.hosts[2]
 
-        async def fetch_slowly(*args, **named):
+        async def run_slowly(*args, **named):
             await arrives.wait()
-            await fetch(*args, **named)
+            return await step(*args, **named)
 
         async def warnings():
             rows = (await first.store.service.operations.status())["nodes"]
             return {row["peer"]: row["problems"] for row in rows if row.get("problems")}
 
-        monkeypatch.setattr(Blobs, "fetch", fetch_slowly)
+        await asyncio.sleep(named_blobs.SCAN_INTERVAL_SECONDS)
+        monkeypatch.setattr(*slow, run_slowly)
         await last.crash()
         last.disk = Disk()
         await last.start()

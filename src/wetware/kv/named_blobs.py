@@ -305,12 +305,17 @@ class ReferencedBlobs:
     @property
     def is_catching_up(self) -> bool:
         """Whether this node is a new voter that has not yet tried to fetch every blob that it lacks."""
-        store = self._store
-        return self._lacks_some and store.own.is_voter and self._caught_up_replica != store.replica_state
+        # The first comparison can take long: it lists the disk, and waits for the bucket's catalog.
+        may_lack = self._scanned_state is None and not self._had_replica and bool(self.references.by_blob())
+        return (self._lacks_some or may_lack) and self._is_new_voter
+
+    @property
+    def _is_new_voter(self) -> bool:
+        return self._store.own.is_voter and self._caught_up_replica != self._store.replica_state
 
     async def wait_compared(self) -> None:
         """Wait briefly if this node has become a voter before `is_catching_up` could know the references."""
-        if self._scanned_state is None and not self._had_replica and self._store.own.is_voter:
+        if self._is_new_voter and not (self._had_replica or self.is_catching_up):
             await self.wait_caught_up()
 
     async def wait_caught_up(self) -> bool:
