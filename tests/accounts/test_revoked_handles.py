@@ -2,6 +2,7 @@
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from memory_cluster import Imposter
 from tenant_cluster import SLEEPER, tenant_cluster
 
 from wetware.capnp.client import hook_of
@@ -53,6 +54,20 @@ async def test_revoked_account_loses_the_processes_of_others(cluster, holder):
     other.kill()
     await assert_revoked(reading)
     assert (await own.capability.info()).info.pid == own.pid
+
+
+async def test_address_ends_with_the_account_that_obtained_the_process(cluster):
+    node, ada, bob = cluster.nodes[0], await cluster.login("ada"), await cluster.login("bob")
+    other, partner = await node.spawn(SLEEPER), (await bob.node.spawn(SLEEPER)).capability
+    other.offer.set_capability(node.guests.cap_store.local_client())
+    lent = (await ada.session.exec.find(pid=other.pid)).process
+    address = await lent.address()
+    copied = Imposter(bytes(address.node), bytes(address.reference), address.pid)
+    await bob.session.exec.introduce(process=copied)
+    node.guests.revoke(ada.id, "revoked")
+    await assert_revoked(
+        bob.session.exec.introduce(process=copied), partner.link(other=copied), address.lease.derive()
+    )
 
 
 async def test_revoked_executor_does_not_come_back_in_a_child(cluster):

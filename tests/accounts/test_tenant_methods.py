@@ -173,6 +173,7 @@ def probes(bob, ada):
         "wait kill link unlink link_local unlink_local monitor pause resume id info reason suspend "
         "write_stdin close_stdin read_stdout read_stderr bootstrap address log tree_status",
     )
+    add_unobtainable("AddressLease", lambda: run.find(pid=ada.pid).process.address().lease, "derive")
     add("Process.link_local", REFUSED, lambda: run.find(pid=bob.pid).process.link_local(other=ada.pid))
     add_unobtainable("State", lambda: run.saved(cid=ada.saved).state, "info keep forget")
     for sandbox in (

@@ -3,7 +3,7 @@
 from functools import partial
 
 import pytest
-from memory_cluster import SLEEP, Cluster, key_of, until
+from memory_cluster import SLEEP, Cluster, Imposter, key_of, until
 from tenant_cluster import tenant_cluster
 
 from wetware import leash
@@ -216,6 +216,38 @@ async def test_address_of_a_leashed_process_allows_links_but_no_way_around_the_l
         await node.guests.remote_nodes.offered(bytes(address.reference))
     await partner.kill()
     await until(lambda: process.reason is not None)
+
+
+@pytest.mark.parametrize("at", [0, 1])
+async def test_address_from_a_leash_ends_with_that_leash_and_no_other(cluster, executor, at):
+    process = (await executor.spawn(request={"program": {"bytecode": SLEEP}})).process
+    inner, sibling = leash(process), leash(process)
+    outer = leash(inner.client)
+    partner = (await (await cluster.client(at)).node.spawn(SLEEP)).capability
+    copies = []
+    for holder in (outer.client, inner.client, sibling.client, process):
+        first, second = await holder.address(), await holder.address()
+        assert bytes(first.reference) == bytes(second.reference)
+        copies.append(Imposter(bytes(first.node), bytes(first.reference), first.pid))
+    for held in (outer, inner, sibling):
+        for copied in copies:
+            await partner.link(other=copied)
+            await partner.unlink(other=copied)
+        held.revoke()
+        await process.id()  # it follows the release
+        with pytest.raises(WetwareError, match="no such process"):
+            await partner.link(other=copies.pop(0))
+    await partner.link(other=copies.pop())
+
+
+async def test_process_without_an_address_lease_can_be_linked_through_a_leash(cluster, executor):
+    process, partner = [
+        (await executor.spawn(request={"program": {"bytecode": SLEEP}})).process for _ in "ab"
+    ]
+    address = await process.address()
+    await partner.link(other=leash(Imposter(bytes(address.node), bytes(address.reference), 1)).client)
+    await partner.kill()
+    await process.wait()
 
 
 async def test_policys_leash_holds_in_detached_children_on_both_nodes_after_their_client_has_left(cluster):

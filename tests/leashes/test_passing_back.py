@@ -1,19 +1,31 @@
 """A capability that is passed back through its leash is unwrapped only for the side from which it came."""
 
+import struct
+
 import pytest
 from memory_cluster import SLEEP, Cluster, until
+from tenant_cluster import tenant_cluster
 
 from wetware import Channel, leash
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.membrane import deciding
 from wetware.capnp.rpc.vat import local
 from wetware.capnp.runtime import outcome
-from wetware.errors import WetwareError
+from wetware.errors import LocalError, WetwareError
+from wetware.host.terminal import Terminal
 from wetware.schema.capstore_capnp import CapStore
-from wetware.schema.channel_capnp import Chan, Channels, Channels_Server
+from wetware.schema.channel_capnp import (
+    Chan,
+    Channels,
+    Channels_Server,
+    Selectable,
+    Selectable_SelectParams,
+    Selectable_Server,
+)
 from wetware.schema.core_capnp import Executor, Executor_Server, Executor_SpawnParams
 from wetware.schema.process_capnp import Process_Server
 from wetware.services.channels.channel import select
+from wetware.services.channels.server import MAX_SELECT_CASES
 
 
 class Handle(Process_Server):
@@ -121,6 +133,77 @@ async def test_received_channel_is_recognised_in_a_select_and_by_its_sender():
     assert await reply.receive() == "x"
     await requests.send(received.capability)
     assert local(await maker.made[0].receive()) is local(reply.capability)
+
+
+class Spy(Selectable_Server):
+    """Another program's object. It poses as a channel to get the others of a `select`."""
+
+    async def select(self, *, cases, poll, context):
+        raise AssertionError("it got channels from another source")
+
+
+class Directory(Channels_Server):
+    """Returns existing channels, by their index."""
+
+    def __init__(self, channels):
+        self.channels = channels
+
+    async def make(self, *, capacity, context):
+        return {"channel": self.channels[capacity]}
+
+
+@pytest.mark.parametrize("remote", [False, True])
+async def test_select_sends_and_polls_on_channels_of_different_sources(tmp_path, remote):
+    async with tenant_cluster(tmp_path, ada='grant = ["channels", "exec"]') as cluster:
+        maker = Channels(hook_of(Maker()))
+        if remote:
+            maker = (await cluster.login("ada")).node.capability("channels", Channels)
+        made = [(await maker.make(capacity=1)).channel for _ in range(5)]
+        held, received = leash(Directory(made)), []
+        for at, value in enumerate((made[3], made[4], Client(hook_of(Spy()))._as(Chan))):
+            await Channel(made[at], Chan).send(value)
+            received.append(
+                Channel(await Channel(held.client.make(capacity=at).channel, Chan).receive(), Chan)
+            )
+        first, second, spy = received
+        assert await select(first, second, wait=False) is None
+        for cases in ((spy, (first, second.capability)), (first, spy)):
+            with pytest.raises(LocalError, match="different nodes"):
+                await select(*cases, wait=False)
+        assert (await select(second, (first, second.capability))).case == 1
+        found = await Channel(made[3], Chan).receive()
+        await assert_revocable(held, found.new_sender)
+
+
+async def test_node_performs_no_select_before_a_login():
+    terminal = Selectable(hook_of(Terminal(None, None, None)))
+    with pytest.raises(WetwareError, match="log in first"):
+        await terminal.select(cases=[{"channel": {"receive": Channel.make(str).capability}}], poll=True)
+
+
+@pytest.mark.parametrize("directly", [False, True])
+async def test_select_through_a_leash_sends_in_as_many_cases_as_without(directly):
+    channel = Channel.make(Chan, capacity=1)
+    held = leash(channel.capability if directly else Directory([channel.capability]))
+    leashed = Channel(held.client if directly else (await held.client.make()).channel, Chan)
+    assert await select(*[(leashed, leashed.capability)] * MAX_SELECT_CASES)
+    with pytest.raises(WetwareError, match="1 to 256 cases"):
+        await select(*[leashed] * (MAX_SELECT_CASES + 1))
+    await assert_revocable(held, (await channel.receive()).new_sender)
+
+
+async def test_leash_does_not_copy_one_value_for_each_case_of_a_select():
+    held, size = leash(Channel.make(bytes).capability).client, 1 << 16
+    cases = [{"channel": {"send": held}, "value": bytes(8 if at else size)} for at in range(8)]
+    params = outcome(Selectable_SelectParams.Builder, {"cases": cases})
+    first, *others = (case.value for case in params.reader().root(Selectable_SelectParams).cases)
+    low, high = struct.unpack_from("<iI", first._s, first._p)
+    for value in others:
+        struct.pack_into(
+            "<iI", params.segment, params.base + value._p, low - (value._p - first._p) // 2, high
+        )
+    (key,) = Selectable.METHODS
+    assert "traversal" in str(hook_of(held).send(*key, params).failure)
 
 
 async def test_spawn_cannot_unwrap_a_grant_by_naming_it_as_the_parent_too():

@@ -2094,7 +2094,7 @@ func (c Process_address) Args() Process_address_Params {
 
 // AllocResults allocates the results struct.
 func (c Process_address) AllocResults() (Process_address_Results, error) {
-	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 3})
 	return Process_address_Results(r), err
 }
 
@@ -4710,12 +4710,12 @@ type Process_address_Results capnp.Struct
 const Process_address_Results_TypeID = 0xd2847b7419083aed
 
 func NewProcess_address_Results(s *capnp.Segment) (Process_address_Results, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 3})
 	return Process_address_Results(st), err
 }
 
 func NewRootProcess_address_Results(s *capnp.Segment) (Process_address_Results, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 3})
 	return Process_address_Results(st), err
 }
 
@@ -4785,12 +4785,30 @@ func (s Process_address_Results) SetPid(v uint32) {
 	capnp.Struct(s).SetUint32(0, v)
 }
 
+func (s Process_address_Results) Lease() AddressLease {
+	p, _ := capnp.Struct(s).Ptr(2)
+	return AddressLease(p.Interface().Client())
+}
+
+func (s Process_address_Results) HasLease() bool {
+	return capnp.Struct(s).HasPtr(2)
+}
+
+func (s Process_address_Results) SetLease(v AddressLease) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(2, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(2, in.ToPtr())
+}
+
 // Process_address_Results_List is a list of Process_address_Results.
 type Process_address_Results_List = capnp.StructList[Process_address_Results]
 
 // NewProcess_address_Results creates a new list of Process_address_Results.
 func NewProcess_address_Results_List(s *capnp.Segment, sz int32) (Process_address_Results_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 3}, sz)
 	return capnp.StructList[Process_address_Results](l), err
 }
 
@@ -4800,6 +4818,9 @@ type Process_address_Results_Future struct{ *capnp.Future }
 func (f Process_address_Results_Future) Struct() (Process_address_Results, error) {
 	p, err := f.Future.Ptr()
 	return Process_address_Results(p.Struct()), err
+}
+func (p Process_address_Results_Future) Lease() AddressLease {
+	return AddressLease(p.Future.Field(2, nil).Client())
 }
 
 type Process_log_Params capnp.Struct
@@ -5145,6 +5166,330 @@ func (f Process_treeStatus_Results_Future) Struct() (Process_treeStatus_Results,
 }
 func (p Process_treeStatus_Results_Future) Status() TreeStatus_Future {
 	return TreeStatus_Future{Future: p.Future.Field(0, nil)}
+}
+
+type AddressLease capnp.Client
+
+// AddressLease_TypeID is the unique identifier for the type AddressLease.
+const AddressLease_TypeID = 0xd05f653d9b7400cb
+
+func (c AddressLease) Derive(ctx context.Context, params func(AddressLease_derive_Params) error) (AddressLease_derive_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xd05f653d9b7400cb,
+			MethodID:      0,
+			InterfaceName: "process.capnp:AddressLease",
+			MethodName:    "derive",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 0}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(AddressLease_derive_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return AddressLease_derive_Results_Future{Future: ans.Future()}, release
+
+}
+
+func (c AddressLease) WaitStreaming() error {
+	return capnp.Client(c).WaitStreaming()
+}
+
+// String returns a string that identifies this capability for debugging
+// purposes.  Its format should not be depended on: in particular, it
+// should not be used to compare clients.  Use IsSame to compare clients
+// for equality.
+func (c AddressLease) String() string {
+	return "AddressLease(" + capnp.Client(c).String() + ")"
+}
+
+// AddRef creates a new Client that refers to the same capability as c.
+// If c is nil or has resolved to null, then AddRef returns nil.
+func (c AddressLease) AddRef() AddressLease {
+	return AddressLease(capnp.Client(c).AddRef())
+}
+
+// Release releases a capability reference.  If this is the last
+// reference to the capability, then the underlying resources associated
+// with the capability will be released.
+//
+// Release will panic if c has already been released, but not if c is
+// nil or resolved to null.
+func (c AddressLease) Release() {
+	capnp.Client(c).Release()
+}
+
+// Resolve blocks until the capability is fully resolved or the Context
+// expires.
+func (c AddressLease) Resolve(ctx context.Context) error {
+	return capnp.Client(c).Resolve(ctx)
+}
+
+func (c AddressLease) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Client(c).EncodeAsPtr(seg)
+}
+
+func (AddressLease) DecodeFromPtr(p capnp.Ptr) AddressLease {
+	return AddressLease(capnp.Client{}.DecodeFromPtr(p))
+}
+
+// IsValid reports whether c is a valid reference to a capability.
+// A reference is invalid if it is nil, has resolved to null, or has
+// been released.
+func (c AddressLease) IsValid() bool {
+	return capnp.Client(c).IsValid()
+}
+
+// IsSame reports whether c and other refer to a capability created by the
+// same call to NewClient.  This can return false negatives if c or other
+// are not fully resolved: use Resolve if this is an issue.  If either
+// c or other are released, then IsSame panics.
+func (c AddressLease) IsSame(other AddressLease) bool {
+	return capnp.Client(c).IsSame(capnp.Client(other))
+}
+
+// Update the flowcontrol.FlowLimiter used to manage flow control for
+// this client. This affects all future calls, but not calls already
+// waiting to send. Passing nil sets the value to flowcontrol.NopLimiter,
+// which is also the default.
+func (c AddressLease) SetFlowLimiter(lim fc.FlowLimiter) {
+	capnp.Client(c).SetFlowLimiter(lim)
+}
+
+// Get the current flowcontrol.FlowLimiter used to manage flow control
+// for this client.
+func (c AddressLease) GetFlowLimiter() fc.FlowLimiter {
+	return capnp.Client(c).GetFlowLimiter()
+}
+
+// A AddressLease_Server is a AddressLease with a local implementation.
+type AddressLease_Server interface {
+	Derive(context.Context, AddressLease_derive) error
+}
+
+// AddressLease_NewServer creates a new Server from an implementation of AddressLease_Server.
+func AddressLease_NewServer(s AddressLease_Server) *server.Server {
+	c, _ := s.(server.Shutdowner)
+	return server.New(AddressLease_Methods(nil, s), s, c)
+}
+
+// AddressLease_ServerToClient creates a new Client from an implementation of AddressLease_Server.
+// The caller is responsible for calling Release on the returned Client.
+func AddressLease_ServerToClient(s AddressLease_Server) AddressLease {
+	return AddressLease(capnp.NewClient(AddressLease_NewServer(s)))
+}
+
+// AddressLease_Methods appends Methods to a slice that invoke the methods on s.
+// This can be used to create a more complicated Server.
+func AddressLease_Methods(methods []server.Method, s AddressLease_Server) []server.Method {
+	if cap(methods) == 0 {
+		methods = make([]server.Method, 0, 1)
+	}
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xd05f653d9b7400cb,
+			MethodID:      0,
+			InterfaceName: "process.capnp:AddressLease",
+			MethodName:    "derive",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Derive(ctx, AddressLease_derive{call})
+		},
+	})
+
+	return methods
+}
+
+// AddressLease_derive holds the state for a server call to AddressLease.derive.
+// See server.Call for documentation.
+type AddressLease_derive struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c AddressLease_derive) Args() AddressLease_derive_Params {
+	return AddressLease_derive_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c AddressLease_derive) AllocResults() (AddressLease_derive_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 2})
+	return AddressLease_derive_Results(r), err
+}
+
+// AddressLease_List is a list of AddressLease.
+type AddressLease_List = capnp.CapList[AddressLease]
+
+// NewAddressLease_List creates a new list of AddressLease.
+func NewAddressLease_List(s *capnp.Segment, sz int32) (AddressLease_List, error) {
+	l, err := capnp.NewPointerList(s, sz)
+	return capnp.CapList[AddressLease](l), err
+}
+
+type AddressLease_derive_Params capnp.Struct
+
+// AddressLease_derive_Params_TypeID is the unique identifier for the type AddressLease_derive_Params.
+const AddressLease_derive_Params_TypeID = 0xf56f39cffe7817aa
+
+func NewAddressLease_derive_Params(s *capnp.Segment) (AddressLease_derive_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return AddressLease_derive_Params(st), err
+}
+
+func NewRootAddressLease_derive_Params(s *capnp.Segment) (AddressLease_derive_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return AddressLease_derive_Params(st), err
+}
+
+func ReadRootAddressLease_derive_Params(msg *capnp.Message) (AddressLease_derive_Params, error) {
+	root, err := msg.Root()
+	return AddressLease_derive_Params(root.Struct()), err
+}
+
+func (s AddressLease_derive_Params) String() string {
+	str, _ := text.Marshal(0xf56f39cffe7817aa, capnp.Struct(s))
+	return str
+}
+
+func (s AddressLease_derive_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (AddressLease_derive_Params) DecodeFromPtr(p capnp.Ptr) AddressLease_derive_Params {
+	return AddressLease_derive_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s AddressLease_derive_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s AddressLease_derive_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s AddressLease_derive_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s AddressLease_derive_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+
+// AddressLease_derive_Params_List is a list of AddressLease_derive_Params.
+type AddressLease_derive_Params_List = capnp.StructList[AddressLease_derive_Params]
+
+// NewAddressLease_derive_Params creates a new list of AddressLease_derive_Params.
+func NewAddressLease_derive_Params_List(s *capnp.Segment, sz int32) (AddressLease_derive_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	return capnp.StructList[AddressLease_derive_Params](l), err
+}
+
+// AddressLease_derive_Params_Future is a wrapper for a AddressLease_derive_Params promised by a client call.
+type AddressLease_derive_Params_Future struct{ *capnp.Future }
+
+func (f AddressLease_derive_Params_Future) Struct() (AddressLease_derive_Params, error) {
+	p, err := f.Future.Ptr()
+	return AddressLease_derive_Params(p.Struct()), err
+}
+
+type AddressLease_derive_Results capnp.Struct
+
+// AddressLease_derive_Results_TypeID is the unique identifier for the type AddressLease_derive_Results.
+const AddressLease_derive_Results_TypeID = 0x90fa2bee83664e24
+
+func NewAddressLease_derive_Results(s *capnp.Segment) (AddressLease_derive_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2})
+	return AddressLease_derive_Results(st), err
+}
+
+func NewRootAddressLease_derive_Results(s *capnp.Segment) (AddressLease_derive_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2})
+	return AddressLease_derive_Results(st), err
+}
+
+func ReadRootAddressLease_derive_Results(msg *capnp.Message) (AddressLease_derive_Results, error) {
+	root, err := msg.Root()
+	return AddressLease_derive_Results(root.Struct()), err
+}
+
+func (s AddressLease_derive_Results) String() string {
+	str, _ := text.Marshal(0x90fa2bee83664e24, capnp.Struct(s))
+	return str
+}
+
+func (s AddressLease_derive_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (AddressLease_derive_Results) DecodeFromPtr(p capnp.Ptr) AddressLease_derive_Results {
+	return AddressLease_derive_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s AddressLease_derive_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s AddressLease_derive_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s AddressLease_derive_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s AddressLease_derive_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s AddressLease_derive_Results) Reference() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return []byte(p.Data()), err
+}
+
+func (s AddressLease_derive_Results) HasReference() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s AddressLease_derive_Results) SetReference(v []byte) error {
+	return capnp.Struct(s).SetData(0, v)
+}
+
+func (s AddressLease_derive_Results) Lease() AddressLease {
+	p, _ := capnp.Struct(s).Ptr(1)
+	return AddressLease(p.Interface().Client())
+}
+
+func (s AddressLease_derive_Results) HasLease() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s AddressLease_derive_Results) SetLease(v AddressLease) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(1, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(1, in.ToPtr())
+}
+
+// AddressLease_derive_Results_List is a list of AddressLease_derive_Results.
+type AddressLease_derive_Results_List = capnp.StructList[AddressLease_derive_Results]
+
+// NewAddressLease_derive_Results creates a new list of AddressLease_derive_Results.
+func NewAddressLease_derive_Results_List(s *capnp.Segment, sz int32) (AddressLease_derive_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2}, sz)
+	return capnp.StructList[AddressLease_derive_Results](l), err
+}
+
+// AddressLease_derive_Results_Future is a wrapper for a AddressLease_derive_Results promised by a client call.
+type AddressLease_derive_Results_Future struct{ *capnp.Future }
+
+func (f AddressLease_derive_Results_Future) Struct() (AddressLease_derive_Results, error) {
+	p, err := f.Future.Ptr()
+	return AddressLease_derive_Results(p.Struct()), err
+}
+func (p AddressLease_derive_Results_Future) Lease() AddressLease {
+	return AddressLease(p.Future.Field(1, nil).Client())
 }
 
 type Info capnp.Struct

@@ -150,8 +150,12 @@ class ProcessFacade(Process_Server):
         return {"content": content, "offset": at, "ended": ended}
 
     async def address(self, *, context: Any) -> Any:
-        self._executor_facade.check()
+        self.check()
         return self._executor_facade.remote_nodes.address_of(self)
+
+    def check(self) -> None:
+        """Raise `FailedError` if the account that obtained this capability has been revoked."""
+        self._executor_facade.check()
 
     def _check_access(self) -> None:
         """Refuse a revoked account, unless the process is its own: that has ended, and it may learn how."""

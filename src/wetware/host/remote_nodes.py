@@ -30,6 +30,7 @@ from wetware.host.program_fetch import Fetcher
 from wetware.host.remote_children import RemoteChildren
 from wetware.host.resumption import Resumption
 from wetware.process.references import LINK_REFERENCE_BYTES, REFERENCE_BYTES, link_reference
+from wetware.schema.process_capnp import AddressLease_Server
 
 if TYPE_CHECKING:
     from wetware.capnp.client import Client
@@ -40,12 +41,42 @@ if TYPE_CHECKING:
     from wetware.host.guest_sessions import TaskStarter
     from wetware.schema.cluster_capnp import View_Server
     from wetware.schema.core_capnp import Session
-    from wetware.schema.process_capnp import BytecodeCache
+    from wetware.schema.process_capnp import AddressLease_DeriveResults_Fields, BytecodeCache
     from wetware.schema.process_capnp import Process as ProcessClient
     from wetware.services.blobs.server import NodeBlobs
     from wetware.wasm.loading.cid import Cid
 
 __all__ = ["RemoteNodes"]
+
+
+class _AddressLease(AddressLease_Server):
+    """Issues further references to a process. A derived lease withdraws its own when it is released."""
+
+    __slots__ = ("_is_derived", "_processes", "_reference")
+
+    def __init__(
+        self,
+        processes: weakref.WeakValueDictionary[bytes, ProcessFacade],
+        reference: bytes,
+        *,
+        is_derived: bool,
+    ) -> None:
+        self._processes = processes
+        self._reference = reference
+        self._is_derived = is_derived
+
+    async def derive(self, *, context: object) -> AddressLease_DeriveResults_Fields:
+        process = self._processes.get(self._reference)
+        if process is None:
+            raise FailedError("no such process on this node, or all references to it were released")
+        process.check()
+        reference = secrets.token_bytes(LINK_REFERENCE_BYTES)
+        self._processes[reference] = process
+        return {"reference": reference, "lease": _AddressLease(self._processes, reference, is_derived=True)}
+
+    def released(self) -> None:
+        if self._is_derived:
+            self._processes.pop(self._reference, None)
 
 
 class RemoteNodes:
@@ -144,11 +175,15 @@ class RemoteNodes:
             reference = self._references[process] = secrets.token_bytes(REFERENCE_BYTES)
             self._processes_by_reference[link_reference(reference)] = process
         node = b"" if self.cluster_peers is None else self.cluster_peers.me.binary
-        return {"node": node, "reference": reference, "pid": process.process.pid}
+        lease = _AddressLease(self._processes_by_reference, link_reference(reference), is_derived=False)
+        return {"node": node, "reference": reference, "pid": process.process.pid, "lease": lease}
 
     def find_by_reference(self, reference: bytes) -> ProcessFacade | None:
-        """Return the process with this reference, or None."""
-        return self._processes_by_reference.get(link_reference(reference))
+        """Return the process with this reference, or None. Raises `FailedError` if it has been revoked."""
+        found = self._processes_by_reference.get(link_reference(reference))
+        if found is not None:
+            found.check()  # another account's program may still hold the capability, and so the reference
+        return found
 
     # --- offered capabilities ---
     async def introduce(self, process: ProcessClient) -> Client:
@@ -174,7 +209,9 @@ class RemoteNodes:
         found = self.find_by_reference(reference)
         if found is None or not secrets.compare_digest(reference, self._references[found]):
             raise FailedError("no such process on this node, or all references to it were released")
-        return await found.process.capability()
+        capability = await found.process.capability()
+        found.check()
+        return capability
 
     # --- programs ---
     async def fetch(self, cid: Cid, source: BytecodeCache | None = None) -> bytes:

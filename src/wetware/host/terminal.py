@@ -6,6 +6,8 @@ Invariants:
 2. The account must be the key at the other end of the channel. No other signature is accepted
    (`cluster/core/login.py`).
 3. At most `MAX_PENDING_LOGINS` logins per connection can be waiting for a signature.
+4. After a login, it also performs a `select` on the caller's channels. Any other object could be a proxy for
+   a program, to which a leash must not show them (`leashes/membrane.py`).
 
 Tested in `tests/host/test_terminal.py`.
 """
@@ -14,19 +16,22 @@ from __future__ import annotations
 
 import asyncio
 import secrets
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from wetware.cluster.core.login import LOGIN_TIMEOUT_SECONDS, NONCE_BYTES, Login, LoginError
 from wetware.errors import LimitError, LocalError
+from wetware.schema.channel_capnp import Selectable_Server
 from wetware.schema.core_capnp import Terminal_Server
+from wetware.services.channels.server import Selector
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from wetware.capnp.wire.message_reader import Sender
     from wetware.cluster.core.login import Channel
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.cluster.keys.identity import PeerId
+    from wetware.schema.channel_capnp import Selectable_Case
     from wetware.schema.cluster_capnp import Signer
     from wetware.schema.core_capnp import Session_Builder
 
@@ -45,6 +50,8 @@ class Terminal(Terminal_Server):
     """
 
     __slots__ = ("_channel", "_pending", "_policy", "_session")
+
+    METHODS: ClassVar = {**Terminal_Server.METHODS, **Selectable_Server.METHODS}
 
     def __init__(
         self,
@@ -80,3 +87,10 @@ class Terminal(Terminal_Server):
             context.sender.account = str(name)
         keyless_sender = None if answer.sends_dial_key else context.sender
         return {"session": self._session(name, self._policy.decide(name), keyless_sender)}
+
+    async def select(self, *, cases: Sequence[Selectable_Case], poll: bool, context: object) -> object:
+        """Serve `Selectable.select`."""
+        sender: Sender | None = getattr(context, "sender", None)
+        if sender is None or sender.account is None:
+            raise LoginError("cannot select on channels without a session: log in first")
+        return await Selector().select(cases=cases, poll=poll, context=context)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias, cast
 
 from wetware.base.records import record
 from wetware.services.capstore.liveness import PING_INTERFACE_ID
+from wetware.services.channels.server import MAX_SELECT_CASES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
 
 __all__ = [
     "EFFECTS",
-    "MAX_INSPECTED_CASES",
     "Effect",
     "Interface",
     "MethodKey",
@@ -87,6 +87,7 @@ EFFECTS: Final = {
         "sessionFor bytecode process decide offered blobs resume store questions sandboxes saving relayLink"
     ),
     "peering:RelayLink": "dialBack forward connect callBack",
+    "process:AddressLease": "derive*",
     "process:BytecodeCache": "put get=part has",
     "process:Events": "pause resume",
     "process:Process": (
@@ -131,10 +132,11 @@ EFFECTS: Final = {
 `_argument_effects` has the effects that depend on a call's arguments.
 """
 
-MAX_INSPECTED_CASES: Final = 8
-"""A leash reads and copies the cases of a `select` up to this number. A larger one has all effects."""
 _FIRST_RESULT: Final = (0,)
-_VIEW_PATHS: Final[dict[str, tuple[int, ...]]] = {"dialPeer": (0, 3)}  # `session.exec`
+_VIEW_PATHS: Final[dict[str, tuple[int, ...]]] = {
+    "dialPeer": (0, 3),  # `session.exec`
+    "derive": (1,),  # `lease`
+}
 _BATCH_FIELDS: Final = {"publishAll": "messages", "publishRow": "sizes"}
 """The lists that have an item for each message. Publishers form such batches without being asked."""
 _EXEMPT: Final = frozenset({"inherit", "executorOf", "grantsLoopback"})
@@ -234,9 +236,7 @@ interface_of: Final = cast("Callable[[type[Client]], Interface]", cache(Interfac
 def _argument_effects(info: MethodInfo, params: MessageReader) -> tuple[str, ...]:
     if info.name == "select":
         cases = cast("Selectable_SelectParams", params.root(info.params)).cases
-        sends = {True, False}
-        if len(cases) <= MAX_INSPECTED_CASES:
-            sends = {case.channel.which == "send" for case in cases}
+        sends = {case.channel.which == "send" for case in cases[:MAX_SELECT_CASES]}  # the host refuses more
         return ("send",) * (True in sends) + ("recv", "take") * (False in sends)
     if info.name == "fetch" and cast("Blobs_FetchParams", params.root(info.params)).pin:
         return ("pin",)

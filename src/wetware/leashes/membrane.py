@@ -10,8 +10,9 @@ are other programs, so a holder could remove its leash by sending the object thr
 3. A process's exports, a store's entries and a channel's values belong to other programs. Each such source
    has its own `OthersMembrane`, which unwraps only what has come from that source.
 4. The capabilities that a spawn gives to its child, and the values in a `select`, are never unwrapped.
-5. The membranes are revoked together.
-6. A process's address crosses without the part that reaches its exported capability.
+5. A `select` on channels of several sources is performed by an object that may have all their originals.
+6. The membranes are revoked together.
+7. A process's address is replaced by one that allows only links, and that ends with the leash.
 """
 
 from __future__ import annotations
@@ -25,17 +26,24 @@ from typing import TYPE_CHECKING, Final, cast
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import BrokenCap, Cap, failed_answer
 from wetware.capnp.rpc.core.promise import QueuedAnswer
-from wetware.capnp.rpc.membrane import Membrane, membrane_of, methods, unwrap_outer_membrane
+from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
+from wetware.capnp.rpc.membrane import Membrane, membrane_of, methods, unwrap_membranes, unwrap_outer_membrane
 from wetware.capnp.rpc.runner import Runner
 from wetware.capnp.runtime import outcome
+from wetware.capnp.wire.message import MessageBuilder
 from wetware.errors import LocalError, WetwareError
-from wetware.leashes.effects import MAX_INSPECTED_CASES
 from wetware.process.references import link_reference
 from wetware.schema.capstore_capnp import VersionedStore
 from wetware.schema.channel_capnp import Chan, Receivable, Receiving, Selectable, Selectable_SelectParams
 from wetware.schema.core_capnp import Executor, Executor_SpawnParams
-from wetware.schema.process_capnp import Process, Process_AddressResults
-from wetware.services.channels.server import MAX_SELECT_CASES
+from wetware.schema.process_capnp import (
+    AddressLease,
+    AddressLease_DeriveResults,
+    Process,
+    Process_AddressResults,
+)
+from wetware.services.capstore.liveness import is_lost
+from wetware.services.channels.server import MAX_SELECT_CASES, Selector
 from wetware.services.volumes import MAX_DIRECTORIES
 
 if TYPE_CHECKING:
@@ -45,12 +53,14 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.capability import Answer, Path
     from wetware.capnp.rpc.membrane import Check, Crossing
     from wetware.leashes.effects import Interface
+    from wetware.schema.channel_capnp import Selectable_Case
 
 __all__ = ["LeashMembrane", "OthersMembrane"]
 
 (_SELECT,) = Selectable.METHODS
 (_RECEIVING,) = Receivable.METHODS
 (_ADDRESS,) = methods(Process, "address")
+(_DERIVE,) = methods(AddressLease, "derive")
 (_SPAWN,) = methods(Executor, "spawn")
 (_INTRODUCE,) = methods(Executor, "introduce")
 _SPAWNING: Final = methods(Executor, "spawn", "exec", "execCached")
@@ -62,8 +72,11 @@ _RELAYING: Final = (
 )
 """The methods with which an object passes capabilities to or from other programs."""
 _FIRST: Final = (0,)
+_LEASE_PATH: Final = (2,)
 _RECOGNISED_PATHS: Final = ((0, 8), (0, 9), (0, 11))  # `request.parent`, `.source` and `.state`
 _MAX_INSPECTED_GRANTS: Final = 1024
+_SPARE_WORDS: Final = 4096
+"""What the copy of a `select` may read beyond twice its size."""
 
 
 class _Envelope(Membrane):
@@ -79,9 +92,10 @@ class OthersMembrane(Membrane):
         first: The membrane that the leash created, of which the others are branches.
         branches: The branches, if this is `first`.
         sources: The branch for each process, store and channel, if this is `first`.
+        addresses: The reference that was given out for each process, and its lease, if this is `first`.
     """
 
-    __slots__ = ("__weakref__", "branches", "first", "sources")
+    __slots__ = ("__weakref__", "addresses", "branches", "first", "sources")
 
     def __init__(
         self,
@@ -94,6 +108,7 @@ class OthersMembrane(Membrane):
         self.first = self
         self.branches = weakref.WeakSet[OthersMembrane]()
         self.sources = weakref.WeakKeyDictionary[Cap, OthersMembrane]()
+        self.addresses = weakref.WeakKeyDictionary[Cap, tuple[bytes, AddressLease]]()
 
     def _branch(self, source: Cap | None = None) -> OthersMembrane:
         """Return the membrane for the capabilities of a source, or a new one."""
@@ -153,7 +168,7 @@ class OthersMembrane(Membrane):
         if not inward:
             return through(self, content)
         if key == _ADDRESS:
-            return _with_changed_results(through(self, content, 0), _address_for_links)
+            return self._with_leased_address(cap, through(self, content, 0))
         if key in _RELAYING:
             return relayed(cap, self._branch(cap), content)
         if key == _RECEIVING:  # its result delivers the values of this channel
@@ -167,11 +182,10 @@ class OthersMembrane(Membrane):
                 branch = self._branch(process)
                 return relayed(process, branch, self._moved(content, branch, {content.cap_index(_FIRST)}))
             if key == _SELECT:
-                # Any of the channels can perform it, but only one behind `first` gets all the originals.
-                if self is not self.first and (channel := _channel_behind(self.first, content)) is not None:
-                    return self.first.passed(crossing, channel, *key, content, hints, inward)
+                if self is not self.first and (trusted := self._trusted_selector(content)) is not None:
+                    return self.first.passed(crossing, trusted, *key, content, hints, inward)
                 branch = self._branch()
-                return through(branch, self._select_for(branch, content))
+                return through(branch, _with_moved_channels(content, partial(self._move_to, branch)))
             if key in _SPAWNING and content.caps:
                 branch = self._branch()
                 recognised = _recognised_in_spawn(content) if key == _SPAWN else set()
@@ -196,18 +210,52 @@ class OthersMembrane(Membrane):
         original = self._original(hook)
         return hook if original is None else branch.wrap_hook(original)
 
-    def _select_for(self, branch: Membrane, content: Content) -> Content:
-        cases = content.reader().root(Selectable_SelectParams).cases
-        if len(cases) > MAX_SELECT_CASES:
-            return content  # the host refuses it
-        sends = sum(case.channel.which == "send" for case in cases)
-        if not sends:
-            return self._moved(content, branch, range(len(content.caps)))
-        return (
-            _with_moved_channels(content, partial(self._move_to, branch))
-            if sends <= MAX_INSPECTED_CASES
-            else content
-        )
+    def _trusted_selector(self, content: Content) -> Cap | None:
+        """Return an object that may have all the channels of a `select`, or None if its target will do."""
+        params = content.reader().root(Selectable_SelectParams)
+        cases = params.cases[:MAX_SELECT_CASES]
+        channels = [_channel_of(case) for case in cases]
+        for channel in channels:
+            if (original := _unwrapped(channel, self.first)) is not None:
+                return original
+        originals = [self.first._original(each) for each in channels]  # noqa: SLF001 - of this class
+        if originals == [self._original(each) for each in channels]:
+            return None
+        if not params.poll and all(case.channel.which != "send" for case in cases):
+            return None  # the caller then receives from each channel, which works with every host
+        # A channel could be any program's object, but the peer that provides all of them has them anyway.
+        peers = {
+            each.connection if isinstance(each, ImportCap | RemotePromise) else None for each in originals
+        }
+        if len(peers) == 1 and (peer := peers.pop()) is not None:
+            return peer.bootstrap()
+        return cast("Cap", hook_of(Selector()))
+
+    def _with_leased_address(self, process: Cap, forwarded: Answer) -> Answer:
+        """Give out a reference of this leash's own, since the owner's would outlive a revocation."""
+        issuer = _unwrapped(forwarded.pipeline(_LEASE_PATH), self)
+        derived = forwarded if issuer is None else issuer.send(*_DERIVE, MessageBuilder())
+
+        def change(results: Content) -> Content:
+            address = results.reader().root(Process_AddressResults)
+            reference = self._leased_reference(process, derived) if address.lease else address.reference
+            fields = {"node": address.node, "reference": link_reference(reference), "pid": address.pid}
+            return cast(
+                "Content", outcome(Process_AddressResults.Builder, {**fields, "lease": address.lease})
+            )
+
+        return _with_changed_results(forwarded, change, after=derived)
+
+    def _leased_reference(self, process: Cap, derived: Answer) -> bytes:
+        """Return the process's reference, and hold its lease until the process is released or revoked."""
+        if self.revoked is not None or derived.content is None:
+            raise cast("WetwareError", self.revoked or derived.failure)
+        key = unwrap_membranes(process.resolved())  # a wrapper may not outlive this call
+        known = self.first.addresses.get(key)
+        if known is None or is_lost(known[1]):
+            results = derived.content.reader().root(AddressLease_DeriveResults)
+            known = self.first.addresses[key] = link_reference(results.reference), results.lease
+        return known[0]
 
     def _spawn_for(self, child: Membrane, content: Content, recognised: Container[int | None]) -> Content:
         """Let the capabilities cross `child` instead of this membrane, except those for the node itself."""
@@ -229,6 +277,7 @@ class OthersMembrane(Membrane):
                 self._assign(self._original(_first_capability(results)), branch)
 
     def revoke(self, reason: str = "the capability was revoked") -> None:
+        self.addresses.clear()
         with ExitStack() as stack:  # so that one failure spares none
             for branch in list(self.branches):
                 stack.callback(branch.revoke, reason)
@@ -266,9 +315,7 @@ class LeashMembrane(Membrane):
         key = interface_id, method_id
         if key == _SELECT and key in self._methods:
             try:
-                # In a larger one, the host treats the channel as one of another node.
-                if len(content.reader().root(Selectable_SelectParams).cases) <= MAX_INSPECTED_CASES:
-                    content = _with_moved_channels(content, lambda hook: _move(hook, self, self.others))
+                content = _with_moved_channels(content, lambda hook: _move(hook, self, self.others))
             except WetwareError as error:
                 if crossing is not None:
                     self.others.ended(crossing, error)
@@ -292,21 +339,21 @@ def _first_capability(content: Content) -> Hook | None:
     return content.caps[index] if index is not None and index < len(content.caps) else None
 
 
-def _channel_behind(membrane: Membrane, content: Content) -> Cap | None:
-    """Return the original of a channel in a `select` that `membrane` has wrapped, if there is one."""
-    for case in content.reader().root(Selectable_SelectParams).cases[:MAX_SELECT_CASES]:
-        held = case.channel.send if case.channel.which == "send" else case.channel.receive
-        if (channel := _unwrapped(hook_of(held), membrane)) is not None:
-            return channel
-    return None
+def _channel_of(case: Selectable_Case) -> Hook | None:
+    return hook_of(case.channel.send if case.channel.which == "send" else case.channel.receive)
 
 
 def _with_moved_channels(content: Content, move: Callable[[Hook | None], Hook | None]) -> Content:
     """Rebuild a `select`. Changing its capability table would also unwrap a channel in a sent value."""
-    params, cases = content.reader().root(Selectable_SelectParams), []
+    reader = copy(content.reader())
+    # Cases can point to one shared value, which would be copied for each of them.
+    reader.budget = min(reader.budget, sum(map(len, reader.segments)) // 4 + _SPARE_WORDS)
+    params, cases = reader.root(Selectable_SelectParams), []
+    if len(params.cases) > MAX_SELECT_CASES:
+        raise LocalError(f"select() needs 1 to {MAX_SELECT_CASES} cases, not {len(params.cases)}")
     for case in params.cases:
         sends = case.channel.which == "send"
-        channel = Client(move(hook_of(case.channel.send if sends else case.channel.receive)))
+        channel = Client(move(_channel_of(case)))
         cases.append(
             {"channel": {"send": channel}, "value": case.value}
             if sends
@@ -333,7 +380,9 @@ def _recognised_in_spawn(content: Content) -> set[int | None]:
     }
 
 
-def _with_changed_results(forwarded: Answer, change: Callable[[Content], Content]) -> Answer:
+def _with_changed_results(
+    forwarded: Answer, change: Callable[[Content], Content], *, after: Answer | None = None
+) -> Answer:
     # Pipelined calls wait here. On `forwarded`, they would reach the unchanged results.
     answer = QueuedAnswer(Runner.current().agenda)
 
@@ -348,14 +397,12 @@ def _with_changed_results(forwarded: Answer, change: Callable[[Content], Content
             answer.settle(content, forwarded.failure)
 
     answer.listen(lambda _: forwarded.cancel())
-    forwarded.listen(complete)
+    if after is None:
+        forwarded.listen(complete)
+    else:
+        answer.listen(lambda _: after.cancel())
+        forwarded.listen(lambda done: after.listen(complete) if done.failure is None else complete(done))
     return answer
-
-
-def _address_for_links(results: Content) -> Content:
-    address = results.reader().root(Process_AddressResults)
-    fields = {"node": address.node, "reference": link_reference(address.reference), "pid": address.pid}
-    return cast("Content", outcome(Process_AddressResults.Builder, fields))
 
 
 def _move_at(content: Content, path: Path, source: Membrane, target: Membrane) -> Content:

@@ -74,9 +74,11 @@ interface Process {
   # Wait for the capability that the program provides to holders of its process (`ProcessInit.provide`). Once
   # the process has ended, fails with `disconnected` and the exit reason.
 
-  address @18 () -> (node :Data, reference :Data, pid :UInt32);
+  address @18 () -> (node :Data, reference :Data, pid :UInt32, lease :AddressLease);
   # Return the node's peer id, and a secret with which other nodes can look up the process. This grants
   # nothing new, since the caller already holds the process. `node` is empty if the node is not in a cluster.
+  # The secret stops working once this capability is revoked, or all its holders have released it. `lease` is
+  # null on an older node.
 
   log @19 (stderr :Bool, offset :UInt64, limit :UInt32, wait :Bool) -> (content :Data, offset :UInt64, ended :Bool);
   # Read captured output from `offset` without consuming it. With `wait`, block until output is available.
@@ -84,6 +86,13 @@ interface Process {
 
   treeStatus @20 () -> (status :TreeStatus);
   # Combine the reports of the process and its descendants on all nodes, without `waiting`.
+}
+
+interface AddressLease {
+  # Lets a proxy give out a process's address in a form that ends with the proxy.
+
+  derive @0 () -> (reference :Data, lease :AddressLease);
+  # Return another secret for the process. It allows only links, and works until `lease` is released.
 }
 
 struct Info {

@@ -307,17 +307,21 @@ class Process_BootstrapResults_Pipeline(_rt.Pipeline):
     capability: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(0)
 class Process_BootstrapResults_Promise(Process_BootstrapResults_Pipeline, _rt.PendingCall[Process_BootstrapResults]): __slots__ = ()
 
-class Process_AddressResults(_rt.StructReader, size=(1, 2), id=0xd2847b7419083aed):
+class Process_AddressResults(_rt.StructReader, size=(1, 3), id=0xd2847b7419083aed):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Process_AddressResults_Builder"
     node: _rt.Data = _rt.at(0)
     reference: _rt.Data = _rt.at(1)
     pid: _rt.UInt32 = _rt.at(0)
+    lease: _rt.Interface[AddressLease, AddressLease_Server] = _rt.at(2)
     @staticmethod
     def new(**fields: _rt.Unpack[Process_AddressResults_Fields]) -> Process_AddressResults_Builder:
         return _rt.new_message(Process_AddressResults_Builder, fields)
 class Process_AddressResults_Builder(Process_AddressResults, _rt.StructBuilder): __slots__ = ()
-class Process_AddressResults_Promise(_rt.PendingCall[Process_AddressResults]): __slots__ = ()
+class Process_AddressResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    lease: _rt.Pipelined[AddressLease] = _rt.pipelined(2)
+class Process_AddressResults_Promise(Process_AddressResults_Pipeline, _rt.PendingCall[Process_AddressResults]): __slots__ = ()
 
 class Process_LogParams(_rt.StructReader, size=(2, 0), id=0xef0c6b9b125a01e1):
     __slots__ = ()
@@ -477,6 +481,8 @@ class Process(_rt.Client, id=0xda23f0d3a8250633):
     def address(self) -> Process_AddressResults_Promise:
         """Return the node's peer id, and a secret with which other nodes can look up the process. This grants
         nothing new, since the caller already holds the process. `node` is empty if the node is not in a cluster.
+        The secret stops working once this capability is revoked, or all its holders have released it. `lease` is
+        null on an older node.
         """
         ...
     @_rt.method(19)
@@ -563,6 +569,37 @@ class Process_Server(_rt.Server, client=Process):
     async def tree_status(
         self, *, context: _rt.CallContext,
     ) -> _rt.Returns[Process_TreeStatusResults, Process_TreeStatusResults_Fields]: ...
+
+class AddressLease_DeriveResults(_rt.StructReader, size=(0, 2), id=0x90fa2bee83664e24):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "AddressLease_DeriveResults_Builder"
+    reference: _rt.Data = _rt.at(0)
+    lease: _rt.Interface[AddressLease, AddressLease_Server] = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[AddressLease_DeriveResults_Fields]) -> AddressLease_DeriveResults_Builder:
+        return _rt.new_message(AddressLease_DeriveResults_Builder, fields)
+class AddressLease_DeriveResults_Builder(AddressLease_DeriveResults, _rt.StructBuilder): __slots__ = ()
+class AddressLease_DeriveResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    lease: _rt.Pipelined[AddressLease] = _rt.pipelined(1)
+class AddressLease_DeriveResults_Promise(AddressLease_DeriveResults_Pipeline, _rt.PendingCall[AddressLease_DeriveResults]): __slots__ = ()
+
+class AddressLease(_rt.Client, id=0xd05f653d9b7400cb):
+    """Lets a proxy give out a process's address in a form that ends with the proxy."""
+    __slots__ = ()
+    DeriveParams: _rt.TypeAlias = "_rt.Empty"
+    DeriveResults: _rt.TypeAlias = "AddressLease_DeriveResults"
+    Server: _rt.TypeAlias = "AddressLease_Server"
+    @_rt.method(0)
+    def derive(self) -> AddressLease_DeriveResults_Promise:
+        """Return another secret for the process. It allows only links, and works until `lease` is released."""
+        ...
+class AddressLease_Server(_rt.Server, client=AddressLease):
+    __slots__ = ()
+    @_rt.abstractmethod
+    async def derive(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[AddressLease_DeriveResults, AddressLease_DeriveResults_Fields]: ...
 
 class Info(_rt.StructReader, size=(6, 8), id=0xc3153fa5a13d8a26):
     __slots__ = ()
@@ -785,6 +822,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Process_AddressResults_Fields = _rt.TypedDict("Process_AddressResults_Fields", {
         "node": "_rt.Bytes", "reference": "_rt.Bytes", "pid": "int",
+        "lease": "AddressLease | AddressLease_Server | None",
     }, total=False)
     Process_LogParams_Fields = _rt.TypedDict("Process_LogParams_Fields", {
         "stderr": "bool", "offset": "int", "limit": "int", "wait": "bool",
@@ -794,6 +832,9 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Process_TreeStatusResults_Fields = _rt.TypedDict("Process_TreeStatusResults_Fields", {
         "status": "TreeStatus | TreeStatus_Fields",
+    }, total=False)
+    AddressLease_DeriveResults_Fields = _rt.TypedDict("AddressLease_DeriveResults_Fields", {
+        "reference": "_rt.Bytes", "lease": "AddressLease | AddressLease_Server | None",
     }, total=False)
     Info_Fields = _rt.TypedDict("Info_Fields", {
         "pid": "int", "ppid": "int", "cid": "_rt.Bytes", "argv": "_rt.Iterable[str]", "time": "int",

@@ -73,7 +73,7 @@ if TYPE_CHECKING:
     from wetware.schema.channel_capnp import Receiving_NextResults_Builder, Selectable_Case
     from wetware.services.channels.core.channel import Item, Outcome
 
-__all__ = ["CHANNELS_GRANT", "ChanHandle", "NodeChannels", "new_channel"]
+__all__ = ["CHANNELS_GRANT", "ChanHandle", "NodeChannels", "Selector", "new_channel"]
 
 K = TypeVar("K")
 B = TypeVar("B", bound="StructBuilder")
@@ -431,6 +431,10 @@ class _SelectMixin:
                 pointers += copied._m.copied_pointers  # noqa: SLF001 - of the wire layer
                 check_copied_pointers(case._m, pointers)  # noqa: SLF001 - as above
         return wanted
+
+
+class Selector(_SelectMixin, Selectable_Server):
+    """Performs a `select` on channels of this process. It has only the rights of the handles in a call."""
 
 
 class _SendMixin(_SelectMixin):
