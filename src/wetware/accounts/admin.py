@@ -11,6 +11,7 @@ import contextlib
 from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.accounts.purges import record_purge, remove_blobs
 from wetware.base.plain_steps import decoding
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.cluster.core.policy import TENANT_PREFIX_ROOT, AccountLimits, tenant_prefix
@@ -20,7 +21,6 @@ from wetware.kept.node.ledger import KEY_PREFIXES
 from wetware.kept.node.ledger import RECORD_PREFIX as SANDBOX_PREFIX
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
-from wetware.sandbox.snapshots.session_index import SessionIndex
 from wetware.schema.accounts_capnp import Accounts_Server
 from wetware.work.core.records import WORK_PREFIX
 from wetware.work.node import secret_store
@@ -32,8 +32,6 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import Policy
     from wetware.host.guest_sessions import Guests
     from wetware.kv.cluster_store import ClusterStore
-    from wetware.services.blobs.core.access import Hold
-    from wetware.services.blobs.store import BlobStore
 
 __all__ = ["ACCOUNTS_GRANT", "AccountsServer"]
 
@@ -174,7 +172,13 @@ class AccountsServer(Accounts_Server):
         guests.end_processes(account, "the account was purged")
         guests.remote_nodes.revoke(account, "the account that passed this capability on was purged")
         guests.cap_store.delete_account_entries(account)
-        await asyncio.to_thread(_remove_blobs, (await guests.blobs.ensure_open()).store, str(account))
+        blobs = (await guests.blobs.ensure_open()).store
+        await asyncio.to_thread(remove_blobs, blobs, str(account))
+        if self._can_have_store():
+            try:
+                await record_purge(self._store, blobs, str(account))
+            except BrokenError as error:
+                raise BrokenError(f"the purge is incomplete, so run it again: {error}") from None
         if (bucket := self._store.blobs.bucket) is not None and self._store.exists:
             try:
                 await bucket.purge(str(account))
@@ -184,6 +188,12 @@ class AccountsServer(Accounts_Server):
                         raise BrokenError("a backup is in progress")
             except BrokenError as error:
                 raise BrokenError(f"the account's objects remain, so purge it again: {error}") from None
+
+    def _can_have_store(self) -> bool:
+        """Return whether the cluster has a store, even on stopped nodes, or a write would create one."""
+        store = self._store
+        has_replicas = store.neighbours is not None and bool(store.neighbours.replicas())
+        return store.exists or has_replicas or bool(store.own.known_store_id)
 
     async def secrets_needing(self, *, keys: Sequence[Any], context: Any) -> Any:
         self._require_operator()
@@ -196,20 +206,3 @@ async def _delete_all_keys(store: Store) -> None:
     # List again until nothing is left: running work may write a result meanwhile.
     while page := (await store.capability.list(prefix="", limit=MAX_TRANSACTION_KEYS)).items:
         await store.delete(*(item.key for item in page))
-
-
-def _remove_blobs(store: BlobStore, account: str) -> None:
-    from wetware.work.node.package_programs import forget_package_programs  # it loads the code that runs pip
-
-    def owned(hold: Hold) -> bool:
-        # A shared key survives the purge, and so must the blobs that it names.
-        return hold.owner == account and (hold.private or hold.kind != "named")
-
-    forget_package_programs(store, account)
-    sessions = SessionIndex(store, account)
-    for session in sessions.all():
-        with contextlib.suppress(LocalError):  # it has expired meanwhile
-            sessions.remove(session.name)
-    for cid, holds in store.all_holds():
-        if any(map(owned, holds)):
-            store.discard(cid, owned)

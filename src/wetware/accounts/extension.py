@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 from typing import TYPE_CHECKING
 
 from wetware.host.extension import Extension
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Grant, Policy
@@ -41,6 +43,17 @@ class AccountsExtension(Extension):
     async def open(self, cluster: ClusterContext) -> None:
         self._policy = cluster.policy
         self._awaited_seeds = cluster.awaited_seeds
+
+    @contextlib.asynccontextmanager
+    async def joined(self) -> AsyncIterator[None]:
+        from wetware.accounts.purges import apply_missed_purges
+
+        task = asyncio.create_task(apply_missed_purges(self._kv.store, self._guests), name="missed purges")
+        try:
+            yield
+        finally:
+            task.cancel()
+            await asyncio.wait([task])
 
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
         from wetware.accounts.admin import AccountsServer

@@ -31,6 +31,8 @@ __all__ = ["account", "ls", "purge", "require_accounts_capability", "whoami"]
 
 _RESOURCES = ("processes", "blobs", "store", "jobs", "secrets", "sandboxes")
 _BYTE_RESOURCES = {"blobs", "store", "jobs"}
+_RECORDED_PURGE = "nodes that are stopped now finish the purge when they return, if all nodes are upgraded"
+_UNRECORDED_PURGE = "nodes that are stopped now may keep its blobs: run the command again once they are back"
 
 
 def require_accounts_capability(session: Session) -> Accounts:
@@ -177,18 +179,18 @@ def ls(*, on: str | None, **options: Any) -> Report:
     )
 
 
-async def _absent_store_members(cluster: Fleet) -> list[str] | None:
-    """Return the nodes that have a replica of the key-value store, but are not in the cluster now.
+async def _store_state(cluster: Fleet) -> tuple[bool, list[str] | None]:
+    """Return whether there is a key-value store, and the nodes with a replica that are not in the cluster.
 
-    Return None if the account may not list them: the grant `accounts` does not include the store.
+    The list is None if the account may not read it: the grant `accounts` does not include the store.
     """
     with contextlib.suppress(LocalError, RemoteError):
         async with cluster.client.deadline(cluster.timeout):
-            members = (await cluster.client.store.capability.status()).nodes
+            status = await cluster.client.store.capability.status()
         present = {row.peer for row in cluster.rows}
-        absent = (each for each in members if each.member and each.peer not in present)
-        return [each.peer or f"member {each.member}" for each in absent]
-    return None
+        absent = (each for each in status.nodes if each.member and each.peer not in present)
+        return bool(status.store), [each.peer or f"member {each.member}" for each in absent]
+    return False, None
 
 
 @click.command(short_help="Delete the work and data of an account.", epilog="Example: ww account purge ada")
@@ -231,12 +233,12 @@ def purge(*, who: str, yes: bool, **options: Any) -> Report:
 
             done, unreachable = await cluster.query_nodes_concurrently(others, query)
             failed = {each.row.peer: each.why for each in unreachable}
-            absent = await _absent_store_members(cluster)
+            has_store, absent = await _store_state(cluster)
             failed |= dict.fromkeys(absent or (), "the node is down")
         lines = [f"purged {target} on {pluralize(len(done) + 1, 'node', 'nodes')}"]
         lines += [f"not purged on {peer}: {why}; run the command again" for peer, why in failed.items()]
         # No node has a list of all stopped nodes, so no output may call a purge complete.
-        warnings = ["nodes that are stopped now keep its blobs: run the command again once they are back"]
+        warnings = [_RECORDED_PURGE if has_store else _UNRECORDED_PURGE]
         if absent is None:
             warnings.append("could not check for members of the store that are down: see `ww kv status`")
         lines += warnings

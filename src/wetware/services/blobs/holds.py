@@ -46,6 +46,14 @@ class HoldRecordStore:
         """Read a blob's `Hold` records from disk."""
         return [hold for folder in self._folders for hold in _read(folder / digest)]
 
+    def written_at(self, digest: str) -> float:
+        """Return the Unix time at which a blob's `Hold` records last changed; 0 if it has none."""
+        times = [0.0]
+        for folder in self._folders:
+            with contextlib.suppress(FileNotFoundError):
+                times.append((folder / digest).stat().st_mtime)
+        return max(times)
+
     def all(self) -> Mapping[str, Sequence[Hold]]:
         """Return the `Hold` records of every blob, keyed by the blob's digest.
 

@@ -1,0 +1,112 @@
+"""Deletes the blobs and saved sessions of purged accounts, also on a node that was absent from the purge.
+
+    purged/ACCOUNT         in the key-value store: the Unix time of the account's last purge
+    ROOT/purged/ACCOUNT    in a node's blob store: the same value, once that node has applied it
+
+Invariants:
+
+1. A node applies each record once, when it can read the store.
+2. It then deletes only what was written before the purge: the account may have been admitted again.
+
+Tests: `tests/accounts/test_missed_purges.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import math
+import time
+from typing import TYPE_CHECKING, Final
+
+from wetware.base.secret_files import write_private
+from wetware.cluster.keys.identity import PeerId
+from wetware.errors import LocalError, WetwareError
+from wetware.kv.core.transaction import Space
+from wetware.kv.internal_records import InternalRecords
+
+if TYPE_CHECKING:
+    from wetware.host.guest_sessions import Guests
+    from wetware.kv.cluster_store import ClusterStore
+    from wetware.services.blobs.core.access import Hold
+    from wetware.services.blobs.store import BlobStore
+
+__all__ = ["apply_missed_purges", "record_purge", "remove_blobs"]
+
+_FOLDER: Final = "purged"
+RETRY_INTERVAL_SECONDS: Final = 1.0
+POLL_INTERVAL_SECONDS: Final = 60.0
+"""A running node can miss a purge too, during a partition."""
+
+_log: Final = logging.getLogger(__name__)
+
+
+async def record_purge(store: ClusterStore, blobs: BlobStore, account: str) -> None:
+    """Record a purge that this node has applied, for the nodes that are absent."""
+    value = repr(time.time()).encode()
+    await asyncio.to_thread(_mark_applied, blobs, account, value)
+    await InternalRecords(store.service, Space.FINISH).commit(put={f"{_FOLDER}/{account}": value})
+
+
+async def apply_missed_purges(store: ClusterStore, guests: Guests) -> None:
+    """Apply the recorded purges to this node's blobs, until cancelled."""
+    while True:
+        delay = RETRY_INTERVAL_SECONDS
+        if store.exists:  # a read would create one
+            with contextlib.suppress(WetwareError):  # `ww doctor` reports an unavailable store
+                await _apply_records(store, guests)
+                delay = POLL_INTERVAL_SECONDS
+        await asyncio.sleep(delay)
+
+
+async def _apply_records(store: ClusterStore, guests: Guests) -> None:
+    async for item in InternalRecords(store.service).items(f"{_FOLDER}/"):
+        blobs = (await guests.blobs.ensure_open()).store
+        try:
+            account = str(PeerId.parse(item.key.partition("/")[2]))  # it becomes part of paths
+            await asyncio.to_thread(_apply, blobs, account, item.value)
+        except (LocalError, OSError, ValueError) as error:
+            _log.warning("cannot apply the record %r, and will try again: %s", item.key, error)
+
+
+def _apply(blobs: BlobStore, account: str, value: bytes) -> None:
+    with contextlib.suppress(FileNotFoundError):
+        if (blobs.root / _FOLDER / account).read_bytes() == value:
+            return
+    remove_blobs(blobs, account, before=float(value))
+    _mark_applied(blobs, account, value)
+
+
+def _mark_applied(blobs: BlobStore, account: str, value: bytes) -> None:
+    with contextlib.suppress(LocalError, OSError):  # on a full disk, the record is applied again
+        (blobs.root / _FOLDER).mkdir(mode=0o700, exist_ok=True)
+        write_private(blobs.root / _FOLDER / account, value, replace=True)
+
+
+def remove_blobs(store: BlobStore, account: str, before: float = math.inf) -> None:
+    """Delete the blobs and saved sessions that an account has stored before a Unix time."""
+    from wetware.sandbox.snapshots.session_index import SessionIndex
+    from wetware.work.node.package_programs import forget_package_programs  # it loads the code that runs pip
+
+    def owned(hold: Hold) -> bool:
+        # A shared key survives the purge, and so must the blobs that it names.
+        return hold.owner == account and (hold.private or hold.kind != "named")
+
+    # First: removing a session rewrites the holds of its blob.
+    earlier = [
+        cid
+        for cid, holds in store.all_holds()
+        if any(map(owned, holds)) and store.holds.written_at(cid.hex) < before
+    ]
+    forget_package_programs(store, account)
+    sessions = SessionIndex(store, account)
+    for session in sessions.all():
+        if session.saved < before:
+            with contextlib.suppress(LocalError):  # it has expired meanwhile
+                sessions.remove(session.name)
+    # A later name for an earlier session leaves the holds of its blob as they were.
+    later = {session.cid for session in sessions.all()}
+    for cid in earlier:
+        if cid not in later:
+            store.discard(cid, owned)
