@@ -35,7 +35,6 @@ from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.messages import Joined, Left, Superseded
 from wetware.cluster.core.policy import Policy
 from wetware.cluster.environment import DEFAULT_NAMESPACE, default_namespace
-from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address, addresses_of, parse_address
 from wetware.cluster.net.dialer import UnreachableError, diagnose_silent_address
@@ -82,7 +81,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.routing_table import Record
     from wetware.cluster.core.settings import Settings
     from wetware.cluster.keys.cluster_key import KeyRing
-    from wetware.cluster.keys.identity import NodeKey
+    from wetware.cluster.keys.identity import NodeKey, PeerId
     from wetware.cluster.net.membership import Event
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
     from wetware.cluster.net.secure_connection import TlsConnection
@@ -337,6 +336,7 @@ class Cluster:
             announce=self._announce_metadata,
             vote=self._vote,
             awaited_seeds=self._awaited_seeds,
+            runtime=None if self._keys.directory is None else self._keys.directory.path,
         )
 
     def _awaited_seeds(self) -> list[str]:

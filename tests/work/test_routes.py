@@ -21,6 +21,7 @@ from wetware.base.secret_files import write_private
 from wetware.cluster.core.policy import Policy
 from wetware.cluster.net.addresses import Address
 from wetware.errors import LocalError, WetwareError
+from wetware.kv.internal_records import InternalRecords
 from wetware.serving.routed_addresses import STALE_ROUTE_SECONDS
 from wetware.testing.cluster import LocalCluster
 from wetware.work.core.records import RecordKey
@@ -76,6 +77,16 @@ async def test_tenant_can_neither_claim_a_route_nor_forge_an_address(tmp_path, a
             [middleware] = http["routers"][router]["middlewares"]
             headers = http["middlewares"][middleware]["headers"]["customRequestHeaders"]
             assert (await asyncio.to_thread(fetch, port, "/", **headers))[0] == status
+            check = http["services"][router]["loadBalancer"]["healthCheck"]
+            found, _ = await asyncio.to_thread(fetch, port, check["path"], **check["headers"])
+            assert (found == check["status"]) == (status == 200)
+
+        records = InternalRecords(cluster.nodes[0].features.kv.store.service)
+        older = Endpoint(ada.id, "web", "http://192.0.2.1:80")  # on a node that would fail the check
+        await records.put(key := f"endpoint/{ada.id}/web/1/1", older.content())
+        services = json.loads((await provider.respond(POLL)).body)["http"]["services"]
+        assert [name for name in services if "healthCheck" in services[name]["loadBalancer"]] == ["web_bob"]
+        await records.delete(key)
 
         forged = replace(Replica.read((await bob.node.work.get("web/copy/0")).value), address=target)
         await bob.node.work.put(f"endpoint/{bob.id}/web/0/1", Endpoint(bob.id, "web", target).content())
@@ -109,11 +120,16 @@ async def test_other_account_cannot_take_an_address_while_its_route_may_be_in_us
             await asyncio.sleep(0.01)
         with pytest.raises(WetwareError, match="requests for another account's service"):
             await bob.node.spawn(app, serve=address)
+        with monkeypatch.context() as patch:
+            patch.setattr(sites.routed, "_routes", [])  # as on a restarted node, or another on this machine
+            with pytest.raises(WetwareError, match="requests for another account's service"):
+                await bob.node.spawn(app, serve=address)
         own = await ada.node.spawn(app, serve=address)
         await own.kill()
         while len(sites):  # noqa: ASYNC110 - likewise
             await asyncio.sleep(0.01)
-        later = SimpleNamespace(monotonic=lambda: time.monotonic() + STALE_ROUTE_SECONDS + 1)
+        wait = STALE_ROUTE_SECONDS + 1
+        later = SimpleNamespace(monotonic=lambda: time.monotonic() + wait, time=lambda: time.time() + wait)
         while sites.routed._routes[0].expires == math.inf:  # noqa: ASYNC110 - until its record is deleted
             await asyncio.sleep(0.01)
         monkeypatch.setattr("wetware.serving.routed_addresses.time", later)
@@ -167,12 +183,11 @@ def test_invalid_settings_are_refused(tmp_path, token, domain, problem):
 
 
 @contextlib.asynccontextmanager
-async def traefik(folder, port, provider_port):
-    provider = {"endpoint": f"http://127.0.0.1:{provider_port}/traefik", "pollInterval": "100ms"}
+async def traefik(folder, port, **providers):
     configuration = {
         "global": {"checkNewVersion": False, "sendAnonymousUsage": False},
         "entryPoints": {"web": {"address": f"127.0.0.1:{port}"}},
-        "providers": {"providersThrottleDuration": "10ms", "http": {**provider, "headers": POLL.headers}},
+        "providers": {"providersThrottleDuration": "10ms", **providers},
     }
     (folder / "traefik.yaml").write_text(json.dumps(configuration))
     process = await asyncio.create_subprocess_exec(
@@ -202,6 +217,7 @@ async def test_rolling_updates_behind_traefik_lose_no_request(tmp_path, app):
     write_private(tmp_path / "token", f"{TOKEN}\n".encode(), replace=True)
     options = ["--serve", "127.0.0.1:*", "--metrics", f"127.0.0.1:{metrics}"]
     options += ["--traefik-token-file", str(tmp_path / "token")]
+    provider = {"endpoint": f"http://127.0.0.1:{metrics}/traefik", "pollInterval": "100ms"}
 
     async def request_until(host, is_done):
         seen = []
@@ -234,8 +250,39 @@ async def test_rolling_updates_behind_traefik_lose_no_request(tmp_path, app):
     async with (
         asyncio.timeout(WAIT_SECONDS),
         LocalCluster(tmp_path / "cluster", ["anna"], options) as cluster,
-        traefik(tmp_path, port, metrics),
+        traefik(tmp_path, port, http={**provider, "headers": POLL.headers}),
         asyncio.TaskGroup() as tasks,
     ):
         tasks.create_task(update_under_load("pair", replicas=2))
         tasks.create_task(update_under_load("single", max_surge=1))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(shutil.which("traefik") is None, reason="needs traefik")
+async def test_router_without_the_middleware_drops_an_outdated_address_without_a_poll(
+    tmp_path, app, monkeypatch
+):
+    async def until(account, status):
+        while (await asyncio.to_thread(fetch, port, "/", host=f"web.{account}.apps.test"))[0] != status:  # noqa: ASYNC110 - there is no event for it
+            await asyncio.sleep(0.05)
+
+    monkeypatch.setattr("wetware.admin.traefik.CHECK_INTERVAL_SECONDS", 0.5)
+    grant, port = 'grant = ["tenant", "serve"]', reserve_port()
+    cluster = TenantCluster(tmp_path, 1, {"ada": grant, "bob": grant})
+    async with asyncio.timeout(WAIT_SECONDS), cluster.stack:
+        await cluster.start(serve="127.0.0.1:*")
+        for name in "ada", "bob":
+            web = await (await cluster.login(name)).client.service("web")
+            await web.run(app, serve="127.0.0.1:0")
+            await web.ready()
+        provider = TraefikProvider(SETTINGS, cluster.nodes[0].features.kv.store, cluster.clusters[0].policy)
+        http = json.loads((await provider.respond(POLL)).body)["http"]
+        ada, bob = (http["services"][name]["loadBalancer"] for name in ("web_ada", "web_bob"))
+        ada["servers"] = bob["servers"]  # as if bob's replica had taken the address of ada's
+        for router in http["routers"].values():
+            del router["middlewares"]
+        (tmp_path / "routes.yaml").write_text(json.dumps({"http": http}))
+        async with traefik(tmp_path, port, file={"filename": str(tmp_path / "routes.yaml")}):
+            await until("ada", 503)
+            await asyncio.sleep(1)  # a check that bob's replica failed would have taken effect
+            await until("bob", 200)

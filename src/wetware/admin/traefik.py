@@ -6,6 +6,8 @@ Invariants:
 2. Addresses come only from `work/endpoints.py`, whose records no account can write.
 3. If the store is unavailable, the response is an error, so that Traefik keeps its last configuration.
 4. Each router names its service in `ROUTE_HEADER`, so that an outdated route reaches no other program.
+5. Each service has a health check with that header, which drops an outdated address for the operator's own
+   routers too, and needs no poll. Traefik before 3.7 would reject all routes if a service had a middleware.
 
 Tests: `tests/work/test_routes.py`.
 """
@@ -28,11 +30,11 @@ from wetware.admin.nodes import PEER_ID_PREFIX
 from wetware.base.secret_files import read_private
 from wetware.errors import LocalError, WetwareError
 from wetware.kv.internal_records import InternalRecords
-from wetware.serving.core.request_head import ROUTE_HEADER
+from wetware.serving.core.request_head import ROUTE_CHECK_PATH, ROUTE_CHECK_STATUS, ROUTE_HEADER
 from wetware.work.endpoints import Endpoint, dns_label, local_network, read_endpoints, route_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Mapping
     from pathlib import Path
 
     from wetware.cluster.core.policy import Policy
@@ -45,6 +47,8 @@ STORE_TIMEOUT_SECONDS: Final = 4.0
 """Below Traefik's default `pollTimeout`."""
 STORE_DISCOVERY_SECONDS: Final = 10.0
 """How long a new node may take to find the store. After that, no store means no routes."""
+CHECK_INTERVAL_SECONDS: Final = 5.0
+"""The interval of the health checks: far below `STALE_ROUTE_SECONDS`, but enough for a busy node."""
 
 _log: Final = logging.getLogger(__name__)
 
@@ -98,30 +102,34 @@ class TraefikProvider:
                 "serve at an address of the node's network",
                 *(each.service, each.account, each.url),
             )
-        self._warned = (self._warned & endpoints) | unreachable
-        body = json.dumps(self._configuration(endpoints - unreachable), sort_keys=True)
+        self._warned = (self._warned & endpoints.keys()) | unreachable
+        reachable = {each: is_checked for each, is_checked in endpoints.items() if each not in unreachable}
+        body = json.dumps(self._configuration(reachable), sort_keys=True)
         return Response(body=body.encode(), content_type="application/json")
 
-    async def _endpoints(self) -> set[Endpoint]:
+    async def _endpoints(self) -> dict[Endpoint, bool]:
         if not self._store.exists:  # a read would create one
             if time.monotonic() - self._started < STORE_DISCOVERY_SECONDS:
                 raise LocalError("this node has not found the key-value store yet: try again")
-            return set()  # after errors, Traefik would poll ever more rarely
-        return set(await read_endpoints(InternalRecords(self._store.service)))
+            return {}  # after errors, Traefik would poll ever more rarely
+        return await read_endpoints(InternalRecords(self._store.service))
 
-    def _configuration(self, endpoints: Iterable[Endpoint]) -> dict[str, object]:
+    def _configuration(self, endpoints: Mapping[Endpoint, bool]) -> dict[str, object]:
         names = {
             str(account): name
             for name, account in self._policy.names.items()
             if dns_label(name) == name and not name.startswith(PEER_ID_PREFIX.lower())
         }
         urls: defaultdict[str, list[str]] = defaultdict(list)
-        middlewares: dict[str, object] = {}
-        for each in endpoints:
+        headers: dict[str, dict[str, str]] = {}
+        unchecked: set[str] = set()
+        for each, is_checked in endpoints.items():
             name = f"{each.service}_{names.get(each.account, each.account.lower())}"
             urls[name].append(each.url)
-            header = {ROUTE_HEADER.decode(): route_of(each.account, each.service)}
-            middlewares[name] = {"headers": {"customRequestHeaders": header}}
+            headers[name] = {ROUTE_HEADER.decode(): route_of(each.account, each.service)}
+            if not is_checked:  # an earlier version would fail the check, and get no requests
+                unchecked.add(name)
+        middlewares = {name: {"headers": {"customRequestHeaders": each}} for name, each in headers.items()}
         routers = {
             name: {
                 "rule": f"Host(`{name.replace('_', '.')}.{self._settings.domain}`)",
@@ -131,8 +139,24 @@ class TraefikProvider:
             for name in urls
         }
         services = {
-            name: {"loadBalancer": {"servers": [{"url": url} for url in sorted(found)]}}
+            name: {
+                "loadBalancer": {
+                    "servers": [{"url": url} for url in sorted(found)],
+                    **({} if name in unchecked else {"healthCheck": _health_check(headers[name])}),
+                }
+            }
             for name, found in urls.items()
         }
         http = {"routers": routers, "middlewares": middlewares, "services": services}
         return {"http": http} if urls else {}  # it rejects empty tables
+
+
+def _health_check(headers: Mapping[str, str]) -> dict[str, object]:
+    return {
+        "path": ROUTE_CHECK_PATH.decode(),
+        "headers": headers,
+        "status": ROUTE_CHECK_STATUS,
+        "followRedirects": False,  # the program that has the address now must not direct Traefik elsewhere
+        "interval": f"{CHECK_INTERVAL_SECONDS:g}s",
+        "timeout": f"{CHECK_INTERVAL_SECONDS * 0.8:g}s",
+    }

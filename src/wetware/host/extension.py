@@ -26,6 +26,7 @@ from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+    from pathlib import Path
 
     from wetware.base.metrics import Metric
     from wetware.capnp.client import Client
@@ -69,6 +70,7 @@ class ClusterContext:
         vote: whether this node may vote in the key-value store; None if its reachability decides that.
         awaited_seeds: describes the seeds of which one must respond before this node may assume that it
             knows its cluster. The result is empty once that is the case.
+        runtime: the directory that this user's local nodes share; None if this node uses none.
     """
 
     policy: Policy
@@ -83,6 +85,7 @@ class ClusterContext:
     announce: Callable[[], None]
     vote: bool | None = None
     awaited_seeds: Callable[[], Sequence[str]] = tuple
+    runtime: Path | None = None
 
 
 class Extension:

@@ -27,6 +27,7 @@ import httptools
 
 from wetware.serving.core.request_head import (
     MAX_HEADER_BYTES,
+    ROUTE_CHECK_STATUS,
     RefusedError,
     check_size,
     headers_too_long_error,
@@ -493,7 +494,8 @@ class HttpConnection:
                 return
         if not self.transport.is_closing():
             is_head = active is not None and active.fields[0] == "HEAD"
-            self.count_response(status)
+            if status != ROUTE_CHECK_STATUS:  # these would hide the errors of a service with few requests
+                self.count_response(status)
             self.write(error_response(status, why, self.site.date, head=is_head))
             self.close_when_done()
 

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.services.outbound.grants import AccountNetwork
     from wetware.serving.capability import ListenCapability
+    from wetware.serving.routed_addresses import RoutedAddresses
     from wetware.serving.sites import Sites
 
 __all__ = ["ServingExtension"]
@@ -41,11 +42,17 @@ class ServingExtension(Extension):
         self._addresses: AccountNetwork[PeerId] | None = None
 
     @cached_property
+    def _routed(self) -> RoutedAddresses:
+        from wetware.serving.routed_addresses import RoutedAddresses
+
+        return RoutedAddresses()
+
+    @cached_property
     def sites(self) -> Sites:
         """The applications that are being served. The HTTP server is imported on first use."""
         from wetware.serving.sites import Sites
 
-        return Sites(self._guests.executor)
+        return Sites(self._guests.executor, self._routed)
 
     @property
     def _has_created_sites(self) -> bool:
@@ -58,6 +65,8 @@ class ServingExtension(Extension):
         if cluster.serve:
             from wetware.serving.capability import ListenCapability
 
+            if cluster.runtime is not None:
+                self._routed.share_through(cluster.runtime)
             granted = ListenCapability.from_grants(cluster.serve, lambda: self._guests.loader)
             self._addresses = AccountNetwork(None, None, **{SERVE_GRANT: granted})
 
@@ -65,9 +74,7 @@ class ServingExtension(Extension):
         if self._addresses is None or SERVE_GRANT not in grant:
             return {}
         lent = cast("ListenCapability", self._addresses.factories()[SERVE_GRANT](account))
-        lent.is_routed_to_another = lambda sockets: self.sites.routed.belongs_to_another(
-            sockets, str(account)
-        )
+        lent.is_routed_to_another = lambda sockets: self._routed.belongs_to_another(sockets, str(account))
         return {SERVE_GRANT: lent}
 
     def revoke(self, account: PeerId, reason: str) -> None:

@@ -20,7 +20,6 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LocalError
-from wetware.serving.routed_addresses import RoutedAddresses
 from wetware.serving.site import Site, url_of
 from wetware.wasm.limits import Limits
 from wetware.wasm.streams.outputs import BorrowedOutput
@@ -30,6 +29,7 @@ if TYPE_CHECKING:
     from wetware.host.executor import Executor
     from wetware.host.process import Process
     from wetware.host.spawn_plan import SpawnPlan
+    from wetware.serving.routed_addresses import RoutedAddresses
     from wetware.serving.settings import Serve
     from wetware.wasm.loading.loader import Loader
     from wetware.wasm.program import Program
@@ -89,13 +89,14 @@ class Sites:
 
     Args:
         executor: runs the processes.
+        routed: the addresses that are published to load balancers.
     """
 
-    def __init__(self, executor: Executor) -> None:
+    def __init__(self, executor: Executor, routed: RoutedAddresses) -> None:
         self._executor = executor
         self._sites: dict[Site, asyncio.Task[None]] = {}
         self.responses = [0] * 6  # of all sites, by the first digit of the status
-        self.routed = RoutedAddresses()
+        self.routed = routed
 
     def __len__(self) -> int:
         """The number of open sites."""

@@ -1,6 +1,9 @@
 """The addresses at which ready replicas serve HTTP, as their nodes have published them.
 
-    endpoint/ACCOUNT/LABEL/SLOT/FENCE      one run of a replica, under the lease of its node
+    endpoint/ACCOUNT/LABEL/SLOT/FENCE/checked      one run of a replica, under the lease of its node
+
+The keys of earlier versions lack `/checked`: their nodes do not respond to `ROUTE_CHECK_PATH`. A new field
+in the record would make those versions drop it.
 
 Invariants:
 
@@ -38,6 +41,7 @@ __all__ = ["Endpoint", "dns_label", "endpoint_key", "endpoint_of", "local_networ
 __all__ += ["route_of"]
 
 ENDPOINT_PREFIX: Final = "endpoint/"
+_CHECKED_SUFFIX: Final = "/checked"
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +76,8 @@ def route_of(account: str, service: str) -> str:
 
 def endpoint_key(replica: RecordKey, fence: int) -> str:
     """Return the key of the endpoint of one run of a replica."""
-    return f"{ENDPOINT_PREFIX}{replica.account}/{dns_label(replica.name)}/{replica.key_as_int}/{fence}"
+    route = route_of(replica.account, dns_label(replica.name))
+    return f"{ENDPOINT_PREFIX}{route}/{replica.key_as_int}/{fence}{_CHECKED_SUFFIX}"
 
 
 @cache
@@ -110,13 +115,16 @@ def _can_bind(family: socket.AddressFamily, host: str) -> bool:
     return True
 
 
-async def read_endpoints(records: Store) -> list[Endpoint]:
-    """Return the endpoints of all accounts. If two name one address, only the later still has its socket."""
-    latest: dict[tuple[str, str], Endpoint] = {}
+async def read_endpoints(records: Store) -> dict[Endpoint, bool]:
+    """Return the endpoints of all accounts, each with whether its node responds to checks of the route.
+
+    If two name one address, only the later still has its socket.
+    """
+    latest: dict[tuple[str, str], tuple[Endpoint, bool]] = {}
     for item in sorted(
         [each async for each in records.items(ENDPOINT_PREFIX)], key=lambda each: each.version
     ):
         with contextlib.suppress(LocalError):  # a newer format
             endpoint = Endpoint.read(item.value)
-            latest[endpoint.network, endpoint.url] = endpoint
-    return list(latest.values())
+            latest[endpoint.network, endpoint.url] = endpoint, item.key.endswith(_CHECKED_SUFFIX)
+    return dict(latest.values())

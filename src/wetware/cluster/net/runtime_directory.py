@@ -5,6 +5,7 @@
         runtime.key          the key of this user's nodes, made by the first process that needs it
         nodes/12D3KooW….json an entry for each node: address, pid, namespace, names
         programs/….sock      a control socket for each program that reports to its user
+        routed/…             the addresses that load balancers may still use (`serving/routed_addresses.py`)
 
 Invariants:
 
@@ -27,7 +28,6 @@ import math
 import os
 import secrets
 from dataclasses import dataclass
-from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, Final
 
 from wetware.base.locks import is_locked, lock
@@ -41,6 +41,7 @@ from wetware.errors import LocalError, WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
+    from pathlib import Path
 
 __all__ = ["Entry", "Registration", "RuntimeDirectory", "runtime_path"]
 

@@ -23,6 +23,8 @@ from urllib.parse import unquote
 __all__ = [
     "MAX_HEADER_BYTES",
     "MAX_HEADER_COUNT",
+    "ROUTE_CHECK_PATH",
+    "ROUTE_CHECK_STATUS",
     "ROUTE_HEADER",
     "RefusedError",
     "check_size",
@@ -35,6 +37,10 @@ MAX_HEADER_BYTES: Final = 64 * 1024
 MAX_HEADER_COUNT: Final = 128
 ROUTE_HEADER: Final = b"wetware-route"
 """Names the service for which a load balancer has meant a request. It is not a secret, and grants nothing."""
+ROUTE_CHECK_PATH: Final = b"/.well-known/wetware-route"
+"""With `ROUTE_HEADER`, asks whether the service still has this address. The node itself responds."""
+ROUTE_CHECK_STATUS: Final = 202
+"""Confirms the route. Some other server at the address might respond to any path with 200."""
 
 _HOST_PATTERN: Final = re.compile(rb"(?:\[[0-9A-Fa-fv:.]+\]|[\w.~!$&'()*+,;=%-]*)(?::[0-9]*)?", re.ASCII)
 _ABSOLUTE_URL_PATTERN: Final = re.compile(rb"[A-Za-z][A-Za-z0-9+.-]*://([^/?]+)(.*)", re.DOTALL)
@@ -73,7 +79,8 @@ def read_head(
         route: the value of `ROUTE_HEADER` that this site accepts; None if it is not a service's replica.
 
     Raises:
-        RefusedError: the head is not valid HTTP, has too many headers, or is meant for another site.
+        RefusedError: the head is not valid HTTP, has too many headers, is meant for another site, or only
+            checks the route.
     """
     hosts = length = 0
     chunked = expects = is_routed = False
@@ -97,7 +104,10 @@ def read_head(
                 chunked = True
     if len(headers) > MAX_HEADER_COUNT:
         raise RefusedError(431, f"too many request headers (maximum {MAX_HEADER_COUNT})")
-    if is_routed:  # or an application that forwards its headers to another site would be refused there
+    if is_routed:
+        if url == ROUTE_CHECK_PATH:
+            raise RefusedError(ROUTE_CHECK_STATUS, "the service has this address")
+        # Otherwise an application that forwards its headers to another site would be refused there.
         headers[:] = [pair for pair in headers if pair[0] != ROUTE_HEADER]
     if hosts != 1 and (hosts or version != "1.0"):
         raise RefusedError(400, "a request must have exactly one Host header")
