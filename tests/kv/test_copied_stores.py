@@ -9,6 +9,7 @@ from store_world import Host, simulated
 from wetware import Node
 from wetware.kv.core.revision_skips import revision_after_gap
 from wetware.kv.core.transaction import CompactedError, Lease, Transaction
+from wetware.kv.fencing import advance_revision_to
 
 
 async def put(host):
@@ -84,6 +85,15 @@ def test_skip_waits_until_a_running_member_with_an_earlier_version_is_upgraded(m
         await world.until(lambda: not moved.store.own.problems(), 30)
         assert await put(moved) > 10**9
         assert not moved.disk.must_skip_revisions
+
+    simulated(monkeypatch, 1, 3, run)
+
+
+def test_store_overtakes_an_abandoned_history_that_has_skipped(monkeypatch):
+    async def run(world):
+        await three_voters(world)
+        await advance_revision_to(world.hosts[0].store, 10**15)
+        assert await put(world.hosts[1]) > 10**15
 
     simulated(monkeypatch, 1, 3, run)
 

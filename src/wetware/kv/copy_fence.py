@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.replica_directory import ReplicaDirectory
     from wetware.kv.store_neighbours import StoreNeighbours
+    from wetware.schema.raft_capnp import Raft_PutSessionResults_Fields
 
 __all__ = ["CopyFence", "FencedClientServer"]
 
@@ -94,8 +95,9 @@ class FencedClientServer(ClientServer):
 
     async def put_session(
         self, *, session: int, sequence: int, acknowledged: int, item: object, context: object
-    ) -> object:
+    ) -> Raft_PutSessionResults_Fields:
         await self._fence.wait()
-        return await super().put_session(
+        results: Raft_PutSessionResults_Fields = await super().put_session(
             session=session, sequence=sequence, acknowledged=acknowledged, item=item, context=context
         )
+        return results
