@@ -8,6 +8,7 @@ from guests_fixtures import PYTHON_GUESTS
 from wetware import Cluster, Node
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError
+from wetware.wasm.python.command_files import shell_commands
 from wetware.work.core.records import Job
 from wetware.work.job_checks import validate_files
 
@@ -109,22 +110,57 @@ await jobs.add(["k", *others], files={"k": files, **others})
     assert ["is for installed code" in str(each.reason) for each in done.values()] == [True, True], done
 
 
+SETTINGS = {
+    **dict.fromkeys(("etc/gitconfig", ".gitconfig", "home/me/.config/git/config"), "[user]\nadded = 1\n"),
+    **dict.fromkeys(("tmp/.gitconfig", "xdg/git/config"), "[user]\nadded = 1\n"),
+    **dict.fromkeys(("etc/profile", ".bash_profile", ".bash_logout", ".bashrc"), "echo added\n"),
+    ".jq": 'def length: "added";',
+    **dict.fromkeys((".sqliterc", "tmp/.sqliterc"), ".print added\n"),
+    "etc/pip.conf": "[global]\nadded = 1\n",
+}
+READ_SETTINGS = """
+import subprocess
+def said(command):
+    return subprocess.getoutput(command).count("added")
+unasked = [
+    "git config -l",
+    "HOME=/home/me git config -l",
+    "cd /home; HOME=me git config -l",
+    "HOME=/tmp/ XDG_CONFIG_HOME=/xdg git config -l",
+    "bash -lc exit",
+    "bash -ic :",
+    "jq -n length",
+    "sqlite3 :memory: 'select 1'",
+    "pip config list",
+]
+on_purpose = "cat /.gitconfig; cat < /.bashrc; git config -f .gitconfig -l; git init -q; git add .gitconfig"
+on_purpose += "; git commit -qm x; git show"
+[said(each) > 0 for each in unasked], said(on_purpose), subprocess.getoutput("bash -lc :").split()[-1]
+"""
+
+
 @pytest.mark.slow
+@pytest.mark.skipif(not shell_commands(), reason="the shell package is not installed")
 @pytest.mark.parametrize("isolation", ["shared", "account"])
 async def test_data_file_cannot_be_the_settings_of_a_tool(node, isolation):
     jobs = await node.jobs("q")
-    source = "import os, subprocess\nif os.path.exists('run'): subprocess.call(['python', '-c', ''])\n1"
-    await jobs.use(source, env={"HOME": "/home/me"}, isolation=isolation)
-    reserved = [".gitconfig", "etc/pip.conf", "tmp/.pip/pip.conf", "home/me/.config/git/config"]
-    files = {str(number): {path: "", "run": ""} for number, path in enumerate(reserved)}
-    files["data"] = {"dotfiles/.gitconfig": "", ".config/app/config": "", "run": ""}
-    files["no command"] = {".gitconfig": "", ".profile": ""}
-    await add_as_guest(node, jobs, files, "await jobs.add([*files], files=files)")
-    await jobs.add(["own"], files={"own": {".gitconfig": "", "run": ""}})
+    await jobs.use(
+        READ_SETTINGS, files={".profile": "echo own"}, isolation=isolation, limits={"deadline": 250}
+    )
+    await add_as_guest(node, jobs, SETTINGS)
+    if isolation == "shared":  # these show that each command reads one of the files
+        await jobs.add(["own"], files={"own": SETTINGS})
     done = await results(jobs)
-    assert [done.pop(key).value for key in ("data", "no command", "own")] == [1, 1, 1]
-    said = [f"{each.reason} {each.stderr}" for each in done.values() if not each.ok]
-    assert ["read their settings" in each for each in said] == [True] * 4, said
+    assert done["k"].value == [[False] * 9, 4, "own"], done["k"].stderr
+    assert isolation != "shared" or done["own"].value == [[True] * 9, 4, "added"]
+
+
+@pytest.mark.slow
+async def test_job_with_a_settings_file_reads_it_and_starts_python(node):
+    jobs = await node.jobs("q")
+    await jobs.use("import subprocess\nsubprocess.call(['python', '-c', '']), open('/etc/pip.conf').read()")
+    await add_as_guest(node, jobs, {".gitconfig": "", "etc/pip.conf": "data"})
+    assert (await results(jobs))["k"].value == [0, "data"]
 
 
 @pytest.mark.slow

@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from wetware.base.installation import ANY_VERSION, SHIPPED_WHEELS, has_version_bound
 from wetware.errors import WetwareError
 from wetware.guest import pip_command
+from wetware.guest.runner.package_patches import MODULE_PATCHES
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -313,6 +314,7 @@ def main(arguments: list[str]) -> int:
     from pip._internal.models.index import PyPI
 
     PyPI.simple_url = _HOST_INDEX  # before the options take their default from it
+    from pip._internal import configuration
     from pip._internal.cli import main_parser
     from pip._internal.cli.base_command import Command
     from pip._internal.cli.main import main as run_pip
@@ -335,6 +337,7 @@ def main(arguments: list[str]) -> int:
         _patch_for(command.name, Path(folder), allows_pre=bool(vars(options).get("pre")))
         return options, rest
 
+    MODULE_PATCHES[configuration.__name__](configuration)  # imports patch only granted and installed packages
     _wrap(ConfigOptionParser, "_get_ordered_configuration_items", _with_defaults)
     _wrap(Command, "parse_args", parse)
     with tempfile.TemporaryDirectory(prefix="pip-host-") as folder:

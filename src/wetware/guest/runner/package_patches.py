@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import os
 import sys
 from importlib import import_module
 from importlib.machinery import ModuleSpec, SourceFileLoader
@@ -112,6 +113,19 @@ def _hide_data_from_pytest_cache(module: ModuleType) -> None:
     vars(module)["_read_pyc"] = read_own
 
 
+def _hide_data_from_pip_settings(module: ModuleType) -> None:
+    """Make pip ignore a job's data among its configuration files, unless `PIP_CONFIG_FILE` names it."""
+    from wetware.guest.runner.data_files import is_data_only
+
+    parse = vars(module.Configuration)["_construct_parser"]
+
+    def parse_own(configuration: object, path: str) -> object:
+        is_data = path != os.environ.get("PIP_CONFIG_FILE") and Path(path).is_file() and is_data_only(path)
+        return parse(configuration, os.devnull if is_data else path)
+
+    module.Configuration._construct_parser = parse_own  # noqa: SLF001 - pip has no public interface
+
+
 def _disable_fault_handler(module: ModuleType) -> None:
     """Disable pytest's fault handler, which calls `os.dup` on standard error.
 
@@ -200,6 +214,7 @@ MODULE_PATCHES: Final[dict[str, Callable[[Any], object]]] = {
     "numpy._core._ufunc_config": warn_of_error_modes,
     "numpy.linalg._linalg": patch_linalg_to_raise_errors,
     "numpy.random": _give_pool_workers_own_numpy_rngs,
+    "pip._internal.configuration": _hide_data_from_pip_settings,
     "plotly.io._renderers": _show_plotly,
     "rich.live": _patch_thread_to_run_when_joined("_RefreshThread"),
     "rich.progress": _patch_thread_to_run_when_joined("_TrackThread"),

@@ -20,6 +20,7 @@ from wetware.errors import ClosedError, LimitError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Limit, Trapped
 from wetware.wasm.posix.commands import ENOEXEC, hint_for, resolve, search_path
 from wetware.wasm.posix.core.signals import SIGABRT, SIGALRM, SIGKILL, SIGSEGV, exit_status, signal_set
+from wetware.wasm.posix.tool_settings import settings_paths
 from wetware.wasm.traps import EndOfProcess
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import FileError
@@ -99,12 +100,6 @@ class Launch:
         strings, files = (*self.argv, *self.env), self.process.files
         if sum(map(len, strings)) + 9 * len(strings) > MAX_ARGUMENT_BYTES:
             raise FileError(abi.E2BIG)
-        if settings := self._sandbox.files.tree.untrusted_settings:  # they can name code
-            self._asker.hint = (
-                f"this job cannot start commands, because they would read their settings from its data file "
-                f"{settings!r}: give that file another name"
-            )
-            raise FileError(abi.EPERM)
         try:
             found = search_path(files, path, self.env) if search else path
             executable, self.argv = resolve(files, found, self.argv, self._reserve_module)
@@ -181,6 +176,8 @@ class Launch:
                 if not self.is_fork:  # a fork's program releases the copy of the memory when it takes it
                     sandbox.hold(process, "launch", 0)
                     process.files.exec()
+                    if sandbox.files.tree.has_data_files:
+                        process.files.settings = settings_paths(self.path, self.argv, self.env)
                     sandbox.perform(sandbox.tree.set_dispositions(process.member, process.ignored, 0))
             if process.member.killed_by or not process.is_live:
                 fiber.ending = fiber.ending or Killed()

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final, TypedDict, Unpack
 from wetware.wasm.posix.descriptions import Description, PipeEnd, access_flags, describe
 from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS, DescriptorTable
 from wetware.wasm.posix.mounts import MAX_PLAIN_CHARACTERS, Place, check_path, check_permission
+from wetware.wasm.posix.tool_settings import normalized
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import entries
 from wetware.wasm.wasi2.descriptors import Descriptor
@@ -49,12 +50,13 @@ class _OpenOptions(TypedDict, total=False):
 class ProcessFiles(DescriptorTable):
     """The descriptors, working directory and umask of one process. Methods raise `FileError`."""
 
-    __slots__ = ("_opening", "cwd", "reported", "user")
+    __slots__ = ("_opening", "cwd", "reported", "settings", "user")
 
     def __init__(self, sandbox: SandboxFiles, cwd: str = "/", umask: int = DEFAULT_UMASK) -> None:
         super().__init__(sandbox)
         self.cwd = cwd
         self.reported: set[str] = set()  # see `wasi2/limit_reports.py`
+        self.settings: frozenset[str] = frozenset()  # see `tool_settings.py`
         self.user = FileUser(umask & _FOLDER_MODE)
         self._opening: PipeEnd | None = None
 
@@ -69,6 +71,7 @@ class ProcessFiles(DescriptorTable):
     def fork(self) -> ProcessFiles:
         """Return a copy for a child process."""
         child = ProcessFiles(self.sandbox, self.cwd, self.umask)
+        child.settings = self.settings
         with self.sandbox.lock:
             child._table = dict(self._table)
             for description, _ in self._table.values():
@@ -96,6 +99,8 @@ class ProcessFiles(DescriptorTable):
     def _find(self, path: str, at: int | None, *, follow: bool, physical: bool = False) -> Place:
         """Like `_locate`, for a call that creates nothing."""
         place = self._locate(path, at, follow=follow, physical=physical)
+        if self.settings and place.node and place.node.data_only and normalized(path) in self.settings:
+            raise FileError(abi.ENOENT)
         return self.sandbox.mounts.existing(place, follow=follow) if place.absolute == "/bin" else place
 
     def _plain_folder(self, name: str, at: int | None) -> Description | None:

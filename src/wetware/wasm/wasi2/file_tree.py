@@ -81,7 +81,7 @@ class FileTree(TreeLocks):
 
     __slots__ = (
         *("_next", "_storage", "_top", "changed", "has_data_files", "lock", "pipes", "places"),
-        *("_saved", "_standard", "roots", "untrusted_settings", "user"),
+        *("_saved", "_standard", "roots", "user"),
     )
 
     def __init__(self, space: StorageSpace, reserve: Callable[[int], bool]) -> None:
@@ -94,7 +94,6 @@ class FileTree(TreeLocks):
         self._top, self.changed = self._storage.top, self._storage.changed
         self._next = _ROOT_FD + 1
         self.has_data_files = False
-        self.untrusted_settings = ""  # a data file from which a command would read its settings
         self._standard: dict[str, Node | None] = {}  # with its parent, if that was made for it
         self._saved: FilesBuilder | None = None
         self._open[_ROOT_FD] = OpenFile(self._top, [])

@@ -26,7 +26,6 @@ from wetware.wasm.wasi2.descriptors import granted_directories
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES, FileError
 from wetware.wasm.wasi2.filesystem import Descriptor, file_identity_hash, tree_of
-from wetware.wasm.wasi2.reserved_paths import is_settings_of_a_tool, reason_path_is_reserved
 from wetware.wasm.wasi2.signatures import MAX_READ_BYTES, WRITE_REFUSED
 from wetware.wasm.wasi2.snippet_input import set_snippet_input
 
@@ -262,13 +261,11 @@ def _put_file(caller: Caller, path: str, content: bytes) -> None:
         set_snippet_input(caller, content)
         return
     tree, name = tree_of(caller), path.removeprefix(DATA_FILE_PREFIX)
-    environment = caller.wasi.environment if caller.wasi else ()
-    if name != path and (why := reason_path_is_reserved(name, environment)):
-        raise trap(f"{name[:200]!r} cannot be written: {why}: use another name")
+    # bash's `source NAME` prefers a file on `PATH` to the queue's own, and needs no permission to execute it.
+    if name != path and f"{posixpath.normpath(f'/{name}').lstrip('/')}/".startswith("tmp/.local/"):
+        raise trap(f"{name[:200]!r} cannot be written: that folder is for installed code: use another name")
     if tree is not None:
         tree.user = caller.handles.user
-        if name != path and is_settings_of_a_tool(name, environment):
-            tree.untrusted_settings = name[:200]
         try:
             (tree.add_initial_file if name == path else tree.add_data_file)(name, content)
         except FileError as error:
