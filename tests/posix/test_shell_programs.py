@@ -232,9 +232,9 @@ async def test_settings_that_cannot_apply_cause_a_warning(session):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("isolation", "in_snippet"), [("shared", True), ("process", False)])
-async def test_second_hash_seed_causes_a_warning_outside_the_captured_output(isolation, in_snippet):
+async def test_hash_seed_other_than_0_causes_a_warning_outside_the_captured_output(isolation, in_snippet):
     async with Node() as node, node.interpreter(isolation=isolation) as session:
-        for seeds, warnings in ("7 7", 0), ("8 9", 1):
+        for seeds, warnings in ("0 0", 0), ("random", 1), ("8 9", 0):
             script = f"for n in {seeds}; do PYTHONHASHSEED=$n python -c pass 2>&1; done"
             snippet = f"import subprocess; print(end=subprocess.getoutput({script!r}))"
             result = await (session.run(snippet) if in_snippet else session.commands.run(script))

@@ -35,6 +35,7 @@ from os import _exit
 with contextlib.suppress(ImportError):
     import local_settings
 seen = os.getenv("MODE"), time.localtime(0).tm_hour, sys.argv[1:], os.path.exists("/config") and "configured"
+seen += (os.path.exists("/tmp/flag") and "flagged",)
 """
 
 
@@ -107,8 +108,26 @@ name = next(tempfile._get_candidate_names())
         assert await seen(env={"TZ": "JST-9"}) == ([9], "")
         assert await seen(args=["word"]) == ([["word"]], "")
         assert await seen(dirs={"/config": tmp_path / "config"}) == (["configured"], "")
-        _, warnings = await seen(files={"config/a": "", "config/b": "", "local_settings.py": ""})
-        assert re.findall(r"looked for (\S+)", warnings) == ["/config", "/local_settings.py"]
+        assert await seen(files={"config/a": ""}) == (["configured"], "")
+        assert await seen(files={"local_settings.py": ""}) == ([], "")
+        assert await seen(files={"/tmp/flag": ""}) == (["flagged"], "")
+        assert await seen(files={"/tmp/other": ""}) == ([True], "")
+        async with node.interpreter(**needs, files={"data.csv": ""}) as python:
+
+            async def sees(attribute, **spec):
+                source = f"import os, own; print(hasattr(own, {attribute!r}), *filter(None, own.seen))"
+                source += "; assert not [name for name in os.environ if name.startswith('WW_')]"
+                result = await python.commands.run(["python", "-c", source], env={"HOME": "/"}, **spec)
+                assert result.ok, result.stderr
+                return result.stdout.split()
+
+            await python.files.write("/project/local_settings.py", "")
+            assert await sees("local_settings") == ["False"]
+            assert await sees("local_settings", cwd="/project") == ["True"]
+            source = "import os; [name for name in os.environ if name.startswith('WW_')]"
+            late = await python.run(source, files={"config/a": "", "config/b": "", "local_settings.py": ""})
+            assert re.findall(r"looked for (\S+)", late.stderr) == ["/config", "/local_settings.py"]
+            assert (late.value, await sees("local_settings")) == ([], ["True", "configured"])
         command = ["python", "-c", "import own; print(own.seen[0])"]
         child = f"import subprocess; subprocess.run({command}, env={{'MODE': 'x'}})"
         assert (await node.run(child, **needs)).stdout == "x\n"

@@ -12,11 +12,13 @@ from json.encoder import encode_basestring_ascii
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
+from wetware.base.data_file_names import DATA_FILE_PREFIX
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
 __all__ = [
+    "FILES_VARIABLE",
     "JOB_VARIABLE",
     "MAX_FILE_BYTES",
     "MAX_TRACEBACK_LENGTH",
@@ -27,6 +29,7 @@ __all__ = [
     "default_fields",
     "encode",
     "encode_persistent_request",
+    "top_entry",
 ]
 
 SNIPPET_FILENAME: Final = "<snippet>"
@@ -37,6 +40,9 @@ MAX_TRACEBACK_LENGTH: Final = 50_000
 """The maximum number of characters in the traceback of a reply."""
 JOB_VARIABLE: Final = "WW_FAIL_ON_UNSTARTED_CALLS"
 """Set to "1" in the environment of a Python job, which never sees it (`guest/unstarted.py`)."""
+FILES_VARIABLE: Final = "WW_NAMES_OF_FILES"
+"""Lists the entries of `/` and `/tmp` that a run's `files` will create, one per line, so that the node can
+choose its memory image (`wasm/python/import_inputs.py`). The run never sees it."""
 MAX_FILE_BYTES: Final = 16 << 20
 """The maximum total size of a run's files."""
 STDIN_PATH: Final = "/tmp/.snippet-stdin"  # noqa: S108 - in the sandbox
@@ -117,3 +123,9 @@ def decode(content: str) -> dict[str, Any] | None:
         return None
     token = content[_TOKEN_OFFSET:_TOKEN_END_OFFSET]
     return {"token": token, "source": source, **_DEFAULT_FIELDS, "capabilities": names}
+
+
+def top_entry(path: str) -> str:
+    """Return the entry of `/`, or else of `/tmp`, that contains one of a request's files, as in "tmp/in"."""
+    parts = [each for each in path.removeprefix(DATA_FILE_PREFIX).split("/") if each not in ("", ".")]
+    return "/".join(parts[: 2 if parts[:1] == ["tmp"] else 1])

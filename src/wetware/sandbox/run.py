@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, Unpack
 
 from wetware.base import snippet_request
 from wetware.base.data_file_names import DATA_FILE_PREFIX
-from wetware.base.snippet_request import MAX_FILE_BYTES
+from wetware.base.snippet_request import FILES_VARIABLE, MAX_FILE_BYTES, top_entry
 from wetware.base.steps import QUEUES, Steps, finish, in_steps
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
@@ -49,7 +49,7 @@ from wetware.wasm.limits import Limits
 from wetware.wasm.python.compression import mentions_compression, with_compression
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Mapping, Sequence
     from pathlib import Path
 
     from wetware.base.limit_table import LimitSpec
@@ -75,6 +75,8 @@ _SOURCE_ONLY_ARGUMENTS: Final = ("values", "files", "packages", "imports")
 _REQUEST_ARGUMENTS: Final = ("values", "files", "dirs")
 """The arguments that are sent along with the source. Without them, a shorter request is enough."""
 _PROGRAM_NAME: Final = "python"
+_MAX_ANNOUNCED_ENTRIES: Final = 500
+_MAX_NAME_LENGTH: Final = 100
 
 
 class SandboxSpec(CommonSpec, HostSpec, total=False):
@@ -302,6 +304,8 @@ async def initial_request(token: str, options: dict[str, Any], account: str | No
             used=size,
             allowed=allowed,
         )
+    if files and options.get("imports"):
+        _announce_files(files, options)
     names, options["capabilities"] = export_capabilities(options.get("capabilities"))
     options.setdefault("name", _PROGRAM_NAME)
     dirs = options.get("dirs") or ()
@@ -313,6 +317,17 @@ async def initial_request(token: str, options: dict[str, Any], account: str | No
         "granted": list(dirs) if hasattr(dirs, "items") else [str(each.guest) for each in dirs],
         "capabilities": names,
     }
+
+
+def _announce_files(paths: Iterable[str], options: dict[str, Any]) -> None:
+    """Name the files in `env`: the node chooses the memory image before it gets the first request."""
+    entries = set[str]()
+    for path in paths:
+        entries.add(top_entry(path))
+        if len(entries) > _MAX_ANNOUNCED_ENTRIES:
+            return  # the interpreter still warns of a file that the modules have missed
+    names = "\n".join(each for each in entries if each.isprintable() and len(each) <= _MAX_NAME_LENGTH)
+    options["env"] = {**(options.get("env") or {}), FILES_VARIABLE: names}
 
 
 def apply_output_limit(reason: ExitReason, output: bytearray, errors: bytearray, allowed: int) -> ExitReason:

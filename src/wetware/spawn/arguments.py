@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar
 
+from wetware.base.hash_seed import asks_for_hash_seed, log_seed_warning
 from wetware.base.keyword_arguments import check_names
 from wetware.errors import LocalError
 
@@ -175,10 +176,12 @@ OPTIONS: Final[Mapping[str, Option]] = {
 
 
 def check_values(spec: Mapping[str, object]) -> None:
-    """Raise `LocalError` if one of these options has an invalid value."""
+    """Raise `LocalError` if one of these options has an invalid value. Log one that has no effect."""
     for name, given in spec.items():
         if not OPTIONS[name].is_valid(given):
             raise LocalError(f"invalid {name} {given!r:.60}: use {OPTIONS[name].expected}")
+        if name == "env" and isinstance(given, Mapping) and asks_for_hash_seed(given):
+            log_seed_warning()
 
 
 def check_arguments(spec: Mapping[str, object], declared: type, function: str = "spawn") -> None:

@@ -169,7 +169,7 @@ import wetware.guest.snippet_warm_up  # noqa: E402 - likewise
 import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
 from wetware.base.process_calls import RUN_AS_COMMAND  # noqa: E402
-from wetware.base.snippet_request import JOB_VARIABLE  # noqa: E402
+from wetware.base.snippet_request import FILES_VARIABLE, JOB_VARIABLE  # noqa: E402
 from wetware.guest import host, job, loop, threads, unstarted  # noqa: E402
 from wetware.guest.processes import import_order, pool_size, python_command, signals, spawning  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
@@ -429,7 +429,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
             unstarted.watch()
             job.take_info(environment)
         if environment:
-            os.environ.update(environment)
+            os.environ.update(each for each in environment if each[0] != FILES_VARIABLE)
             time_zone.refresh()
         # A web application must not run its `if __name__ == "__main__"` block. `multiprocessing` uses the
         # same module name for that purpose.

@@ -8,8 +8,8 @@ Invariants:
    register with `os.register_at_fork`, and by `reset_per_process_state`.
 3. The host learns which environment variables the modules have used, and whether they have read `sys.argv`
    (`wasm/python/import_inputs.py`).
-4. A process gets its `files` only after the host has chosen its image, so a file that the modules have
-   missed causes a warning.
+4. It also learns which files and modules they have missed. If such a file arrives all the same, with a later
+   snippet or from an older client, the process prints a warning.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from types import FunctionType, ModuleType
 from typing import Any, Final
 
-from wetware.base.data_file_names import DATA_FILE_PREFIX
+from wetware.base.snippet_request import top_entry
 from wetware.guest import host
 from wetware.guest.runner.integer_width import warn_of_32_bit_numpy
 from wetware.guest.runner.output import discarding_output
@@ -45,7 +45,7 @@ USED_PACKAGES: Final[dict[str, set[str]]] = {}
 _fork_hooks: Final[list[Callable[[], object]]] = []
 _imported: Final[list[str]] = []
 _missed: Final[set[str]] = set()
-"""The entries of `/` that the modules have tried to open or to import."""
+"""The entries of `/` and `/tmp` that the modules have tried to open or to import."""
 
 
 def _module_being_imported() -> object:
@@ -112,16 +112,15 @@ def _reporting_inputs() -> Iterator[None]:
     del system["__getattr__"]
     system.setdefault("argv", arguments)
     text["_data"] = binary["_data"] = dict(watched.items())
-    missed = host.precompiled_code("\0\0" + b"\0".join(watched.used).decode(errors="replace"))
-    _missed.update(missed.decode(errors="replace").split("\0"))
-    _missed.difference_update(("", "matplotlibrc"))  # see `plot_settings.py`
+    report = [*watched.used, *(f"?{name}".encode(errors="replace") for name in _missed)]
+    missed = host.precompiled_code("\0\0" + b"\0".join(report).decode(errors="replace"))
+    _missed.update(filter(None, missed.decode(errors="replace").split("\0")))
 
 
 def warn_of_missed_files(paths: Iterable[str]) -> None:
     """Print a warning for each of a request's files that the preloaded modules would have found."""
     for path in paths if _missed else ():
-        whole = os.path.abspath(path.removeprefix(DATA_FILE_PREFIX))  # noqa: PTH100 - `Path` is slower
-        if (name := whole.lstrip("/").partition("/")[0]) in _missed:
+        if (name := top_entry(path)) in _missed:
             _missed.remove(name)
             with contextlib.suppress(Exception):  # a snippet may have closed or replaced the stream
                 sys.stderr.write(

@@ -10,22 +10,28 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
-import re
+import posixpath
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.hash_seed import SEED_VARIABLE, SEED_WARNING, asks_for_hash_seed
 from wetware.base.process_calls import RUN_AS_COMMAND
 from wetware.errors import LocalError
 from wetware.wasm.component.linkage import MAX_IMPORTED_ITEMS
 from wetware.wasm.memory.allowances import prepaid_bytes
 from wetware.wasm.memory.memory_budget import TABLE_ELEMENT_BYTES, MemoryBudget
 from wetware.wasm.posix.component_files import share_files
+from wetware.wasm.posix.process import MAX_LISTED_WORDS
 from wetware.wasm.posix.python.state import state_of
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram
 from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.unsafe.component import ComponentImports
+from wetware.wasm.wasi2.file_types import FileError
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
     from wetware.wasm.caller import Caller, Guest
     from wetware.wasm.posix.process import SandboxProcess
     from wetware.wasm.python.import_inputs import ImportInputs
@@ -35,8 +41,10 @@ if TYPE_CHECKING:
 
 __all__ = ["python_program"]
 
-_HASH_SEED: Final = re.compile(rb"PYTHONHASHSEED=(\d{1,10})")
-_SEED_WARNING: Final = "warning: PYTHONHASHSEED is ignored: all processes of a sandbox have one fixed seed"
+_SITE_PACKAGES: Final = "lib/python3.14/site-packages"
+_MAX_COMPARED_ENTRIES: Final = 10_000
+"""A child that sees more files does not use the preloaded image."""
+_MAX_SEARCHED_FOLDERS: Final = 32
 
 
 def python_program(root: Caller) -> PythonProgram:
@@ -58,30 +66,55 @@ def _has_command(runner: Runner) -> bool:
         return any("process-start" in each.functions for each in imports.interfaces)
 
 
-def _warn_of_hash_seed(process: SandboxProcess) -> None:
-    """Warn, once, if a process asks for other hashes than an earlier one. The image has only one seed.
+def _variables_of(process: SandboxProcess) -> dict[str, str]:
+    entries = (each.decode(errors="replace").partition("=") for each in process.env)
+    return {name: value for name, _, value in entries}
 
-    A single seed asks for repeatable hashes, which they are. The warning goes to the outermost process,
-    because programs capture and compare the output of their children.
+
+def _visible_entries(process: SandboxProcess, variables: Mapping[str, str]) -> Iterator[str]:
+    """Yield the names of the files and modules that an import in this process could find by a short path."""
+    words = [each.decode(errors="replace") for each in process.argv[:MAX_LISTED_WORDS]]
+    # An interpreter in a virtual environment is `bin/python`.
+    prefixes = "/usr/local", variables.get("VIRTUAL_ENV"), posixpath.dirname(posixpath.dirname(words[0]))
+    folders = {
+        *("/", process.files.cwd),
+        *(f"{each}/{_SITE_PACKAGES}" for each in prefixes if each),
+        *(posixpath.dirname(each) for each in words[1:] if each.endswith(".py")),
+        *variables.get("PYTHONPATH", "").split(":", _MAX_SEARCHED_FOLDERS),
+    }
+    for folder in filter(None, folders):
+        with contextlib.suppress(FileError):
+            for name, _ in process.files.list_folder(folder):
+                yield name
+    with contextlib.suppress(FileError):
+        yield from (f"tmp/{name}" for name, _ in process.files.list_folder("/tmp"))  # noqa: S108 - its own
+
+
+def _warn_of_hash_seed(process: SandboxProcess) -> None:
+    """Warn, once, if a process asks for a seed. For one in the sandbox's `env`, the caller has been warned.
+
+    The warning goes to the outermost process, because programs capture and compare the output of their
+    children.
     """
-    sandbox, seeds = process.sandbox, process.sandbox.hash_seeds
+    sandbox, prefix = process.sandbox, f"{SEED_VARIABLE}=".encode()
     with sandbox.lock:
-        found = next(filter(None, map(_HASH_SEED.fullmatch, process.env)), None)
-        if found is None or len(seeds) > 1:
+        if sandbox.has_seed_warning or not any(each.startswith(prefix) for each in process.env):
             return
-        seeds.add(int(found[1]))
-        if len(seeds) == 1:
+        variables, wasi = _variables_of(process), sandbox.root_fiber.wasi
+        is_inherited = wasi is not None and (SEED_VARIABLE, variables[SEED_VARIABLE]) in wasi.environment
+        if is_inherited or not asks_for_hash_seed(variables):
             return
+        sandbox.has_seed_warning, warning = True, f"warning: {SEED_WARNING}"
         while parent := sandbox.find(process.parent_pid):
             process = parent
         if process is not sandbox.root:
-            process.report(_SEED_WARNING)
+            process.report(warning)
             return
         with (
             contextlib.suppress(OSError, EndOfProcess),
             state_of(sandbox.root_fiber).standard_stream(2) as stderr,
         ):
-            stderr.write(sandbox.root_fiber, f"{_SEED_WARNING}\n".encode())
+            stderr.write(sandbox.root_fiber, f"{warning}\n".encode())
 
 
 class _ChildProgram(PythonProgram):
@@ -120,8 +153,11 @@ class _ChildProgram(PythonProgram):
         assert fiber.posix is not None
         root = fiber.posix.sandbox.root.fiber
         granted = () if root is None or root.wasi is None else root.wasi.directories
-        variables = (each.decode(errors="replace").partition("=") for each in fiber.posix.env)
-        return inputs.match({name: value for name, _, value in variables}, [each.guest for each in granted])
+        variables = _variables_of(fiber.posix)
+        if not inputs.match(variables, [each.guest for each in granted]):
+            return False
+        entries = list(islice(_visible_entries(fiber.posix, variables), _MAX_COMPARED_ENTRIES))
+        return len(entries) < _MAX_COMPARED_ENTRIES and not inputs.would_find(entries)
 
     def begin_instance(self, fiber: Guest, store: Store) -> None:
         assert fiber.posix is not None

@@ -18,6 +18,7 @@ import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
+from wetware.base.snippet_request import FILES_VARIABLE
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Limit
 from wetware.wasm.file_threads import FILE_THREADS
@@ -87,7 +88,7 @@ class Sandbox:
 
     Attributes:
         child_limits: The limits of a subprocess's fiber, without those that apply only to the whole.
-        hash_seeds: The first two values of PYTHONHASHSEED that its processes have had.
+        has_seed_warning: Whether it has warned that PYTHONHASHSEED is ignored.
     """
 
     def __init__(self, root_fiber: Fiber) -> None:
@@ -106,7 +107,7 @@ class Sandbox:
         self.is_closed = False
         self._processes = {ROOT_PID: self.root}
         self._held: dict[tuple[int, str], int] = {}
-        self.hash_seeds: set[int] = set()
+        self.has_seed_warning = False
 
     def find(self, pid: int) -> SandboxProcess | None:
         """Return a process that has not ended."""
@@ -159,6 +160,7 @@ class Sandbox:
                 files.chdir(cwd or "/")
                 name = argv[0] if argv else ""
                 inherited = dict(wasi.environment if wasi is not None else ())
+                inherited.pop(FILES_VARIABLE, None)
                 variables = {**DEFAULT_ENVIRONMENT, **inherited, "PWD": files.cwd, **env}
                 strings = _encoded(f"{key}={value}" for key, value in variables.items())
                 return self.root.spawn(name, _encoded(argv), strings, files, search=True, for_host=True)

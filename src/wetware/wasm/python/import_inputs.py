@@ -1,7 +1,7 @@
 """What preloaded modules may have read while they were imported, and which runs would have differed in that.
 
-A run that sets such a variable, has a directory in such a place, or has arguments that they would have
-read, must import the modules itself.
+A run that sets such a variable, has a directory or a file in such a place, or has arguments that they would
+have read, must import the modules itself.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.job_protocol import JOB_INFO_VARIABLE
-from wetware.base.snippet_request import JOB_VARIABLE
+from wetware.base.snippet_request import FILES_VARIABLE, JOB_VARIABLE, top_entry
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 __all__ = [
     "ALL_FOLDERS",
     "MAX_NAME_BYTES",
+    "MISSED",
     "UNKNOWN_INPUTS",
     "ImportInputs",
     "join_names",
@@ -32,6 +33,8 @@ _MAX_COMPARED_VARIABLES: Final = 100
 """Each takes a search through the names. A run with more does not use the image."""
 _ALL_VARIABLES: Final = b"="
 ALL_FOLDERS: Final = b"//"
+MISSED: Final = b"?"
+"""Precedes a missing entry of `/` or `/tmp`, or the file or folder of a missing module."""
 _ARGUMENTS: Final = b"=argv"
 """Stands for `sys.argv` (`guest/runner/preload.py`)."""
 _VARIABLE_PATTERN: Final = re.compile(rb"(?<![A-Z0-9_])[A-Z0-9_]{3,}+(?=\0)")
@@ -54,8 +57,8 @@ class ImportInputs(NamedTuple):
     """The inputs of the process that has imported the modules.
 
     Attributes:
-        names: The variables that it has looked up, and the entries of `/` with a leading slash. They may come
-            from a compromised worker, so they are only searched.
+        names: The variables that it has looked up, and the entries of `/` with a leading slash; see also
+            `MISSED`. They may come from a compromised worker, so they are only searched.
         home: Its variable `HOME`, the only one that it was given; "" if it had none.
         native: See `native_variables`.
     """
@@ -71,7 +74,19 @@ class ImportInputs(NamedTuple):
         if variables.get(JOB_VARIABLE) == "1":  # the guest keeps these two out of `os.environ`
             del variables[JOB_VARIABLE]
             variables.pop(JOB_INFO_VARIABLE, None)
+        if (files := variables.pop(FILES_VARIABLE, None)) and self.would_find(files.split("\n")):
+            return False
+        # A folder of this name can be a module.
+        if directories and self.would_find(map(top_entry, directories)):
+            return False
         return self.match(variables, directories, has_arguments=len(wasi.arguments) > 1)
+
+    def would_find(self, entries: Iterable[str]) -> bool:
+        """Return whether the imports have missed a file or folder with one of these names."""
+        names = set(self.names.split(b"\0"))
+        return ALL_FOLDERS in names or any(
+            MISSED + each.encode(errors="replace") in names for each in entries
+        )
 
     def match(
         self, environment: Mapping[str, str], directories: Iterable[str], *, has_arguments: bool = True

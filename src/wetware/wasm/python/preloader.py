@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.process.reasons import Exited, ExitReason, Limit
-from wetware.wasm.python.import_inputs import ALL_FOLDERS, MAX_NAME_BYTES, join_names
+from wetware.wasm.python.import_inputs import ALL_FOLDERS, MAX_NAME_BYTES, MISSED, join_names
 from wetware.wasm.python.program import PythonProgram
 
 if TYPE_CHECKING:
@@ -27,6 +27,8 @@ UNUSABLE_MEMORY: Final = (
 """The causes of the exit code 1, apart from a failed import."""
 _UNNEEDED_FOLDERS: Final = ("mnt/data", "tmp/matplotlib")
 """What the importing process may leave behind: a standard folder, and one that matplotlib makes again."""
+_READ_LATER: Final = ("matplotlibrc", "tmp/matplotlib")
+"""See `guest/runner/plot_settings.py`."""
 
 
 class _SeenNames(set[bytes]):
@@ -41,16 +43,18 @@ class _SeenNames(set[bytes]):
 
 
 class _WatchedEntries(dict[str, "Node"]):
-    """The entries of the folder `/`. Adds those that are looked up to `seen`."""
+    """The entries of the folder `/` or `/tmp`. Adds those that are looked up to `seen`."""
 
     seen: _SeenNames
+    folder = "/"
 
     def get(self, name: str, default: None = None) -> Node | None:  # type: ignore[override]  # as the tree calls it
-        self.seen.note(f"/{name}".encode(errors="replace"))
+        self.seen.note(f"{self.folder}{name}".encode(errors="replace"))
         return super().get(name, default)
 
     def items(self) -> ItemsView[str, Node]:  # type: ignore[override]  # the exact type has no public name
-        self.seen.note(ALL_FOLDERS)
+        if self.folder == "/":
+            self.seen.note(ALL_FOLDERS)
         return super().items()
 
 
@@ -59,7 +63,7 @@ class PreloaderProgram(PythonProgram):
 
     has_loopback = False  # libc would keep its network handle, for example after urllib3's test for IPv6
     has_subprocesses = False
-    __slots__ = ("_entries", "_home", "_imports", "_is_saved", "_save", "_seen")
+    __slots__ = ("_entries", "_home", "_imports", "_is_saved", "_save", "_seen", "_temporary")
 
     def __init__(
         self, program: PythonProgram, imports: bytes, save: Callable[[Guest], bool], home: str = ""
@@ -68,6 +72,7 @@ class PreloaderProgram(PythonProgram):
         self.reuse_files_of(program)
         self._imports, self._save, self._is_saved = imports, save, False
         self._home, self._seen, self._entries = home, _SeenNames(), _WatchedEntries()
+        self._temporary = _WatchedEntries()
 
     @property
     def input_names(self) -> bytes:
@@ -82,18 +87,27 @@ class PreloaderProgram(PythonProgram):
             # A report that is cut off here is still too long for `join_names`, and so stands for all names.
             for name in path[2 : 2 * MAX_NAME_BYTES].encode(errors="replace").split(b"\0"):
                 self._seen.note(name)
-            looked_up = (name[1:] for name in self._seen if name.startswith(b"/"))
-            return b"\0".join(
-                name for name in looked_up if name.decode(errors="replace") not in self._entries
-            )
+            return b"\0".join(self._note_missed_entries())
         return super().module_code(asker, path)
+
+    def _note_missed_entries(self) -> list[bytes]:
+        """Record and return the entries that were looked up and do not exist."""
+        existing = {*self._entries, *(f"tmp/{name}" for name in self._temporary), *_READ_LATER}
+        looked_up = [name[1:] for name in self._seen if name.startswith(b"/") and name != ALL_FOLDERS]
+        missed = [name for name in looked_up if name.decode(errors="replace") not in existing]
+        for name in missed:
+            self._seen.note(MISSED + name)
+        return missed
 
     def file_tree(self, caller: Caller) -> FileTree:
         tree = super().file_tree(caller)
         top = tree._top  # noqa: SLF001 - no other process needs to observe it
         tree._standard.clear()  # noqa: SLF001 - the tree's own checks of these folders would count as lookups
+        tmp = top.content["tmp"]
         top.content = self._entries = _WatchedEntries(top.content)
-        self._entries.seen = self._seen
+        tmp.content = self._temporary = _WatchedEntries(tmp.content)
+        self._entries.seen = self._temporary.seen = self._seen
+        self._temporary.folder = "/tmp/"  # noqa: S108 - in the sandbox
         return tree
 
     def start_next_phase(self, fiber: Guest, store: Store, phase: int) -> bool:
@@ -110,7 +124,7 @@ class PreloaderProgram(PythonProgram):
         """Return whether later processes would lack a file. Hidden folders hold only caches."""
         if (tree := fiber.handles.tree) is None:
             return False
-        self._entries.seen = _SeenNames()  # the host's own listing is not an input
+        self._entries.seen = self._temporary.seen = _SeenNames()  # the host's own listing is not an input
         folders = [f"{each}/" for each in (self._home.strip("/"), *_UNNEEDED_FOLDERS)]
         return any(
             "/." not in f"/{file.path}" and not any(each.startswith(f"{file.path}/") for each in folders)
