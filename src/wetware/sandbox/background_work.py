@@ -35,9 +35,9 @@ def install_source() -> str:
     return f"if {_NAME!r} not in {_MODULES}: {_MODULES}['builtins'].exec({source!r}, {module}.__dict__)\n"
 
 
-def split_report(result: Result) -> tuple[Result, str | None]:
+def split_report(result: Result, mark: bytes = _MARK) -> tuple[Result, str | None]:
     """Take the output of `report_source` from a result. It is None if the interpreter lacks the module."""
-    output, found, rest = result.stdout_bytes.partition(_MARK)
+    output, found, rest = result.stdout_bytes.partition(mark)
     report, _, rest = rest.partition(b"\0")
     text = "".join(filter(str.isprintable, report[:_MAX_REPORT_BYTES].decode(errors="replace")))
     return replace(result, stdout_bytes=output + rest), text if found else None

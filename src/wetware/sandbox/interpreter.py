@@ -50,6 +50,7 @@ from wetware.sandbox.replies import (
     with_length_prefix,
 )
 from wetware.sandbox.result import Result
+from wetware.sandbox.resume_source import argv_source, split_variables_notice, variables_source
 from wetware.sandbox.run import (
     DEFAULT_DEADLINE_SECONDS,
     DEFAULT_OUTPUT_BYTES,
@@ -127,14 +128,6 @@ def _snippet_request(source: str, name: str) -> bytes:
     return with_length_prefix(snippet_request.encode_persistent_request(source, name))
 
 
-def _argv_source(name: str | None, *args: str) -> str:
-    """Return code that sets `sys.argv` in a resumed session of any format."""
-    parts = {":1": [name] if name else [], "1:": args}
-    return "".join(
-        f"__import__('sys').argv[{part}] = {[*map(str, words)]!a}\n" for part, words in parts.items() if words
-    )
-
-
 class InterpreterSpec(SandboxSpec, total=False):
     """The inputs, grants and limits of an interpreter: those of `SandboxSpec`, and the following.
 
@@ -162,7 +155,7 @@ class Interpreter:
 
     Attributes:
         notice: With `keep`, says if the name's previous interpreter was lost.
-            Also names the threads and subprocesses that a save has ended.
+            Also names the threads and subprocesses that a save has ended, and variables that were replaced.
     """
 
     notice = ""
@@ -287,11 +280,12 @@ class Interpreter:
             first["persistent"] = True
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
-            self._resume_source = _argv_source(self._spec.get("name"), *(options.get("args") or ()))
+            self._resume_source = argv_source(self._spec.get("name"), *(options.get("args") or ()))
             if start is not None and start.files_are_newer:
                 self._resume_source += CLOSE_STALE_FILES_SOURCE
             if self._command_env:
                 options["env"], first["given_environment"] = self._command_env, dict(self._command_env)
+                self._resume_source += variables_source(self._command_env)
         spawn = self._node.spawn_sandbox
         self._process = await spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
         self._streams = SessionStreams(self._process, self._token, self._output_limit, self._limits.files)
@@ -541,6 +535,8 @@ class Interpreter:
         result, ended = background_work.split_report(result)
         if ended:
             self._note_ended_work(background_work.notice_of(ended))
+        result, replaced = split_variables_notice(result)
+        self.notice = f"{self.notice} {replaced}".strip()
         return result, ended is not None
 
     def _note_ended_work(self, notice: str) -> None:

@@ -6,6 +6,7 @@ import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, Unpack, cast
 
+from wetware.base.hash_seed import SEED_WARNING, asks_for_hash_seed
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LocalError
@@ -63,20 +64,12 @@ _OFFLINE_ARGUMENTS: Final = frozenset(
     }
 )
 """What a sandbox without internet gets. An object could lead to a host, and the installer uses an index."""
-_SET_SECRETS: Final = """
-import os, sys
-if not hasattr(getattr(sys.modules.get("wetware.guest.snippets"), "SnippetRunner", None), "_set_variables"):
-    os.environ.update(secrets.items() - vars(sys).get("_given_secrets", {}).items())
-    sys._given_secrets = secrets
-"""
-"""Gives rotated secrets to a saved interpreter that is too old to take changed variables when it resumes."""
 
 
 class _Spawner(AccountSpawner):
     """Spawns through the account's executor. Unless that is leashed, the process is then used without RPC."""
 
     env: Mapping[str, str]  # given to `Interpreter`, it would undo changes of `os.environ` at each wake-up
-    secrets: Mapping[str, str]  # the variables in `env` that hold secrets
     packages: frozenset[str] | None  # those that the account's policy lists
 
     def __init__(
@@ -140,9 +133,6 @@ class KeptInterpreter(Interpreter):
             self._start_up_source = (
                 f"import os; os.makedirs({directory!r}, exist_ok=True); os.chdir({directory!r}); del os"
             )
-        elif start is not None and start.has_memory and spawner.secrets:
-            names = {"secrets": spawner.secrets}
-            self._start_up_source = f"__import__('builtins').exec({_SET_SECRETS!r}, {names!a})"
 
     def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
         return self._limits  # the operator may have raised or lowered them
@@ -326,7 +316,6 @@ class Launcher:
         secrets = cast("Mapping[str, str]", stored.get("secrets") or {})
         overrides = {name: value for name, value in record.overrides.items() if name not in secrets}
         spawner.env = {**record.env, **spec.pop("env", {}), **overrides}
-        spawner.secrets = {name: spawner.env[name] for name in secrets}
         start = None if start is None else await spawner.find(start)
         if start is not None and start.has_memory:
             spec = {name: each for name, each in spec.items() if name not in NEW_SESSION_ARGUMENTS}
@@ -342,5 +331,7 @@ class Launcher:
             python.warning = (
                 f"The template's secrets take precedence over these variables: {', '.join(ignored)}."
             )
+        if asks_for_hash_seed(spawner.env):
+            python.warning = f"{python.warning} {SEED_WARNING}".lstrip()
         await python.start(record.snippets)
         return python

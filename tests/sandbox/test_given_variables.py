@@ -1,0 +1,55 @@
+"""A variable in `env` takes effect, or its caller learns that it does not."""
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
+
+from wetware import Node
+from wetware.base.hash_seed import SEED_WARNING, log_seed_warning
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+
+AS_IF_OLD = """
+import os, sys
+runner = sys.modules["wetware.guest.snippets"]._runners[0]
+runner._set_variables = lambda *_: None
+del type(runner)._set_variables
+"""
+READ_AND_CHANGE = "[os.environ['MODE'], os.environ.update(MODE='own')][0]"
+
+
+async def test_old_named_session_gets_changed_variables_and_keeps_its_own_changes(tmp_path):
+    async with Node(blob_dir=tmp_path) as node:
+        async with node.interpreter(keep="ada", env={"MODE": "a", "SAME": "1"}) as python:
+            await python.run(AS_IF_OLD)
+        for given, expected, notice in ("b", "b", "given ones: MODE."), ("b", "own", ""), ("c", "c", ""):
+            async with node.interpreter(keep="ada", env={"MODE": given, "SAME": "1"}) as python:
+                result = await python.run(READ_AND_CHANGE)
+                assert (result.value, result.stdout, python.notice[-17:]) == (expected, "", notice)
+
+
+async def test_old_kept_sandbox_gets_the_changed_variables_of_its_template(tmp_path):
+    async with kept_cluster(tmp_path) as cluster:
+        cluster.templates[""] = {"env": {"MODE": "a"}}
+        box = await new_sandbox(await sandboxes_of(cluster), AS_IF_OLD)
+        await box.pause()
+        cluster.templates[""] = {"env": {"MODE": "b"}}
+        result = await box.run(READ_AND_CHANGE)
+        assert (result.value, "given ones: MODE." in box.notice) == ("b", True)
+
+
+async def test_hashes_are_repeatable_and_a_seed_other_than_0_causes_a_warning(tmp_path, caplog):
+    log_seed_warning.cache_clear()
+    source = (
+        "import subprocess; subprocess.call(['python', '-c', 'print(hash(chr(97)))']); print(hash(chr(97)))"
+    )
+    async with kept_cluster(tmp_path) as cluster:
+        hashes = set()
+        for seed, isolation, warnings in ("0", "process", 0), ("7", "shared", 1), ("8", "shared", 1):
+            result = await cluster.nodes[0].run(source, env={"PYTHONHASHSEED": seed}, isolation=isolation)
+            assert (result.stderr, caplog.text.count(SEED_WARNING)) == ("", warnings)
+            hashes.update(result.stdout.split())
+        assert len(hashes) == 1
+        box = await new_sandbox(await sandboxes_of(cluster), env={"PYTHONHASHSEED": "7"})
+        await box.run("1")
+        assert SEED_WARNING in box.notice
