@@ -9,6 +9,7 @@ from kept_cluster import until
 
 from wetware import Node
 from wetware.errors import LimitError
+from wetware.sandbox.snapshots.saved import SessionLimits
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.resumed import initial_files
 from wetware.wasm.wasi2.saved_files import CHUNK_BYTES, SavedFiles, SavedNode
@@ -56,7 +57,7 @@ async def test_charge_for_loaded_files_ends_with_the_session(node, isolation):
 async def test_handle_of_an_ended_process_does_not_hold_its_kept_files(node):
     async with node.interpreter() as python:
         await python.files.write("a", "text")
-        files = await node.sessions.keep_files(python._process, None, Limits())
+        files = await node.sessions.keep_files(python._process, None, SessionLimits(Limits()))
         tree = python._process.fiber.handles.tree
     assert [each.name for each in (await files.snapshot()).files.walk()] == ["a"]
     del files

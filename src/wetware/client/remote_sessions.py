@@ -18,19 +18,18 @@ from wetware.wasm.limits import Limits
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Coroutine
 
-    from wetware.base.limit_table import Values
     from wetware.client.remote import RemoteNode
     from wetware.client.remote_process import RemoteProcess
     from wetware.process.handle import ProcessHandle
-    from wetware.sandbox.snapshots.saved import CurrentFiles, Start
+    from wetware.sandbox.snapshots.saved import CurrentFiles, SessionLimits, Start
     from wetware.schema.core_capnp import Limits_Fields, State
 
 __all__ = ["RemoteFiles", "RemoteSession", "RemoteSessions"]
 
 
-def _encode_client_limits(output: int | None, step_limits: Values | None) -> Limits_Fields:
+def _encode_client_limits(limits: SessionLimits) -> Limits_Fields:
     """Encode the limits that the client enforces, which the node knows only in order to save them."""
-    return {**encode_limits({"output": output}), "step": encode_limits(step_limits or {})}
+    return {**encode_limits({"output": limits.whole.output}), "step": encode_limits(limits.step or {})}
 
 
 class RemoteSession(SavedSession):
@@ -54,7 +53,7 @@ class RemoteSession(SavedSession):
 class RemoteFiles:
     """The `CurrentFiles` of a remote process. `state` is available once that has ended."""
 
-    def __init__(self, sessions: RemoteSessions, state: State, limits: Limits) -> None:
+    def __init__(self, sessions: RemoteSessions, state: State, limits: SessionLimits) -> None:
         self._sessions, self.state, self._limits = sessions, state, limits
 
     async def snapshot(self) -> SavedSession:
@@ -93,16 +92,15 @@ class RemoteSessions:
         self,
         process: RemoteProcess,
         request_snapshot: Coroutine[Any, Any, None],
-        output: int | None = None,
-        step_limits: Values | None = None,
+        limits: SessionLimits | None = None,
     ) -> State:
         """Suspend an interpreter process so that it can be snapshotted, and return its state.
 
         See `Sessions.capture_when_idle`.
         """
         try:
-            limits = _encode_client_limits(output, step_limits)
-            resting = self._node.executor.rest(process=process.capability, limits=limits)
+            encoded = {} if limits is None else _encode_client_limits(limits)
+            resting = self._node.executor.rest(process=process.capability, limits=encoded)
             state: State = (await self._call_without_timeout(resting)).state
         except BaseException:
             request_snapshot.close()
@@ -111,26 +109,20 @@ class RemoteSessions:
         await self._call_without_timeout(state.info())  # it raises if the node has refused the snapshot
         return state
 
-    async def snapshot_from_capture(
-        self, capture: State, limits: Limits, step_limits: Values | None = None
-    ) -> RemoteSession:
+    async def snapshot_from_capture(self, capture: State, limits: SessionLimits) -> RemoteSession:
         """Wrap the state of a suspended process as a session. See `Sessions.snapshot_from_capture`."""
         info = await self._call_without_timeout(capture.info())
-        saved = RemoteSession(self._node, capture, limits, info.memory)
-        saved.step_limits = step_limits or decode_limits(info.limits.step) or None
+        saved = RemoteSession(self._node, capture, limits.whole, info.memory)
+        saved.step_limits = limits.step or decode_limits(info.limits.step) or None
         return saved
 
     async def keep_files(
-        self,
-        process: ProcessHandle,
-        start: SavedSession | None,
-        limits: Limits,
-        step_limits: Values | None = None,
+        self, process: ProcessHandle, start: SavedSession | None, limits: SessionLimits
     ) -> CurrentFiles:
         """Make the files of an interpreter outlive it. See `Sessions.keep_files`."""
         keeping = Sandbox(hook_of(cast("RemoteProcess", process).sandbox())).keep_files(
             start=None if start is None else cast("RemoteSession", start).state,
-            limits=_encode_client_limits(limits.output, step_limits),
+            limits=_encode_client_limits(limits),
         )
         return RemoteFiles(self, (await self._call_without_timeout(keeping)).state, limits)
 

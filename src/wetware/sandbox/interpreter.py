@@ -65,6 +65,7 @@ from wetware.sandbox.run import (
 )
 from wetware.sandbox.running import wait_for_delivery
 from wetware.sandbox.session_streams import SessionStreams
+from wetware.sandbox.snapshots.saved import SessionLimits
 from wetware.sandbox.stale_files import CLOSE_STALE_FILES_SOURCE
 from wetware.sandbox.step_limits import (
     MIN_CPU_BETWEEN_STEPS,
@@ -231,7 +232,6 @@ class Interpreter:
     def _set_step_limits(self, given: Limits | Mapping[str, object] | None) -> None:
         self._step_limits, self._has_step_limits = checked_step_limits(given), given is not None
         self._step_seconds = with_default_limits(self._step_limits).deadline or 0.0
-        self._saved_step_limits = step_values(self._step_limits)
 
     async def __aenter__(self) -> Self:
         if self._entered:
@@ -247,6 +247,10 @@ class Interpreter:
         if step is None:
             return DEFAULT_OUTPUT_BYTES if own is None else own
         return step if own is None else min(own, step)
+
+    @property
+    def _saved_limits(self) -> SessionLimits:
+        return SessionLimits(self._limits, step_values(self._step_limits))
 
     async def _start_process(self) -> None:
         options: dict[str, Any] = {**self._spec}
@@ -500,9 +504,7 @@ class Interpreter:
         """Give a new process the files of its session, and make them outlive it."""
         start = self._resumed
         try:
-            files = await self._node.sessions.keep_files(
-                self._process, start, self._limits, self._saved_step_limits
-            )
+            files = await self._node.sessions.keep_files(self._process, start, self._saved_limits)
         except WetwareError:  # it has ended, its node is too old, or this client may not save sessions
             if start is not None and self._is_new and self.alive:
                 await self._kill(Killed())  # or its empty files could be saved in their place
@@ -587,7 +589,7 @@ class Interpreter:
             finally:
                 self._start_idle_timer()
         # Outside the lock: snippets can run again.
-        return await sessions.snapshot_from_capture(capture, self._limits, self._saved_step_limits)
+        return await sessions.snapshot_from_capture(capture, self._saved_limits)
 
     async def _capture_process(self, *, force: bool = False) -> Any:
         """Capture the state of the idle process, to pass to `Sessions.snapshot_from_capture`.
@@ -626,9 +628,7 @@ class Interpreter:
         self._cpu_used = None  # the next snippet must not be charged for the snapshot
         self._watch_cpu_between_steps(DEFAULT_DEADLINE_SECONDS)
         prepare = self._streams.send(encode_request({"rest": True}))
-        return await self._node.sessions.capture_when_idle(
-            self._process, prepare, self._limits.output, self._saved_step_limits
-        )
+        return await self._node.sessions.capture_when_idle(self._process, prepare, self._saved_limits)
 
     async def fork(
         self, count: int = 1, *, same_random: bool = False, force: bool = False

@@ -161,7 +161,7 @@ class NamedInterpreter(Interpreter):
         self._ready.clear()  # or a file that is written after the snapshot would be lost
         sessions = self._node.sessions
         capture = await self._capture_process(force=force)
-        taken = await sessions.snapshot_from_capture(capture, self._limits, self._saved_step_limits)
+        taken = await sessions.snapshot_from_capture(capture, self._saved_limits)
         await self._store_under_name(taken)
         self._current_files = self._resumed = self._unsaved = None  # its process is ended next
 

@@ -10,6 +10,7 @@ from wetware.errors import WetwareError
 from wetware.kept.records import SandboxBusyError
 from wetware.sandbox import background_work
 from wetware.sandbox.replies import encode_request, with_length_prefix
+from wetware.sandbox.snapshots.saved import SessionLimits
 
 if TYPE_CHECKING:
     from wetware.host.process import Process
@@ -36,7 +37,7 @@ async def last_snapshot(process: Process, sessions: SessionStore) -> LoadedSessi
                     prepare = stdin.write(encode_request({"rest": True}))  # it interrupts a snippet
                     capture = await sessions.capture_when_idle(process, prepare)
                 process.kill()  # at once, or its client could still write files
-                return await sessions.snapshot_from_capture(capture, process.fiber.limits)
+                return await sessions.snapshot_from_capture(capture, SessionLimits(process.fiber.limits))
             except (WetwareError, OSError) as error:
                 if getattr(error, "error_code", "") != SandboxBusyError.error_code:
                     break

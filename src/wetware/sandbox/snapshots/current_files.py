@@ -16,11 +16,10 @@ from wetware.wasm.wasi2.saved_files import NO_FILES, UNLINKED
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from wetware.base.limit_table import Values
     from wetware.host.process import Process
+    from wetware.sandbox.snapshots.saved import SessionLimits
     from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
     from wetware.wasm.component.handles import Handles
-    from wetware.wasm.limits import Limits
     from wetware.wasm.wasi2.file_tree import FileTree
     from wetware.wasm.wasi2.saved_files import SavedFiles
 
@@ -84,10 +83,8 @@ class LocalFiles:
         store: SessionStore,
         read: Callable[[], Awaitable[SavedFiles]],
         saved: LoadedSession | None,
-        limits: Limits,
-        step_limits: Values | None,
+        limits: SessionLimits,
     ) -> None:
-        self._step_limits = step_limits
         self._store, self._read, self.saved, self._limits = store, read, saved, limits
 
     async def snapshot(self) -> LoadedSession:
@@ -96,10 +93,10 @@ class LocalFiles:
         if saved is not None and saved.files.names_in(UNLINKED):
             whole = files.with_unlinked_of(saved.files)
             # Newer files may have taken the place of the unlinked ones, and the session must still start.
-            if saved.size + await asyncio.to_thread(whole.weight) <= self._limits.memory * 3 // 4:
+            if saved.size + await asyncio.to_thread(whole.weight) <= self._limits.whole.memory * 3 // 4:
                 files = whole
-        snapshot = self._store.with_files(saved, files, self._limits)
-        snapshot.step_limits = self._step_limits
+        snapshot = self._store.with_files(saved, files, self._limits.whole)
+        snapshot.step_limits = self._limits.step
         return snapshot
 
     def is_saved(self, snapshot: LoadedSession) -> bool:

@@ -6,7 +6,7 @@ async with node.interpreter(start=saved) as other: ...
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from wetware.base.limit_table import resolve
 from wetware.errors import LocalError
@@ -19,7 +19,14 @@ if TYPE_CHECKING:
     from wetware.base.limit_table import LimitSpec, Values
     from wetware.process.handle import ProcessHandle
 
-__all__ = ["CurrentFiles", "SavedSession", "Sessions", "Start"]
+__all__ = ["CurrentFiles", "SavedSession", "SessionLimits", "Sessions", "Start"]
+
+
+class SessionLimits(NamedTuple):
+    """The limits that are saved with a session: those of its whole life, and those of each snippet."""
+
+    whole: Limits
+    step: Values | None = None
 
 
 class SavedSession:
@@ -97,8 +104,7 @@ class Sessions(Protocol):
         self,
         process: Any,
         request_snapshot: Coroutine[Any, Any, None],
-        output: int | None = None,
-        step_limits: Values | None = None,
+        limits: SessionLimits | None = None,
         /,
     ) -> Any:
         """Capture an interpreter's process the next time it is idle, for `snapshot_from_capture`.
@@ -106,26 +112,18 @@ class Sessions(Protocol):
         Args:
             process: The process, which continues afterwards.
             request_snapshot: Asks the interpreter to prepare for the snapshot.
-            output: The session's output limit, which its process does not have.
-            step_limits: Its step limits, likewise.
+            limits: The session's limits. Its process has neither `output` nor those of a step.
 
         Raises:
             LocalError: Snapshots are not supported where the process runs.
             BrokenError: The interpreter does not become idle in time.
         """
 
-    async def snapshot_from_capture(
-        self, capture: Any, limits: Limits, step_limits: Values | None = None, /
-    ) -> SavedSession:
+    async def snapshot_from_capture(self, capture: Any, limits: SessionLimits, /) -> SavedSession:
         """Turn the result of `capture_when_idle` into a snapshot, without storing it."""
 
     async def keep_files(
-        self,
-        process: ProcessHandle,
-        start: SavedSession | None,
-        limits: Limits,
-        step_limits: Values | None = None,
-        /,
+        self, process: ProcessHandle, start: SavedSession | None, limits: SessionLimits, /
     ) -> CurrentFiles:
         """Make the files of an interpreter that has started outlive it. Raises `WetwareError`.
 

@@ -14,6 +14,7 @@ from wetware.base.deadline import on_this_clock
 from wetware.base.limit_table import resolve
 from wetware.capnp.rpc.vat import local
 from wetware.errors import LimitError, LocalError
+from wetware.sandbox.snapshots.saved import SessionLimits
 from wetware.schema.core_capnp import State_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.wire_limits import decode_limits, encode_limits
@@ -33,6 +34,11 @@ if TYPE_CHECKING:
 __all__ = ["SessionStates", "state_of"]
 
 _MIN_PROCESS_BYTES: Final = 1 << 20
+
+
+def _limits_to_save(process: Process, lower: wire.Limits) -> SessionLimits:
+    whole = Limits.of(resolve({}, process.fiber.limits.given, decode_limits(lower)))
+    return SessionLimits(whole, decode_limits(lower.step))
 
 
 class SessionStates:
@@ -65,18 +71,14 @@ class SessionStates:
 
         After this call, the process's spawner must ask the interpreter to prepare for the snapshot.
         """
-        ready, limits = (
-            asyncio.Event(),
-            Limits.of(resolve({}, process.fiber.limits.given, decode_limits(lower))),
-        )
-        step_limits = decode_limits(lower.step)
+        ready, limits = asyncio.Event(), _limits_to_save(process, lower)
 
         async def take() -> LoadedSession:
             async def request_snapshot() -> None:
                 ready.set()
 
             capture = await self._store.capture_when_idle(process, request_snapshot())
-            return await self._store.snapshot_from_capture(capture, limits, step_limits)
+            return await self._store.snapshot_from_capture(capture, limits)
 
         state = _SnapshotCapability(self._store, self._charged(take()), check)
         await asyncio.wait(
@@ -89,15 +91,14 @@ class SessionStates:
         self, process: Process, start: wire.State, lower: wire.Limits, check: Callable[[], None]
     ) -> State_Server:
         """Serve `Sandbox.keepFiles`."""
-        saved, limits = None, Limits.of(resolve({}, process.fiber.limits.given, decode_limits(lower)))
-        step_limits = decode_limits(lower.step)
+        saved, limits = None, _limits_to_save(process, lower)
         if start:
             if not isinstance(given := local(start), _SnapshotCapability):
                 raise LocalError(
                     "cannot restore the files: their `State` capability must come from this node"
                 )
             saved = await given.wait_for_snapshot()
-        files = await self._store.keep_files(process, saved, limits, step_limits)
+        files = await self._store.keep_files(process, saved, limits)
 
         return _SnapshotCapability(self._store, self._files_at_exit(process, files), check)
 

@@ -67,7 +67,7 @@ if TYPE_CHECKING:
     from wetware.base.limit_table import Values
     from wetware.host.process import Process
     from wetware.process.handle import ProcessHandle
-    from wetware.sandbox.snapshots.saved import Start
+    from wetware.sandbox.snapshots.saved import SessionLimits, Start
     from wetware.sandbox.snapshots.session_copies import SessionReplicator
     from wetware.services.blobs.bucket import BlobBucket
     from wetware.services.blobs.core.manifest import Entry
@@ -183,8 +183,7 @@ class SessionStore:
         self,
         process: Any,
         request_snapshot: Coroutine[Any, Any, None],
-        _output: int | None = None,
-        _step_limits: Values | None = None,
+        _limits: SessionLimits | None = None,
     ) -> IdleProcessCapture | WorkerSnapshot:
         """See `Sessions.capture_when_idle`."""
         guest: Any = process.fiber
@@ -213,24 +212,20 @@ class SessionStore:
         return taken.result()
 
     async def snapshot_from_capture(
-        self, capture: IdleProcessCapture | WorkerSnapshot, limits: Limits, step_limits: Values | None = None
+        self, capture: IdleProcessCapture | WorkerSnapshot, limits: SessionLimits
     ) -> LoadedSession:
         """See `Sessions.snapshot_from_capture`."""
-        return LoadedSession(await asyncio.to_thread(capture.state), limits, step_limits=step_limits)
+        return LoadedSession(await asyncio.to_thread(capture.state), limits.whole, step_limits=limits.step)
 
     async def keep_files(
-        self,
-        process: ProcessHandle,
-        start: SavedSession | None,
-        limits: Limits,
-        step_limits: Values | None = None,
+        self, process: ProcessHandle, start: SavedSession | None, limits: SessionLimits
     ) -> LocalFiles:
         """See `Sessions.keep_files`."""
         if start is not None and not isinstance(start, LoadedSession):
             start = await self.open(start.cid)
         replacement = None if start is None or start.has_memory else start.files
         read = await reader_of_files(cast("Process", process), replacement)
-        return LocalFiles(self, read, start, limits, step_limits)
+        return LocalFiles(self, read, start, limits)
 
     def with_files(self, saved: SavedSession | None, files: SavedFiles, limits: Limits) -> LoadedSession:
         """Return a snapshot of newer files, with the unchanged memory of `saved` or without any."""

@@ -18,12 +18,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
     from pathlib import Path
 
-    from wetware.base.limit_table import Values
     from wetware.host.process import Process
     from wetware.process.handle import ProcessHandle
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
-    from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession
+    from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, SessionLimits
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.sandbox.spawner import Runnable, StartSpec
     from wetware.wasm.limits import Limits
@@ -84,20 +83,16 @@ class AccountSpawner(Spawner):
         return await self._session.run(source, **spec)
 
     async def capture_when_idle(
-        self,
-        _handle: object,
-        request: Coroutine[object, None, None],
-        output: int | None = None,
-        step_limits: Values | None = None,
+        self, _handle: object, request: Coroutine[object, None, None], limits: SessionLimits | None = None
     ) -> object:
         """See `Sessions`."""
-        return await self._store.capture_when_idle(self.process, request, output, step_limits)
+        return await self._store.capture_when_idle(self.process, request, limits)
 
     async def keep_files(
-        self, _handle: object, start: SavedSession | None, limits: Limits, step_limits: Values | None = None
+        self, _handle: object, start: SavedSession | None, limits: SessionLimits
     ) -> CurrentFiles:
         """See `Sessions`."""
-        return await self._store.keep_files(self.process, start, limits, step_limits)
+        return await self._store.keep_files(self.process, start, limits)
 
     async def spawn(self, program: Runnable, **spec: Unpack[StartSpec]) -> ProcessHandle:
         """Start a process, like `RemoteNode.spawn`."""
