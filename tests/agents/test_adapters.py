@@ -18,7 +18,7 @@ every_async_adapter = pytest.mark.parametrize("adapter", ASYNC_ADAPTERS)
 
 @pytest.fixture(autouse=True)
 def _patient(monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS", 30.0)
+    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
 
 
 def price(item: str) -> float:
@@ -34,7 +34,7 @@ def price(item: str) -> float:
 )
 async def test_session_survives_a_step_that_exceeds_its_limit(adapter, limit, source, named):
     no_deadline = mock.patch(
-        "wetware.sandbox.interpreter.timeout_excluding_approval_waits",
+        "wetware.sandbox.step_runner.timeout_excluding_approval_waits",
         side_effect=lambda *_: asyncio.timeout(None),
     )
     async with adapter(step_limits=limit) as agent:

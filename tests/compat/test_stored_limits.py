@@ -11,28 +11,31 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 SAVE = """
 import asyncio, wetware
 async def main():
-    async with wetware.Node() as node, node.interpreter(keep="ada", limits={"cpu": 20, "deadline": 90}) as py:
+    spec = dict(limits={"cpu": 20, "deadline": 90}, env={"MODE": "first"})
+    async with wetware.Node() as node, node.interpreter(keep="ada", **spec) as py:
         await py.run("x = 7")
 asyncio.run(main())
 """
 RESUME = """
-import asyncio, wetware, wetware.sandbox.interpreter
-wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS = 30
+import asyncio, wetware, wetware.sandbox.step_runner
+wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS = 30
 async def main():
     async with wetware.Node() as node:
-        async with node.interpreter(keep="ada", args=["it's"]):
+        async with node.interpreter(keep="ada", args=["it's"], env={"MODE": "second"}) as py:
             pass
+        assert py.notice.endswith("MODE."), py.notice
         for limits in (None, {}):
             spec = {"limits": limits, "step_limits": {"cpu": 0.2}, "installable": ["tree"], "name": "n"}
             async with node.interpreter(keep="ada", **spec) as py:
                 assert (await py.run("import sys; sys.argv")).value == ["n", "it's"]
+                assert (await py.run("import os; os.environ['MODE']")).value == "second"
                 reason = (await py.run("while True: pass")).reason
                 print(reason.allowed, (await py.run("x")).value, (await py.save()).limits.cpu == 20)
 asyncio.run(main())
 """
 SPIN = """
-import asyncio, wetware, wetware.sandbox.interpreter
-wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS = 30
+import asyncio, wetware, wetware.sandbox.step_runner
+wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS = 30
 async def main():
     async with wetware.Node() as node:
         for _ in range(2):  # the second one resumes what the current version saved

@@ -90,7 +90,7 @@ async def test_revocation_gives_its_reason_and_breaks_the_response(gateway):
 
 @pytest.mark.slow
 async def test_variables_reach_no_other_call_command_or_saved_state(gateway, monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS", 30.0)
+    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
     show, secret = "import os; print(os.getenv('KEY'))", {"KEY": "hunter2"}
     async with gateway.client() as http:
         sandbox, access = await create(http)

@@ -17,7 +17,7 @@ from wetware.base.steps import finish, in_steps
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.host.direct_calls import DirectCalls
-from wetware.sandbox import interpreter, session_streams
+from wetware.sandbox import session_streams, step_runner
 from wetware.sandbox.replies import encode_inputs, encode_request
 from wetware.spawn import host_objects
 from wetware.spawn.host_objects import exported
@@ -303,8 +303,8 @@ async def test_timeout_during_the_decoding_of_a_reply_loses_neither_it_nor_the_s
 
     timeouts = []
     async with Node() as node, node.interpreter() as session:
-        monkeypatch.setattr(interpreter, "timeout_excluding_approval_waits", timeout)
-        monkeypatch.setattr(interpreter, "INTERRUPT_GRACE_SECONDS", 0)
+        monkeypatch.setattr(step_runner, "timeout_excluding_approval_waits", timeout)
+        monkeypatch.setattr(step_runner, "INTERRUPT_GRACE_SECONDS", 0)
         monkeypatch.setattr(session_streams, "in_steps", late)
         result = await session.run("open('a', 'w').write('x'); rows = [[1]] * 50_000; rows")
         assert (result.ok, result.value, result.files) == (True, [[1]] * 50_000, {"a": b"x"})

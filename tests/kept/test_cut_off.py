@@ -10,7 +10,7 @@ from tenant_cluster import TENANT
 
 from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.kv.internal_records import InternalRecords
-from wetware.sandbox import interpreter
+from wetware.sandbox import step_runner
 from wetware.work.node import node_lease
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
@@ -47,7 +47,7 @@ async def test_frozen_sandbox_continues_with_its_unsaved_state_and_subprocess(tm
         await until(lambda: seen)
         async with cut_off(cluster):
             with pytest.MonkeyPatch.context() as patch:
-                patch.setattr(interpreter, "INTERRUPT_GRACE_SECONDS", 0)
+                patch.setattr(step_runner, "INTERRUPT_GRACE_SECONDS", 0)
                 running.cancel()
                 await asyncio.sleep(0.3)
         result = await box.run("p.communicate(b'\\n'); [x, p.returncode]")

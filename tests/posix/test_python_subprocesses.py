@@ -93,7 +93,7 @@ async def test_background_output_stays_out_of_replies(session):
 
 @pytest.mark.slow
 async def test_interrupt_kills_only_what_its_snippet_started(session, monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS", 30.0)
+    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
     await value_of(session, "earlier = start('time.sleep(999)')")
     assert not (await session.run("later = start('time.sleep(999)'); later.wait()", timeout=3)).ok
     assert await value_of(session, "[later.wait(), earlier.poll()]") == [-9, None]

@@ -8,7 +8,7 @@ from wetware import Node
 @pytest.fixture
 def patient(monkeypatch):
     """Give interruptions as much time as a loaded machine needs."""
-    monkeypatch.setattr("wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS", 30.0)
+    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from memory_cluster import until
 from wetware import Limits
 from wetware.errors import ClosedError, LocalError
 from wetware.process.reasons import Exited
-from wetware.sandbox import interpreter as module
+from wetware.sandbox import step_runner as module
 
 pytestmark = PYTHON_GUESTS
 

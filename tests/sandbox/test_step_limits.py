@@ -67,7 +67,7 @@ async def test_limits_remain_the_budget_of_the_whole_session(node, patient):
 
 
 async def test_step_that_ignores_the_interruption_is_killed(node, monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS", 0.05)
+    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 0.05)
     async with node.interpreter(step_limits=Limits(cpu=0.05)) as python:
         assert (await python.run("import itertools\nsum(itertools.repeat(0))")).reason.which == "cpu"
         assert not python.alive

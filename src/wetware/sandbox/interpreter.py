@@ -7,61 +7,47 @@
 Invariants:
 
 1. Snippets run one at a time: concurrent calls of `run` are queued.
-2. A snippet is interrupted if it exceeds its time or output limit, or if its caller is cancelled; the state
-   is preserved. If it does not stop within `INTERRUPT_GRACE_SECONDS`, the interpreter is killed, because a
-   call into C or code that catches every exception cannot be interrupted. Repeated cancellation, which anyio
-   delivers on every loop iteration, does not shorten the grace period.
-3. The interpreter ends when its block exits, or after `idle` seconds without a snippet.
-4. With `step_limits`, an interpreter that uses more CPU time between two snippets than one may is killed.
-5. Commands and file operations do not wait for snippets. For 3 and 4, they count as snippets.
+2. The interpreter ends when its block exits, or after `idle` seconds without a snippet.
+3. Commands and file operations do not wait for snippets. For 2, they count as snippets.
+
+`step_runner.py` runs each snippet within its limits.
 """
 
 from __future__ import annotations
 
 import asyncio
-import inspect
 import math
 import time
 from collections.abc import Collection
 from contextlib import asynccontextmanager
 from dataclasses import replace
-from functools import cached_property, partial
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Self, cast
 
 from wetware.base import snippet_request
 from wetware.base.keyword_arguments import positive_count, to_seconds
 from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import QUEUES
-from wetware.base.uninterrupted import uninterrupted
-from wetware.capnp.client import Client
 from wetware.errors import ClosedError, LocalError, WetwareError
-from wetware.host.process import Process
-from wetware.process.reasons import Exited, Killed, Limit
+from wetware.process.reasons import Killed, Limit
 from wetware.sandbox import background_work
 from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
     encode_inputs,
     encode_request,
-    exceeded_limit,
-    new_token,
-    result_fields,
     served_account,
     with_length_prefix,
 )
-from wetware.sandbox.result import Result
 from wetware.sandbox.resume_source import argv_source, split_variables_notice, variables_source
 from wetware.sandbox.run import (
     DEFAULT_DEADLINE_SECONDS,
-    DEFAULT_OUTPUT_BYTES,
     SandboxSpec,
-    apply_output_limit,
     as_bytes,
     export_capabilities,
     files_as_bytes,
     initial_request,
     snippet_runner_for,
-    with_default_limits,
 )
 from wetware.sandbox.running import wait_for_delivery
 from wetware.sandbox.session_streams import SessionStreams
@@ -69,25 +55,21 @@ from wetware.sandbox.snapshots.saved import SessionLimits
 from wetware.sandbox.stale_files import CLOSE_STALE_FILES_SOURCE
 from wetware.sandbox.step_limits import (
     MIN_CPU_BETWEEN_STEPS,
-    CpuWatch,
-    checked_step_limits,
-    expire,
     step_values,
 )
+from wetware.sandbox.step_runner import StepRunner
 from wetware.sandbox.tracing import trace_calls, traced_snippet
 from wetware.spawn.arguments import check_arguments
-from wetware.spawn.spec import capability_of
-from wetware.spawn.waiting import timeout_excluding_approval_waits
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
 
     from wetware.base.limit_table import LimitSpec
-    from wetware.process.reasons import ExitReason
     from wetware.sandbox.commands import Commands
     from wetware.sandbox.connection import Connection
     from wetware.sandbox.files import Files
+    from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, Start
     from wetware.sandbox.spawner import Spawner
     from wetware.sandbox.traced_calls import TracedCalls
@@ -109,8 +91,6 @@ _CREATION_ONLY_ARGUMENTS: Final = ("packages", "imports")
 NEW_SESSION_ARGUMENTS: Final = ("values", "files", "packages", "imports", "env", "pool_processes")
 """The arguments that apply only to a new session. A forked or resumed session keeps the originals, except
 for variables to which its caller gives new values."""
-INTERRUPT_GRACE_SECONDS: Final = 1.0
-"""How long an interrupted snippet may take to stop before the interpreter is killed."""
 
 
 def expiry_time(after: float | str | None) -> float:
@@ -143,7 +123,7 @@ class InterpreterSpec(SandboxSpec, total=False):
     installable: Sequence[str]
 
 
-class Interpreter:
+class Interpreter(StepRunner):
     """A persistent Python interpreter in its own sandboxed process.
 
     Args:
@@ -200,38 +180,24 @@ class Interpreter:
                         f"cannot change the option `{name}` when resuming a saved session: pass it when you "
                         "create the session"
                     )
-        self._limits = Limits.of(spec.get("limits"))
-        self._set_step_limits(spec.get("step_limits"))
-        self._idle_watch: CpuWatch | None = None
+        granted = [*(spec.get("capabilities") or {}).values(), spec.get("http"), spec.get("tcp")]
+        super().__init__(Limits.of(spec.get("limits")), spec.get("step_limits"), granted)
         self._own_capabilities: dict[str, object] = {}
         if installable := spec.get("installable"):
             from wetware.sandbox.installer import CAPABILITY_NAME, Installer  # slow to import
 
             self._own_capabilities[CAPABILITY_NAME] = Installer(installable)
-        granted = [*(spec.get("capabilities") or {}).values(), spec.get("http"), spec.get("tcp")]
-        # Only a client can be on a leash that waits for approval.
-        self._granted_clients = [each for each in map(capability_of, granted) if isinstance(each, Client)]
-        self._token = new_token()
-        self._process: Any = None
         self._calls: TracedCalls | None = None
-        self._streams: SessionStreams  # set together with `_process`
         self._is_starting = False
         self._startup: Result | None = None  # of the empty snippet, until the first real one reports it
         self._ready = asyncio.Event()  # the process has its initial files, and is not being suspended
         self._connection: Connection | None = None
-        self._uses = 0  # the commands and file operations in progress
         self._lock = asyncio.Lock()
         self._count = 0
-        self._cpu_used: float | None = None  # the process's CPU time after the last snippet, if still current
         self._last_used = 0.0
         self._timer: asyncio.TimerHandle | None = None
-        self._kill_reason: ExitReason | None = None
         self._entered = False
         self._idle_task: asyncio.Task[Any] | None = None
-
-    def _set_step_limits(self, given: Limits | Mapping[str, object] | None) -> None:
-        self._step_limits, self._has_step_limits = checked_step_limits(given), given is not None
-        self._step_seconds = with_default_limits(self._step_limits).deadline or 0.0
 
     async def __aenter__(self) -> Self:
         if self._entered:
@@ -240,13 +206,6 @@ class Interpreter:
             await self._start_process()
         self._entered = True
         return self
-
-    @property
-    def _output_limit(self) -> int:
-        own, step = self._limits.output, self._step_limits.output
-        if step is None:
-            return DEFAULT_OUTPUT_BYTES if own is None else own
-        return step if own is None else min(own, step)
 
     @property
     def _saved_limits(self) -> SessionLimits:
@@ -332,22 +291,6 @@ class Interpreter:
                 task.cancel()
             await asyncio.gather(*tasks, self._streams.close(), return_exceptions=True)
 
-    @property
-    def alive(self) -> bool:
-        """Whether the interpreter is running and can accept another snippet."""
-        return self._process is not None and self.ended is None
-
-    @property
-    def ended(self) -> ExitReason | None:
-        """The exit reason, or None while the interpreter runs.
-
-        If this object killed the process, the exit reason says why.
-        """
-        if self._process is None or not self._streams.exit.done():
-            return None
-        reason: ExitReason = Killed() if self._streams.exit.cancelled() else self._streams.exit.result()
-        return self._kill_reason if self._kill_reason is not None and isinstance(reason, Killed) else reason
-
     @cached_property
     def commands(self) -> Commands:
         """Runs shell commands and programs on the session's files."""
@@ -405,10 +348,6 @@ class Interpreter:
         finally:
             for task in tasks:
                 task.cancel()
-
-    async def _wait_for_exit(self) -> ExitReason:
-        await asyncio.wait([self._streams.exit])
-        return self.ended or Killed()
 
     async def run(
         self,
@@ -663,103 +602,6 @@ class Interpreter:
             raise
         return forks
 
-    async def _run(self, message: bytes, seconds: float, max_cpu: float | None) -> Result:
-        self._stop_idle_watch()
-        started, used, self._cpu_used = time.monotonic(), self._cpu_used, None
-        if used is None:
-            used, _ = await self._cpu_and_memory()
-        streams = self._streams
-        streams.clear()
-        stopped: ExitReason | None = None
-        watch: CpuWatch | None = None
-        try:
-            is_sent = streams.send_and_run(message)
-            if (reply := streams.reply_if_complete()) is not None:
-                await asyncio.sleep(0)  # or a loop of short snippets would starve other tasks
-            else:
-                async with timeout_excluding_approval_waits(seconds, self._granted_clients) as limit:
-                    if max_cpu is not None:
-                        watch = CpuWatch(self._cpu_and_memory, used, max_cpu, partial(expire, limit))
-                    try:
-                        if not is_sent:
-                            await streams.send(message)
-                        reply = await streams.wait_for_reply(checked=True)
-                    finally:
-                        if watch is not None:
-                            watch.task.cancel()
-            if reply is None and self.alive:
-                size = len(streams.output) + len(streams.errors)
-                stopped = Limit("output", size, self._output_limit)
-                reply = await self._interrupt(stopped)
-        except TimeoutError:
-            if not limit.expired():
-                raise
-            stopped = (watch and watch.exceeded) or Limit("deadline", seconds, seconds)
-            reply = await self._interrupt(stopped)
-        except asyncio.CancelledError:
-            # Without `uninterrupted`, a second cancellation would make `_interrupt` kill the process.
-            await uninterrupted(self._interrupt(Killed()))
-            raise
-        cpu, memory = await self._cpu_and_memory()
-        self._cpu_used = cpu
-        output, errors = streams.output[:], streams.errors.replace(self._token.encode(), b"")
-        reason = self._snippet_exit_reason(reply, stopped)
-        if isinstance(reason, Exited):
-            reason = exceeded_limit(reply, output, self._token) or reason
-            reason = apply_output_limit(reason, output, errors, self._output_limit)
-        else:
-            apply_output_limit(reason, output, errors, self._output_limit)
-        return Result(
-            stdout_bytes=bytes(output),
-            stderr_bytes=bytes(errors),
-            reason=reason,
-            **result_fields(reply),
-            cpu=max(0.0, cpu - used),
-            memory=memory,
-            seconds=time.monotonic() - started,
-        )
-
-    def _snippet_exit_reason(self, reply: dict[str, Any] | None, stopped: ExitReason | None) -> ExitReason:
-        if reply is None or "done" not in reply:  # no "done": the snippet raised SystemExit
-            assert self.ended is not None
-            return self.ended
-        if reply.get("interrupted"):
-            return stopped or Killed()
-        if reply.get("starved"):
-            return Limit("memory", None, self._limits.memory, "raised MemoryError")
-        return Exited(1 if reply.get("failed") else 0)
-
-    async def _interrupt(self, why: ExitReason) -> dict[str, Any] | None:
-        """Interrupt the snippet and return its reply, or None if the process had to be killed."""
-        try:
-            try:
-                async with asyncio.timeout(INTERRUPT_GRACE_SECONDS):
-                    await self._streams.send(encode_request({"interrupt": True}))
-                    reply = await self._streams.wait_for_reply(checked=False)
-            except TimeoutError:  # the snippet may have replied in time, with much to decode
-                reply = await self._streams.decoded_reply()
-            if reply is not None:
-                return reply
-        except asyncio.CancelledError:
-            await self._kill(why)
-            raise
-        await self._kill(why)
-        await self._streams.read_to_end()
-        return None
-
-    async def _kill(self, why: ExitReason) -> None:
-        self._kill_reason = self._kill_reason or why
-        ended = self._process.kill()
-        if inspect.isawaitable(ended):
-            await ended
-
-    async def _cpu_and_memory(self) -> tuple[float, int]:
-        if isinstance(self._process, Process):
-            return self._process.cpu_and_memory()
-        info = self._process.info()
-        info = await info if inspect.isawaitable(info) else info
-        return info.cpu, info.memory
-
     def _start_idle_timer(self) -> None:
         """Start the timer that calls `_on_idle_timeout` after `idle` seconds without a snippet."""
         self._last_used = time.monotonic()
@@ -768,20 +610,6 @@ class Interpreter:
         self._watch_cpu_between_steps(
             DEFAULT_DEADLINE_SECONDS if self._is_starting and self._startup is None else MIN_CPU_BETWEEN_STEPS
         )
-
-    def _watch_cpu_between_steps(self, at_least: float) -> None:
-        """Kill the process if it uses one step's CPU time, and `at_least` seconds, before the next step."""
-        if not self._has_step_limits:
-            return
-        self._stop_idle_watch()
-        if not self._streams.exit.done() and not self._uses:
-            cpu = self._step_limits.cpu
-            allowed = max(self._step_seconds if cpu is None else cpu, at_least)
-            self._idle_watch = CpuWatch(self._cpu_and_memory, self._cpu_used, allowed, self._kill)
-
-    def _stop_idle_watch(self, _exit: object = None) -> None:
-        if self._idle_watch is not None:
-            self._idle_watch.task.cancel()
 
     def _check_idle(self) -> None:
         self._timer = None
