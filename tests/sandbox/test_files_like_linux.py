@@ -16,6 +16,7 @@ from shared_files import sandbox_process
 
 from wetware import Dir, Node
 from wetware.base.range_locks import F_OFD_SETLK, READ_LOCK, WRITE_LOCK, range_lock_request
+from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.unsafe.engine import parse_text_format
 from wetware.wasm.wasi2 import delayed_closes, host_locks
 from wetware.wasm.wasi2.direct_reads import DirectReadStore
@@ -99,6 +100,7 @@ os.rename(tempfile.mkstemp(dir=".")[1], "private")
 """
     result = await node.run(source, dirs=dirs)
     assert (result.ok, result.stdout.split()) == (True, ["setuid", "setgid"]), result.stderr
+    assert result.stderr.count("warning: 'open' got the mode 755 instead of 777") == 1
     modes = {path.name: stat.S_IMODE(path.stat().st_mode) for path in (tmp_path, *tmp_path.iterdir())}
     assert modes == {
         tmp_path.name: 0o700,
@@ -109,6 +111,28 @@ os.rename(tempfile.mkstemp(dir=".")[1], "private")
         "setuid": 0o644,
         "setgid": 0o644,
     }
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shell_commands(), reason="the shell package is not installed")
+@pytest.mark.parametrize("isolation", ["shared", "process"])
+async def test_only_a_mode_that_stays_incomplete_gives_a_warning(node, tmp_path, dirs, isolation):
+    (tmp_path / "shared").write_text("a")
+    (tmp_path / "shared").chmod(0o664)
+    quiet = "sed -i s/a/b/ shared; cp shared own; chmod +x own; mkdir -m 700 d; tar c own | tar x -C d"
+    async with node.interpreter(dirs=dirs, isolation=isolation) as python:
+        for command, warning in (
+            (f"{quiet}; git init -q", ""),
+            ("cp -p shared copy", "'copy' got the mode 644 instead of 664"),
+            ("tar c shared | tar xp -C d", "'d/shared' got the mode 644 instead of 664"),
+            ("chmod 777 d", "'d' got the mode 755 instead of 777"),
+            ("python -c 'import os; os.chmod(\"own\", 0)'", "'own' got the mode 400 instead of 000"),
+        ):
+            result = await python.commands.run(command, cwd="/data")
+            assert (result.ok, result.stderr.partition(",")[0].removeprefix("warning: ")) == (True, warning)
+        chmod = "import os; os.chmod('/data/own', 0o666)"
+        assert "got the mode 644 instead of 666" in (await python.run(chmod)).stderr
+        assert not (await python.run(f"{chmod}; os.chmod('/data/own', 0o644)")).stderr
 
 
 @pytest.mark.parametrize(("name", "writable"), [("file", False), ("link", True), ("../outside", True)])

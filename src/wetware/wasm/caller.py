@@ -82,6 +82,7 @@ class Caller(Waker, Protocol):
             channel from a listening socket.
         nonblocking: The descriptors that return EAGAIN instead of waiting.
         output_used: The number of bytes that the process has printed.
+        warnings: What it has yet to be told on its stderr (`deferred_warnings.py`).
         ending: The exit reason if the process has been asked to end, otherwise None.
         yield_now: Whether the time slice ends with this host call.
         waiting_for: The events that the pending host call waits for, with relative times made absolute.
@@ -116,6 +117,7 @@ class Caller(Waker, Protocol):
     deferred_channel: tuple[Channel, bool] | None
     nonblocking: frozenset[int]
     output_used: int
+    warnings: dict[int, str] | None
     ending: ExitReason | None
     yield_now: bool
     waiting_for: list[tuple[int, int, int]] | None

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm.buffered_output import BufferedGuestOutput, OutputWatcher
+from wetware.wasm.deferred_warnings import print_warnings
 from wetware.wasm.fiber_streams import FiberStreams
 from wetware.wasm.file_threads import FILE_THREADS
 from wetware.wasm.hostcall import CURRENT_FIBERS
@@ -480,6 +481,8 @@ class Fiber(FiberStreams):
         if self.gathered is not None:
             self.gathered = None
             self.program.end_output_buffering()
+        if self.warnings:
+            print_warnings(self)
         self.program.release_instance(self)
         self.network = self.keep = self.attempt = self.waiting_for = None
         self.arguments = ()

@@ -33,7 +33,7 @@ class FiberStreams:
 
     __slots__ = (
         *("_emptied", "_reader", "application", "calls", "deferred_channel", "inputs", "nonblocking"),
-        *("outputs", "store", "streams"),
+        *("outputs", "store", "streams", "warnings"),
     )
 
     def __init__(self, stdin: Input, stdout: Output, stderr: Output) -> None:
@@ -44,6 +44,7 @@ class FiberStreams:
         self._reader: Reader | None = None  # the guest's end of the stream from its host
         self._emptied = 0  # the number of responses at the last `take_response_count`
         self.calls: ObjectCalls | None = None
+        self.warnings: dict[int, str] | None = None
         self.nonblocking = _NO_STREAMS
         self.application = ""  # the ASGI application to serve, `MODULE:NAME` or `NAME`; empty for none
         self.store: Store | None = None  # it is set up for the streams that exist at its creation

@@ -480,8 +480,7 @@ class FileStore(ABC):
     def set_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
         """Change the permission bits of an open file, or of a file at a path relative to it."""
         with self._open_temporarily(descriptor, path) as file:
-            self._check_unprotected(file)
-            self._host_file(file, abi.ENOTSUP).set_mode(file, mode)
+            self._set_mode(file, mode, mode)
 
     def set_creation_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
         """Set the mode of a file that `open` has just created. With `path`, set that of a new directory."""
@@ -491,9 +490,15 @@ class FileStore(ABC):
         with contextlib.suppress(FileError), self._open_temporarily(descriptor, path) as file:
             allowed = self.stat(file).mode or 0  # what the node's umask left of 666 or 777
             allowed |= (allowed & 0o444) >> 2
-            self.set_mode(
-                file, mode & allowed & ~(0 if self.user.umask == DEFAULT_UMASK else self.user.umask)
-            )
+            if self.user.umask == DEFAULT_UMASK:
+                self._set_mode(file, mode & allowed, None)
+            else:  # `tar -p` and `mkdir -m` clear the umask, and then rely on the mode
+                self._set_mode(file, (wanted := mode & ~self.user.umask) & allowed, wanted)
+
+    def _set_mode(self, file: int, mode: int, expected: int | None) -> None:
+        self._check_unprotected(file)
+        result = self._host_file(file, abi.ENOTSUP).set_mode(file, mode)
+        self._host.check_mode(file, result, expected, self._paths.get(file, (file, "."))[1])
 
     def lock_file(self, descriptor: int, kind: int) -> None:
         """Take or release a lock like `flock`, without waiting."""

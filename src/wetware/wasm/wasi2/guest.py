@@ -16,6 +16,7 @@ from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.base.snippet_request import STDIN_PATH
 from wetware.process.reasons import Exited, Limit
 from wetware.wasm.component.hostcall import BLOCKED, Blocked, ComponentFunction, NoArgumentFunction
+from wetware.wasm.deferred_warnings import print_warnings
 from wetware.wasm.streams.channel import Writer
 from wetware.wasm.streams.inputs import BytesInput, PipeInput
 from wetware.wasm.streams.outputs import Capture
@@ -285,6 +286,7 @@ def _encode_file_list(caller: Caller, rows: Iterable[Sequence[object]]) -> str:
 
 
 def _changed_files(caller: Caller) -> str:
+    print_warnings(caller)  # a snippet has ended
     if caller.handles.on_files is not None:
         caller.handles.report_files()
     tree = caller.handles.tree

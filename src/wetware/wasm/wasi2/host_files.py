@@ -14,6 +14,7 @@ Invariants:
    A file that a guest changes loses those two bits, and a directory keeps its sticky bit.
 4. A file that replaces another can take over its write permissions, if they apply to the same users.
    The guest could also have overwritten that one, and given it any name.
+5. A mode that is not set in full gives a warning. An error would stop `tar`, `cp -p` and `shutil.copytree`.
 """
 
 from __future__ import annotations
@@ -28,10 +29,12 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.range_locks import F_OFD_GETLK, F_OFD_SETLK, range_lock_request
+from wetware.wasm.deferred_warnings import defer_warning, withdraw_warning
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import ENOLCK, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError, FileUser
 from wetware.wasm.wasi2.host_locks import HOST_LOCKS
 from wetware.wasm.wasi2.kernel_stat import (
+    VISIBLE_MODE_BITS,
     file_number,
     open_beneath,
     read_entries,
@@ -306,19 +309,20 @@ class HostFiles:
             return None
         return found if _engine_number_of(found) == number else None
 
-    def set_mode(self, descriptor: int, mode: int) -> None:
+    def set_mode(self, descriptor: int, mode: int) -> int:
         """Change a file's permission bits, except for changes that are unsafe for the host.
 
-        See invariant 3 in the module docstring. Raises `FileError`.
+        See invariant 3 in the module docstring. Return the bits that the file then has. Raises `FileError`.
         """
         file = self._files[descriptor]
         if not file.grant.writable or mode & _SET_ID_BITS:
             raise FileError(abi.EPERM)
-        # No error, because `shutil.copytree` sets the mode of its destination.
-        if any(root and root.number == file.number for root in map(self._find_host_descriptor, self._roots)):
-            return
         with as_file_error():
             before = os.fstat(file.descriptor).st_mode
+            # No error, because `shutil.copytree` sets the mode of its destination.
+            roots = map(self._find_host_descriptor, self._roots)
+            if any(root and root.number == file.number for root in roots):
+                return before & VISIBLE_MODE_BITS
             self.withheld.pop(file.number, None)
             if (withheld := mode & ~before & _SHARED_WRITE_BITS) and stat.S_ISREG(before):
                 if len(self.withheld) >= _MAX_WITHHELD_MODES:
@@ -330,6 +334,17 @@ class HostFiles:
             # Without the sticky bit, the host's users could remove each other's files.
             kept = stat.S_ISGID | stat.S_ISVTX if stat.S_ISDIR(before) else 0
             os.fchmod(file.descriptor, mode | before & kept)
+            return (mode | before & kept) & VISIBLE_MODE_BITS
+
+    def check_mode(self, descriptor: int, result: int, expected: int | None, path: str) -> None:
+        """Warn the calling process if it expects another mode than `set_mode` has set (invariant 5)."""
+        withdraw_warning(number := self._files[descriptor].number)
+        if expected not in (None, result):
+            defer_warning(
+                number,
+                f"{path!r:.200} got the mode {result:03o} instead of {expected:03o}, because it is in a "
+                "granted directory; set such a mode on the host, or use a file in memory",
+            )
 
     def take_over_write_bits(self, new: int, replaced: int) -> None:
         """Give a file the `withheld` permissions that the file which it has replaced had (invariant 4).
@@ -339,7 +354,7 @@ class HostFiles:
         file = self._files[new]
         with as_file_error():
             found, old = os.fstat(file.descriptor), os.fstat(self.host_descriptor(replaced))
-            bits = self.withheld.pop(file.number, 0) & old.st_mode
+            bits = (withheld := self.withheld.pop(file.number, 0)) & old.st_mode
             # The names may have led elsewhere by the time that they were opened, even to a directory.
             if not (bits and stat.S_ISREG(found.st_mode) and stat.S_ISREG(old.st_mode)):
                 return
@@ -350,6 +365,8 @@ class HostFiles:
             if _access_list(file.descriptor) != _access_list(self.host_descriptor(replaced)):
                 bits &= ~stat.S_IWGRP
             os.fchmod(file.descriptor, found.st_mode & 0o777 | bits)
+            if bits == withheld:
+                withdraw_warning(file.number)
 
     def had_set_id_bits(self, descriptor: int) -> bool:
         """Return whether a file had the setuid or setgid bit when it was opened."""

@@ -7,6 +7,7 @@ import struct
 import time
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.deferred_warnings import print_warnings
 from wetware.wasm.posix.calls.invocation import signed
 from wetware.wasm.posix.core.signals import SIGPIPE
 from wetware.wasm.posix.descriptions import PipeEnd
@@ -303,6 +304,8 @@ def fd_close(call: Invocation, fd: int) -> int:
     # GNU's tools close stderr as they exit, which is before their exit reason could be printed there.
     if fd == 2 and call.has_used_stderr and call.fiber.refused_memory:
         report_limit("memory")
+    if fd == 2:
+        print_warnings(call.fiber)
     call.files.close(fd)
     call.preopens.pop(fd, None)
     return SUCCESS
