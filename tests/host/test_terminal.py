@@ -5,6 +5,7 @@ import asyncio
 import pytest
 from cluster_of_nodes import TIMEOUT_SECONDS, IdleNode, NodeFactory, all_see_all, until
 
+from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.login import AccountSigner
 from wetware.cluster.core.policy import Grant, Policy
@@ -16,6 +17,7 @@ from wetware.cluster.net.tls import Tls, channel_of
 from wetware.cluster_client import connect
 from wetware.cluster_node import Cluster
 from wetware.errors import LocalError, RemoteError, WetwareError
+from wetware.schema.channel_capnp import Selectable
 from wetware.schema.cluster_capnp import Signer, Signer_Server
 from wetware.schema.core_capnp import Terminal
 
@@ -59,6 +61,16 @@ async def test_session_has_all_capabilities_by_default(place):
         assert session.exec
         own = ["peering", "pubsub", "channels", "relay"]
         assert [extra.name for extra in session.extra] == [*own, "thing", "blobs"]
+
+
+async def test_denied_account_cannot_select(place):
+    node = await place.start(policy=Policy.only([ANNA.peer], Grant()))
+    async with Vat() as vat:
+        connection, terminal = await at_the_terminal(vat, place, node, BERT)
+        with pytest.raises(WetwareError, match="may not log in"):
+            await log_in(connection, BERT)
+        with pytest.raises(WetwareError, match="log in first"):
+            await Selectable(hook_of(terminal)).select(cases=[])
 
 
 POLICY = f"""

@@ -1,13 +1,15 @@
 """A leash on an executor follows it to children and their descendants."""
 
 from functools import partial
+from typing import ClassVar
 
 import pytest
 from memory_cluster import SLEEP, Cluster, Imposter, key_of, until
 from tenant_cluster import tenant_cluster
 
-from wetware import leash
+from wetware import Channel, leash
 from wetware.capnp.client import hook_of
+from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.policy import Grant
 from wetware.errors import BrokenError, WetwareError
 from wetware.host.executor_capability import ExecutorFacade
@@ -15,6 +17,7 @@ from wetware.leashes.grants import LeashedGrants
 from wetware.schema.capstore_capnp import CapStore
 from wetware.schema.core_capnp import Executor, Volume
 from wetware.schema.inheritance_capnp import Inheritable, Inheritable_Server
+from wetware.schema.process_capnp import AddressLease, AddressLease_Server, Process
 from wetware.services.volumes import VolumeServer
 
 # Writes one byte to its host, which makes the node build its session, and sleeps.
@@ -238,6 +241,55 @@ async def test_address_from_a_leash_ends_with_that_leash_and_no_other(cluster, e
         with pytest.raises(WetwareError, match="no such process"):
             await partner.link(other=copies.pop(0))
     await partner.link(other=copies.pop())
+
+
+async def test_holder_cannot_keep_an_address_by_leaving_its_lease_at_the_source(cluster, executor):
+    process, partner = [
+        (await executor.spawn(request={"program": {"bytecode": SLEEP}})).process for _ in "ab"
+    ]
+    channel = Channel.make(Process, capacity=3)
+    await channel.send(process)
+    held = leash(channel.capability)
+    address = await (await Channel(held.client, Process).receive()).address()
+    copies = []
+    for call in (address.lease.derive(), address.lease.derive().lease.derive()):
+        pipelined, derived = call.lease, await call
+        await Channel(held.client, AddressLease).send(derived.lease if copies else pipelined)
+        copies.append(Imposter(bytes(address.node), bytes(derived.reference), address.pid))
+        await partner.unlink(other=copies[-1])
+    held.revoke()
+    await process.id()  # it follows the release
+    for copied in copies:
+        with pytest.raises(WetwareError, match="no such process"):
+            await partner.link(other=copied)
+
+
+class OwnLease(Imposter, AddressLease_Server):
+    """A process that is its own lease, so that a leash's entry for it refers to its own key."""
+
+    METHODS: ClassVar = {**Imposter.METHODS, **AddressLease_Server.METHODS}
+
+    async def address(self, *, context):
+        return {"lease": self}
+
+    async def derive(self, *, context):
+        return {"reference": b"r", "lease": self}
+
+
+OwnLease.__abstractmethods__ = frozenset()
+
+
+async def test_leash_forgets_the_addresses_of_providers_that_are_gone():
+    channel = Channel.make(Process, capacity=1)
+    held, most = leash(channel.capability), 0
+    async with Vat() as here, Vat(lambda _: OwnLease(b"", b"", 1)) as there:
+        for _ in range(40):
+            connection, _ = here.connect_memory(there)
+            await channel.send(connection.bootstrap(Process))
+            await (await Channel(held.client, Process).receive()).address()
+            connection.kill()
+            most = max(most, len(held._membrane.others.addresses))
+    assert 0 < most < 10
 
 
 async def test_process_without_an_address_lease_can_be_linked_through_a_leash(cluster, executor):

@@ -9,7 +9,7 @@ from tenant_cluster import tenant_cluster
 from wetware import Channel, leash
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.membrane import deciding
-from wetware.capnp.rpc.vat import local
+from wetware.capnp.rpc.vat import Vat, local
 from wetware.capnp.runtime import outcome
 from wetware.errors import LocalError, WetwareError
 from wetware.host.terminal import Terminal
@@ -173,6 +173,20 @@ async def test_select_sends_and_polls_on_channels_of_different_sources(tmp_path,
         assert (await select(second, (first, second.capability))).case == 1
         found = await Channel(made[3], Chan).receive()
         await assert_revocable(held, found.new_sender)
+
+
+@pytest.mark.parametrize("offer", [None, Terminal(None, None, None)])
+async def test_select_explains_that_the_provider_of_its_channels_cannot_perform_it(offer):
+    async with Vat(offer) as provider, Vat(directory := Directory([])) as here:
+        inboxes = directory.channels = [Channel.make(Chan, capacity=1).capability for _ in "ab"]
+        theirs, held, received = provider.connect_memory(here)[0].bootstrap(Channels), leash(directory), []
+        for at in range(len(inboxes)):
+            await Channel(theirs.make(capacity=at).channel, Chan).send(Channel.make(str).capability)
+            received.append(
+                Channel(await Channel(held.client.make(capacity=at).channel, Chan).receive(), str)
+            )
+        with pytest.raises(LocalError, match="different nodes"):
+            await select(*received, wait=False)
 
 
 async def test_node_performs_no_select_before_a_login():

@@ -18,6 +18,7 @@ import asyncio
 import secrets
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.cluster.core.login import LOGIN_TIMEOUT_SECONDS, NONCE_BYTES, Login, LoginError
 from wetware.errors import LimitError, LocalError
 from wetware.schema.channel_capnp import Selectable_Server
@@ -83,14 +84,16 @@ class Terminal(Terminal_Server):
         finally:
             self._pending -= 1
         name = login.finish(bytes(answer.signed), loop.time())
+        grant = self._policy.decide(name)  # first, or a denied account could use `select`
         if context.sender is not None:
             context.sender.account = str(name)
         keyless_sender = None if answer.sends_dial_key else context.sender
-        return {"session": self._session(name, self._policy.decide(name), keyless_sender)}
+        return {"session": self._session(name, grant, keyless_sender)}
 
     async def select(self, *, cases: Sequence[Selectable_Case], poll: bool, context: object) -> object:
         """Serve `Selectable.select`."""
         sender: Sender | None = getattr(context, "sender", None)
         if sender is None or sender.account is None:
-            raise LoginError("cannot select on channels without a session: log in first")
+            # Not a `LoginError`: a leash on the node that this one has dialled passes it to a logged-in user.
+            raise UnimplementedError("cannot select on channels without a session: log in first")
         return await Selector().select(cases=cases, poll=poll, context=context)

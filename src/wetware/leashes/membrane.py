@@ -12,7 +12,8 @@ are other programs, so a holder could remove its leash by sending the object thr
 4. The capabilities that a spawn gives to its child, and the values in a `select`, are never unwrapped.
 5. A `select` on channels of several sources is performed by an object that may have all their originals.
 6. The membranes are revoked together.
-7. A process's address is replaced by one that allows only links, and that ends with the leash.
+7. A process's address is replaced by one that allows only links, and that ends with the leash. A lease
+   that the holder derives is never unwrapped, or it could be left in a store and outlive the leash.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import BrokenCap, Cap, failed_answer
 from wetware.capnp.rpc.core.promise import QueuedAnswer
 from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
+from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.capnp.rpc.membrane import Membrane, membrane_of, methods, unwrap_membranes, unwrap_outer_membrane
 from wetware.capnp.rpc.runner import Runner
 from wetware.capnp.runtime import outcome
@@ -85,6 +87,39 @@ class _Envelope(Membrane):
     __slots__ = ()
 
 
+class _Seal(Membrane):
+    """Hides a wrapper from its own membrane, which would unwrap it. Calls and results pass unchanged."""
+
+    __slots__ = ()
+
+    def send(
+        self, cap: Cap, interface_id: int, method_id: int, content: Content, hints: int, inward: bool
+    ) -> Answer:
+        return cap.send(interface_id, method_id, content, hints)
+
+
+class _OptionalBootstrap(Membrane):
+    """Makes a missing bootstrap capability fail as `unimplemented`, which `select` explains to its caller."""
+
+    __slots__ = ()
+
+    def send(
+        self, cap: Cap, interface_id: int, method_id: int, content: Content, hints: int, inward: bool
+    ) -> Answer:
+        answer = QueuedAnswer(Runner.current().agenda)
+        forwarded = cap.send(interface_id, method_id, content, hints)
+
+        def complete(_: object) -> None:
+            if isinstance(forwarded.failure, FailedError) and isinstance(cap.resolved(), BrokenCap):
+                answer.settle(None, UnimplementedError(str(forwarded.failure)))
+            else:
+                answer.settle(forwarded.content, forwarded.failure)
+
+        answer.listen(lambda _: forwarded.cancel())
+        forwarded.listen(complete)
+        return answer
+
+
 class OthersMembrane(Membrane):
     """Wraps the capabilities that cross a leash, other than the leashed object and its views.
 
@@ -95,7 +130,7 @@ class OthersMembrane(Membrane):
         addresses: The reference that was given out for each process, and its lease, if this is `first`.
     """
 
-    __slots__ = ("__weakref__", "addresses", "branches", "first", "sources")
+    __slots__ = ("__weakref__", "_prune_at", "addresses", "branches", "first", "sources")
 
     def __init__(
         self,
@@ -109,6 +144,7 @@ class OthersMembrane(Membrane):
         self.branches = weakref.WeakSet[OthersMembrane]()
         self.sources = weakref.WeakKeyDictionary[Cap, OthersMembrane]()
         self.addresses = weakref.WeakKeyDictionary[Cap, tuple[bytes, AddressLease]]()
+        self._prune_at = 0
 
     def _branch(self, source: Cap | None = None) -> OthersMembrane:
         """Return the membrane for the capabilities of a source, or a new one."""
@@ -169,6 +205,9 @@ class OthersMembrane(Membrane):
             return through(self, content)
         if key == _ADDRESS:
             return self._with_leased_address(cap, through(self, content, 0))
+        if key == _DERIVE:
+            seal = partial(_Seal().wrap_or_unwrap_all, inward=True)
+            return _with_changed_results(through(self, content, 0), seal)
         if key in _RELAYING:
             return relayed(cap, self._branch(cap), content)
         if key == _RECEIVING:  # its result delivers the values of this channel
@@ -228,7 +267,7 @@ class OthersMembrane(Membrane):
             each.connection if isinstance(each, ImportCap | RemotePromise) else None for each in originals
         }
         if len(peers) == 1 and (peer := peers.pop()) is not None:
-            return peer.bootstrap()
+            return _OptionalBootstrap().wrap_hook(peer.bootstrap())
         return cast("Cap", hook_of(Selector()))
 
     def _with_leased_address(self, process: Cap, forwarded: Answer) -> Answer:
@@ -254,8 +293,16 @@ class OthersMembrane(Membrane):
         known = self.first.addresses.get(key)
         if known is None or is_lost(known[1]):
             results = derived.content.reader().root(AddressLease_DeriveResults)
+            self.first._prune_addresses()  # noqa: SLF001 - of this class
             known = self.first.addresses[key] = link_reference(results.reference), results.lease
         return known[0]
+
+    def _prune_addresses(self) -> None:
+        """Forget lost processes. A program can name its process as the lease, so that the key stays."""
+        if len(self.addresses) >= self._prune_at:
+            for process in [each for each in self.addresses if is_lost(Client(each))]:
+                del self.addresses[process]
+            self._prune_at = 2 * len(self.addresses)
 
     def _spawn_for(self, child: Membrane, content: Content, recognised: Container[int | None]) -> Content:
         """Let the capabilities cross `child` instead of this membrane, except those for the node itself."""
