@@ -114,8 +114,8 @@ SETTINGS = {
     **dict.fromkeys(("etc/gitconfig", ".gitconfig", "home/me/.config/git/config"), "[user]\nadded = 1\n"),
     **dict.fromkeys(("tmp/.gitconfig", "xdg/git/config"), "[user]\nadded = 1\n"),
     **dict.fromkeys(("etc/profile", ".bash_profile", ".bash_logout", ".bashrc"), "echo added\n"),
-    ".jq": 'def length: "added";',
-    **dict.fromkeys((".sqliterc", "tmp/.sqliterc"), ".print added\n"),
+    **dict.fromkeys((".jq", "home/me/jq/main.jq"), 'def length: "added";'),
+    **dict.fromkeys((".sqliterc", "tmp/.sqliterc", "xdg/sqlite3/sqliterc"), ".print added\n"),
     "etc/pip.conf": "[global]\nadded = 1\n",
 }
 READ_SETTINGS = """
@@ -130,6 +130,8 @@ unasked = [
     "bash -lc exit",
     "bash -ic :",
     "jq -n length",
+    "HOME=/home/me jq -n length",
+    "HOME=/home XDG_CONFIG_HOME=/xdg sqlite3 :memory: 'select 1'",
     "sqlite3 :memory: 'select 1'",
     "pip config list",
 ]
@@ -151,8 +153,8 @@ async def test_data_file_cannot_be_the_settings_of_a_tool(node, isolation):
     if isolation == "shared":  # these show that each command reads one of the files
         await jobs.add(["own"], files={"own": SETTINGS})
     done = await results(jobs)
-    assert done["k"].value == [[False] * 9, 4, "own"], done["k"].stderr
-    assert isolation != "shared" or done["own"].value == [[True] * 9, 4, "added"]
+    assert done["k"].value == [[False] * 11, 4, "own"], done["k"].stderr
+    assert isolation != "shared" or done["own"].value == [[True] * 11, 4, "added"]
 
 
 @pytest.mark.slow

@@ -26,8 +26,8 @@ _SETTINGS: Final = {
     "bash": _SHELL_SETTINGS,
     "sh": _SHELL_SETTINGS,
     "git": ("/etc/gitconfig", "~/.gitconfig", "~/.config/git/config"),
-    "jq": ("~/.jq",),
-    "sqlite3": ("~/.sqliterc",),
+    "jq": ("~/.jq", "~/jq/main.jq"),
+    "sqlite3": ("~/.sqliterc", "~/.config/sqlite3/sqliterc"),
 }
 _DEFAULT_HOMES: Final = ("/", "/tmp")  # noqa: S108 - for a command that lacks `HOME`, or prefers the user's entry
 
@@ -40,8 +40,8 @@ def settings_paths(program: str, argv: Sequence[bytes], env: Sequence[bytes]) ->
         return frozenset()
     homes = *_DEFAULT_HOMES, *_values(env, b"HOME=")
     paths = [name.replace("~", home, 1) for name in names for home in homes]
-    if tool == "git":
-        paths += (f"{folder}/git/config" for folder in _values(env, b"XDG_CONFIG_HOME="))
+    for folder in _values(env, b"XDG_CONFIG_HOME="):
+        paths += (name.replace("~/.config", folder, 1) for name in names if name.startswith("~/.config/"))
     return frozenset(map(normalized, paths))
 
 
