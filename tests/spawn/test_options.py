@@ -231,7 +231,9 @@ async def test_every_option_takes_effect_or_is_refused_by_name(path, tmp_path, s
                 cells = [("a", None, (), {"refused"})]
             elif name in valid:
                 value, has_effect, *more = valid[name]
-                cells.append((0, has_effect, (), {"refused", "none"}))
+                # A file's number stands for its text, as on the command line, and "0" is a valid label.
+                is_text = (path, name) == ("application_file", "isolation_label")
+                cells.append((0, has_effect, (), {"effect"} if is_text else {"refused", "none"}))
                 cells.append((value, has_effect, more, {EXCEPTIONS.get((path, name), "effect")}))
             for value, has_effect, more, expected in cells:
                 seen.clear()
