@@ -13,7 +13,7 @@ import asyncio, wetware
 async def main():
     spec = dict(limits={"cpu": 20, "deadline": 90}, env={"MODE": "first"})
     async with wetware.Node() as node, node.interpreter(keep="ada", **spec) as py:
-        await py.run("x = 7")
+        await py.run("import os; x, os.environ['MODE'] = 7, 'own'")
 asyncio.run(main())
 """
 RESUME = """
@@ -21,12 +21,12 @@ import asyncio, wetware, wetware.sandbox.step_runner
 wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS = 30
 async def main():
     async with wetware.Node() as node:
-        async with node.interpreter(keep="ada", args=["it's"], env={"MODE": "second"}) as py:
-            pass
+        async with node.interpreter(keep="ada", args=["it's"], env={"MODE": "first"}) as py:
+            assert (await py.run("os.environ['MODE']")).value == "own"
         assert py.notice.endswith("MODE."), py.notice
         for limits in (None, {}):
             spec = {"limits": limits, "step_limits": {"cpu": 0.2}, "installable": ["tree"], "name": "n"}
-            async with node.interpreter(keep="ada", **spec) as py:
+            async with node.interpreter(keep="ada", env={"MODE": "second"}, **spec) as py:
                 assert (await py.run("import sys; sys.argv")).value == ["n", "it's"]
                 assert (await py.run("import os; os.environ['MODE']")).value == "second"
                 reason = (await py.run("while True: pass")).reason

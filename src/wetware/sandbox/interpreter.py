@@ -136,12 +136,13 @@ class Interpreter(StepRunner):
 
     Attributes:
         notice: With `keep`, says if the name's previous interpreter was lost.
-            Also names the threads and subprocesses that a save has ended, and variables that were replaced.
+            Also names the threads and subprocesses that a save has ended, and variables that ignore `env`.
     """
 
     notice = ""
     _start_up_source = "None"
     _resume_source = ""
+    _secret_names: Collection[str] = ()  # the variables that hold secrets
     _has_agent_defaults = False  # see `agent_limits.py`
     _keeps_files = False  # its files outlive its process
     _has_saved_files = False  # under its name, after its process has ended
@@ -248,7 +249,7 @@ class Interpreter(StepRunner):
                 self._resume_source += CLOSE_STALE_FILES_SOURCE
             if self._command_env:
                 options["env"], first["given_environment"] = self._command_env, dict(self._command_env)
-                self._resume_source += variables_source(self._command_env)
+                self._resume_source += variables_source(self._command_env, self._secret_names)
         spawn = self._node.spawn_sandbox
         self._process = await spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
         self._streams = SessionStreams(self._process, self._token, self._output_limit, self._limits.files)
@@ -476,8 +477,9 @@ class Interpreter(StepRunner):
         result, ended = background_work.split_report(result)
         if ended:
             self._note_ended_work(background_work.notice_of(ended))
-        result, replaced = split_variables_notice(result)
-        self.notice = f"{self.notice} {replaced}".strip()
+        result, kept = split_variables_notice(result)
+        if kept not in self.notice:
+            self.notice = f"{self.notice} {kept}".lstrip()
         return result, ended is not None
 
     def _note_ended_work(self, notice: str) -> None:

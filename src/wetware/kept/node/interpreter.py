@@ -70,6 +70,7 @@ class _Spawner(AccountSpawner):
     """Spawns through the account's executor. Unless that is leashed, the process is then used without RPC."""
 
     env: Mapping[str, str]  # given to `Interpreter`, it would undo changes of `os.environ` at each wake-up
+    secret_names: tuple[str, ...]  # the variables in `env` that hold secrets
     packages: frozenset[str] | None  # those that the account's policy lists
 
     def __init__(
@@ -117,7 +118,7 @@ class KeptInterpreter(Interpreter):
     ) -> None:
         super().__init__(spawner, PRACTICALLY_INFINITE_SECONDS, spec, start, renewed=renewed)
         self._spawner, self.sleeps_after = spawner, sleeps_after
-        self._command_env = spawner.env
+        self._command_env, self._secret_names = spawner.env, spawner.secret_names
         if installable := spec.get("installable"):  # this installer takes turns with other accounts
             from wetware.sandbox.installer import CAPABILITY_NAME, Installer  # slow to import
 
@@ -316,6 +317,7 @@ class Launcher:
         secrets = cast("Mapping[str, str]", stored.get("secrets") or {})
         overrides = {name: value for name, value in record.overrides.items() if name not in secrets}
         spawner.env = {**record.env, **spec.pop("env", {}), **overrides}
+        spawner.secret_names = (*secrets,)
         start = None if start is None else await spawner.find(start)
         if start is not None and start.has_memory:
             spec = {name: each for name, each in spec.items() if name not in NEW_SESSION_ARGUMENTS}
