@@ -6,6 +6,7 @@ import json
 import math
 import re
 import shutil
+import socket
 import time
 from dataclasses import replace
 from http.client import HTTPConnection
@@ -80,6 +81,17 @@ async def test_tenant_can_neither_claim_a_route_nor_forge_an_address(tmp_path, a
             check = http["services"][router]["loadBalancer"]["healthCheck"]
             found, _ = await asyncio.to_thread(fetch, port, check["path"], **check["headers"])
             assert (found == check["status"]) == (status == 200)
+
+        # Traefik's idle connections can fill a healthy replica's limit.
+        sites = cluster.nodes[0].features.serving.sites
+        [site] = (each for each in sites._sites if each.route == f"{ada.id}/web".encode())
+        check = http["services"]["web_ada"]["loadBalancer"]["healthCheck"]
+        with monkeypatch.context() as patch, contextlib.ExitStack() as idle:
+            patch.setattr(site, "settings", replace(site.settings, connections=8))
+            for _ in range(8):
+                idle.enter_context(socket.create_connection(("127.0.0.1", port)))
+            for path, status in ((check["path"], check["status"]), ("/", 503)):
+                assert (await asyncio.to_thread(fetch, port, path, **check["headers"]))[0] == status
 
         records = InternalRecords(cluster.nodes[0].features.kv.store.service)
         older = Endpoint(ada.id, "web", "http://192.0.2.1:80")  # on a node that would fail the check

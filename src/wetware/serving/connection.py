@@ -57,6 +57,7 @@ _IDLE_BYTES: Final = 4 << 10
 _IDLE_TLS_BYTES: Final = 320 << 10
 """The event loop gives each TLS connection a read buffer of 256 KiB."""
 _RESET_ON_CLOSE_OPTION: Final = struct.pack("ii", 1, 0)
+_TOO_MANY_CONNECTIONS: Final = "too many connections are open"
 _REQUEST_LINE_PATTERN: Final = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+ [^ ]+ HTTP/1\.[0-9]\r?\n")
 
 
@@ -83,6 +84,7 @@ class HttpConnection:
             "_framing",
             "_header_bytes",
             "_headers",
+            "_is_excess",
         ),
         *(
             "_check_header_size",
@@ -118,6 +120,7 @@ class HttpConnection:
         self._waiting: deque[HttpRequest] = deque()
         self._unparsed = b""  # the input after the queued requests; empty if there are none
         self._refusal: RefusedError | None = None  # the rejection to send after the queued requests
+        self._is_excess = False  # whether it exceeds the site's limit, and may only check the route
         self._paused = False
         self._half_closed = False  # whether the client has half-closed the connection
         self._discard_until = NO_DEADLINE  # while input is being discarded, the time at which that ends
@@ -299,6 +302,8 @@ class HttpConnection:
         path, raw_path, query, length, chunked, expects_continue = read_head(
             method, url, version, headers, self.site.route
         )
+        if self._is_excess:
+            raise RefusedError(503, _TOO_MANY_CONNECTIONS)
         if length > self.site.settings.body:
             raise RefusedError(
                 413, f"the request body is too large (maximum {self.site.settings.body} bytes)"
@@ -498,6 +503,13 @@ class HttpConnection:
                 self.count_response(status)
             self.write(error_response(status, why, self.site.date, head=is_head))
             self.close_when_done()
+
+    def refuse_as_excess(self) -> None:
+        """Respond with 503, because the site has too many connections."""
+        if self.site.route is None:
+            self.refuse(503, _TOO_MANY_CONNECTIONS)
+        else:  # read the head first: a failed check of the route would idle the open connections too
+            self._is_excess = True
 
     def on_timeout(self) -> None:
         """Handle an expired deadline: the client has not sent or read anything for too long."""

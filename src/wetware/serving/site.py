@@ -372,7 +372,7 @@ class Site:
         if len(self.connections) > 2 * self.settings.connections:  # rejected ones also linger briefly
             connection.transport.abort()
         elif len(self.connections) > self.settings.connections:
-            connection.refuse(503, "too many connections are open")
+            connection.refuse_as_excess()
 
     def on_client_disconnected(self, connection: HttpConnection) -> None:
         """Unregister a closed connection."""
