@@ -6,7 +6,9 @@
 Invariants:
 
 1. A node applies each record once, when it can read the store.
-2. It then deletes only what was written before the purge: the account may have been admitted again.
+2. It then deletes only what was written before the purge, and no blob that a value refers to: the account
+   may have been admitted again.
+3. The nodes that take part in a purge share the first one's record, so they need no other node's clock.
 
 Tests: `tests/accounts/test_missed_purges.py`.
 """
@@ -18,6 +20,7 @@ import contextlib
 import logging
 import math
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.secret_files import write_private
@@ -27,9 +30,12 @@ from wetware.kv.core.transaction import Space
 from wetware.kv.internal_records import InternalRecords
 
 if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping
+
     from wetware.host.guest_sessions import Guests
     from wetware.kv.cluster_store import ClusterStore
     from wetware.services.blobs.core.access import Hold
+    from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.services.blobs.store import BlobStore
 
 __all__ = ["apply_missed_purges", "record_purge", "remove_blobs"]
@@ -44,38 +50,54 @@ _log: Final = logging.getLogger(__name__)
 
 async def record_purge(store: ClusterStore, blobs: BlobStore, account: str) -> None:
     """Record a purge that this node has applied, for the nodes that are absent."""
+    records, key = InternalRecords(store.service, Space.FINISH), f"{_FOLDER}/{account}"
+    found = await records.get(key)
+    if found is not None and not await asyncio.to_thread(_is_applied, blobs, account, found.value):
+        await asyncio.to_thread(_mark_applied, blobs, account, found.value)
+        return
     value = repr(time.time()).encode()
     await asyncio.to_thread(_mark_applied, blobs, account, value)
-    await InternalRecords(store.service, Space.FINISH).commit(put={f"{_FOLDER}/{account}": value})
+    await records.commit(put={key: value})
 
 
 async def apply_missed_purges(store: ClusterStore, guests: Guests) -> None:
     """Apply the recorded purges to this node's blobs, until cancelled."""
+    started = time.time()
     while True:
         delay = RETRY_INTERVAL_SECONDS
         if store.exists:  # a read would create one
             with contextlib.suppress(WetwareError):  # `ww doctor` reports an unavailable store
-                await _apply_records(store, guests)
+                await _apply_records(store, guests, started)
                 delay = POLL_INTERVAL_SECONDS
         await asyncio.sleep(delay)
 
 
-async def _apply_records(store: ClusterStore, guests: Guests) -> None:
+async def _apply_records(store: ClusterStore, guests: Guests, started: float) -> None:
     async for item in InternalRecords(store.service).items(f"{_FOLDER}/"):
         blobs = (await guests.blobs.ensure_open()).store
         try:
             account = str(PeerId.parse(item.key.partition("/")[2]))  # it becomes part of paths
-            await asyncio.to_thread(_apply, blobs, account, item.value)
+            if await asyncio.to_thread(_is_applied, blobs, account, item.value):
+                continue
+            if (before := float(item.value)) > time.time():  # it would cover what was stored since, too
+                before = started
+                _log.warning(
+                    "the purge of %s has a time in the future, so this node deletes only what is older than "
+                    "its own start: correct the nodes' clocks, and purge the account again if it is unused",
+                    account,
+                )
+            await store.blobs.references.update(exact=True)
+            await asyncio.to_thread(remove_blobs, blobs, account, before, store.blobs.references.by_blob())
+            await asyncio.to_thread(_mark_applied, blobs, account, item.value)
         except (LocalError, OSError, ValueError) as error:
             _log.warning("cannot apply the record %r, and will try again: %s", item.key, error)
 
 
-def _apply(blobs: BlobStore, account: str, value: bytes) -> None:
-    with contextlib.suppress(FileNotFoundError):
-        if (blobs.root / _FOLDER / account).read_bytes() == value:
-            return
-    remove_blobs(blobs, account, before=float(value))
-    _mark_applied(blobs, account, value)
+def _is_applied(blobs: BlobStore, account: str, value: bytes) -> bool:
+    try:
+        return (blobs.root / _FOLDER / account).read_bytes() == value
+    except FileNotFoundError:
+        return False
 
 
 def _mark_applied(blobs: BlobStore, account: str, value: bytes) -> None:
@@ -84,14 +106,25 @@ def _mark_applied(blobs: BlobStore, account: str, value: bytes) -> None:
         write_private(blobs.root / _FOLDER / account, value, replace=True)
 
 
-def remove_blobs(store: BlobStore, account: str, before: float = math.inf) -> None:
-    """Delete the blobs and saved sessions that an account has stored before a Unix time."""
+def remove_blobs(
+    store: BlobStore,
+    account: str,
+    before: float = math.inf,
+    referenced: Mapping[BlobCid, Collection[Hold]] | None = None,
+) -> None:
+    """Delete the blobs and saved sessions that an account has stored before a Unix time.
+
+    The `referenced` holds stay. Their times prove nothing: adding a hold that exists writes no file.
+    """
     from wetware.sandbox.snapshots.session_index import SessionIndex
     from wetware.work.node.package_programs import forget_package_programs  # it loads the code that runs pip
 
     def owned(hold: Hold) -> bool:
         # A shared key survives the purge, and so must the blobs that it names.
         return hold.owner == account and (hold.private or hold.kind != "named")
+
+    def is_unneeded(cid: BlobCid, hold: Hold) -> bool:
+        return owned(hold) and hold not in (referenced or {}).get(cid, ())
 
     # First: removing a session rewrites the holds of its blob.
     earlier = [
@@ -109,4 +142,4 @@ def remove_blobs(store: BlobStore, account: str, before: float = math.inf) -> No
     later = {session.cid for session in sessions.all()}
     for cid in earlier:
         if cid not in later:
-            store.discard(cid, owned)
+            store.discard(cid, partial(is_unneeded, cid))
