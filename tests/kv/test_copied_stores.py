@@ -100,3 +100,8 @@ def test_store_overtakes_an_abandoned_history_that_has_skipped(monkeypatch):
 
 def test_gap_does_not_depend_on_a_correct_clock():
     assert revision_after_gap(7, now=1.0) == 7 + 10**9
+    assert revision_after_gap(7, now=9.1e9) == 7 + 10**9  # JSON readers would round the tokens for ever
+
+
+def test_gap_follows_an_earlier_skip_that_the_clock_has_almost_reached():
+    assert revision_after_gap(10**15 + 7, now=1e9 - 30, skipped_to=10**15) == 10**15 + 7 + 10**9

@@ -22,6 +22,8 @@ __all__ = ["SKIP_META_ENTRY", "revision_after_gap"]
 SKIP_META_ENTRY: Final = "ww.log=3"
 """The heartbeat metadata of a node that can apply the entry that skips revisions."""
 _RECENT_SKIP_MICROSECONDS: Final = 60_000_000
+_MAX_CLOCK_MICROSECONDS: Final = 1 << 52
+"""The year 2112. A wrong clock must not take revisions beyond what a float holds: they never go back."""
 
 
 def revision_after_gap(revision: int, now: float, skipped_to: int = 0) -> int:
@@ -30,6 +32,8 @@ def revision_after_gap(revision: int, now: float, skipped_to: int = 0) -> int:
     `skipped_to` is the target of the store's last skip, if it is known.
     """
     clock = int(now * 1_000_000)
+    if not revision < clock < _MAX_CLOCK_MICROSECONDS:
+        return revision + VERSIONS_SKIPPED_ON_RESTORE
     # Each copied replica skips. Full gaps would add up, and put the store far ahead of the clock.
     if skipped_to and abs(clock - skipped_to) < _RECENT_SKIP_MICROSECONDS:
         return clock
