@@ -11,6 +11,8 @@ from wetware import Node
 pytestmark = PYTHON_GUESTS
 
 TURNS = int(os.environ.get("WW_TEST_TURNS", "2000"))
+MAX_OPEN_SESSION_FILES = 3 * 80
+"""A session has up to 80 files, which stay open while it is in use. Their number varies from save to save."""
 BEGIN = """
 turns, recent = 0, []
 def turn():
@@ -23,13 +25,16 @@ def turn():
 
 
 def held(folder):
-    """Return this process's resident bytes, open files and memory maps, and the bytes on disk."""
+    """Return this process's resident bytes, other open files and memory maps, and the bytes on disk."""
     status = Path("/proc/self/status").read_text()
     [resident] = [int(line.split()[1]) << 10 for line in status.splitlines() if line.startswith("VmRSS")]
     with Path("/proc/self/maps").open() as maps:
         count = sum(1 for _ in maps)
     disk = sum(path.stat().st_blocks * 512 for path in folder.rglob("*") if path.is_file())
-    return resident, len(list(Path("/proc/self/fd").iterdir())), count, disk
+    opened = [each.resolve() for each in Path("/proc/self/fd").iterdir()]
+    of_sessions = sum(each.is_relative_to(folder.resolve()) for each in opened)
+    assert of_sessions < MAX_OPEN_SESSION_FILES
+    return resident, len(opened) - of_sessions, count, disk
 
 
 @pytest.mark.nightly
