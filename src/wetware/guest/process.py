@@ -32,7 +32,10 @@ class _NodeLostKind(str):
     def __hash__(self) -> int:
         import warnings  # most programs never get here
 
-        warnings.warn(_LOOKUP_WARNING, RuntimeWarning, stacklevel=2)
+        try:  # noqa: SIM105 - `contextlib` would slow the start
+            warnings.warn(_LOOKUP_WARNING, RuntimeWarning, stacklevel=2)
+        except RuntimeWarning:  # with `-W error`, correct lookups would fail too
+            pass
         return str.__hash__(self)
 
     def __eq__(self, other: object) -> bool:
