@@ -6,7 +6,7 @@ import random
 import sqlite3
 import stat
 import struct
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import Path
 
 import file_operations
@@ -282,26 +282,101 @@ async def test_guest_that_closes_a_database_leaves_the_lock_of_the_embedding_pro
 
 
 @pytest.mark.slow
-async def test_files_that_stay_open_for_the_embedding_program_are_bounded(tmp_path, dirs, database, caplog):
-    read = "for _ in range(50): open('/data/a.db', 'rb').close()"
+async def test_any_number_of_guests_can_use_a_file_that_stays_locked(tmp_path, dirs, database, caplog):
+    database.execute("pragma journal_mode=wal")
+    database.execute("select * from t").fetchall()
+    read = "import glob\nfor f in glob.glob('/data/*') * 40: open(f).close(); open(f, 'r+').close()"
     async with Node() as node:
-        database.execute("begin immediate")
-        async with node.interpreter(dirs=dirs) as python:
-            await value_of(python, read)
-            assert "OSError" in (await python.run(read)).stderr
-            database.execute("commit")
-            await value_of(python, read)
-        database.execute("begin immediate")
-        results = [await node.run(read, dirs=dirs) for _ in range(4)]
-        assert "OSError" in results[-1].stderr
-        assert "guests cannot open 'a.db' any more" in caplog.text
-        assert open_count(tmp_path / "a.db") <= delayed_closes.MAX_DELAYED_FILES + 101
-        await value_of(node, "open('/data/other', 'w').close(); open('/data/other').close()", dirs=dirs)
-    assert holds_a_lock(tmp_path / "a.db")
-    database.execute("commit")
-    async with Node() as node:
+        for _ in range(4):
+            await value_of(node, read, dirs=dirs)
+        assert open_count(tmp_path / "a.db") <= 5
+        hoard = await node.run("[open('/data/a.db') for _ in range(100)]", dirs=dirs)
+        assert "OSError" in hoard.stderr
         await value_of(node, read, dirs=dirs)
+    assert holds_a_lock(tmp_path / "a.db")
+    assert holds_a_lock(tmp_path / "a.db-shm")
+    assert not caplog.text
+    database.execute("pragma journal_mode=delete")
+    delayed_closes.DELAYED_CLOSES.close_unlocked()
     assert open_count(tmp_path / "a.db") == 1
+
+
+USE_FILE = """
+import fcntl, os
+def use(path):
+    def at(flags, action):
+        descriptor = os.open(path, flags)
+        try:
+            return action(descriptor)
+        finally:
+            os.close(descriptor)
+    def locks(descriptor):
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        return at(os.O_RDONLY, lambda other: fcntl.flock(other, fcntl.LOCK_EX | fcntl.LOCK_NB))
+    for step in (
+        lambda: at(os.O_RDONLY, lambda f: os.read(f, 9)),
+        lambda: at(os.O_WRONLY | os.O_CREAT | os.O_TRUNC, lambda f: os.write(f, b"\\xff" * 5000)),
+        lambda: at(os.O_WRONLY | os.O_APPEND, lambda f: os.write(f, b"end")),
+        lambda: at(os.O_RDWR, lambda f: (os.pwrite(f, b"x", 4999), os.fsync(f), os.pread(f, 9, 4998))),
+        lambda: at(os.O_RDWR, lambda f: (os.ftruncate(f, 3), os.fstat(f).st_size)),
+        lambda: at(os.O_RDONLY, lambda f: os.write(f, b"no")),
+        lambda: at(os.O_RDONLY, lambda f: os.ftruncate(f, 0)),
+        lambda: at(os.O_WRONLY, lambda f: os.read(f, 1)),
+        lambda: at(os.O_RDWR | os.O_CREAT | os.O_EXCL, bool),
+        lambda: at(os.O_RDONLY | os.O_NOFOLLOW, bool),
+        lambda: at(os.O_RDONLY, locks),
+        lambda: at(os.O_RDONLY, locks),
+        lambda: (os.utime(path, (5, 7)), os.stat(path).st_mtime),
+        lambda: (os.chmod(path, 0o600), os.stat(path).st_mode),
+        lambda: open(path, "rb").read(),
+    ):
+        try:
+            yield repr(step())
+        except OSError:
+            yield "refused"
+[[*use(f"{folder}/{name}")] for folder in ("/read", "/data/in", "/data/out", "/data/link", "/data")]
+"""
+
+
+@pytest.mark.slow
+async def test_locked_file_behaves_like_any_other_and_leaves_no_descriptors_behind(node, tmp_path):
+    outcomes = []
+    for name in "plain", "locked":
+        top = tmp_path / name / "top"
+        for folder in "in", "out", "link":
+            (top / folder).mkdir(parents=True)
+        files = [top / name, top / "in" / name, top.parent / name]
+        (top / "link" / name).symlink_to(f"../{name}")
+        (top / "out" / name).symlink_to(f"../../{name}")
+        dirs = [Dir(top, "/data", writable=True), Dir(top / "in", "/read")]
+        with ExitStack() as stack:
+            for file in files:
+                file.write_text("old")
+                if name == "locked":
+                    fcntl.lockf(stack.enter_context(file.open()), fcntl.LOCK_SH)
+            # Another guest leaves descriptors that can write to each of the files.
+            spares = "[open(each, 'r+').close() for each in paths * 2]"
+            paths = [f"/all/{each.relative_to(top.parent)}" for each in files]
+            await value_of(
+                node, spares, values={"paths": paths}, dirs=[Dir(top.parent, "/all", writable=True)]
+            )
+            outcomes.append(await value_of(node, USE_FILE, values={"name": name}, dirs=dirs))
+            assert [holds_a_lock(each) for each in files] == [name == "locked"] * 3
+            assert open_count(files[0]) <= 7
+        assert [each.read_bytes() for each in files] == [b"\xff" * 3, b"old", b"old"]
+    assert outcomes[0] == outcomes[1]
+
+
+def test_files_that_stay_open_for_the_embedding_program_are_bounded(tmp_path, dirs, caplog, monkeypatch):
+    delayed_closes.DELAYED_CLOSES.close_unlocked()
+    monkeypatch.setattr(delayed_closes, "_max_files", lambda: 1)
+    with (tmp_path / "a").open("w") as first, (tmp_path / "b").open("w") as second:
+        for file, name in (first, "a"), (second, "b"):
+            fcntl.lockf(file, fcntl.LOCK_EX)
+            with sandbox_process(*dirs) as files:
+                files.open(f"/data/{name}").release()
+            assert ("released this program's POSIX lock" in caplog.text) == (file is second)
+        assert holds_a_lock(tmp_path / "a")
 
 
 def holds_a_lock(path):
@@ -339,6 +414,7 @@ def test_no_transaction_can_start_while_a_guest_closes_the_database(
     assert open_count(tmp_path / "a.db") == 1
 
 
+@pytest.mark.slow
 def test_database_is_reopened_without_limit_while_another_holder_prevents_the_guard(tmp_path, dirs, database):
     with (tmp_path / "a.db").open("r+") as other, sandbox_process(*dirs) as files:
         range_lock_request(other.fileno(), F_OFD_SETLK, WRITE_LOCK, 0, 0)

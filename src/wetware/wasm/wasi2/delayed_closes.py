@@ -4,21 +4,22 @@ Invariants:
 
 1. While a guest runs, the files that stay open count towards its limit `descriptors`. Afterwards they are
    kept here, even beyond the end of their node.
-2. Once `MAX_DELAYED_FILES` are kept, no guest can open one of those files again until it is unlocked. That
-   bounds their number without releasing a lock.
+2. Only the guests that opened a file before it was known to be locked leave descriptors here
+   (`spare_descriptors.py`). Beyond a quarter of the process's descriptors, a lock is released and logged.
 """
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import os
+import resource
 import threading
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import FileError
 from wetware.wasm.wasi2.host_locks import HOST_LOCKS
 from wetware.wasm.wasi2.kernel_stat import file_number
+from wetware.wasm.wasi2.spare_descriptors import SPARE_DESCRIPTORS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -26,7 +27,11 @@ if TYPE_CHECKING:
 __all__ = ["DELAYED_CLOSES", "DelayedCloses"]
 
 _log: Final = logging.getLogger(__name__)
-MAX_DELAYED_FILES: Final = 64
+_MANY_FILES: Final = 64
+
+
+def _max_files() -> int:
+    return max(_MANY_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 4)
 
 
 class _Group(NamedTuple):
@@ -38,33 +43,44 @@ class _Group(NamedTuple):
 
 
 class DelayedCloses:
-    """The locked files of guests that have ended. Thread-safe.
-
-    Attributes:
-        is_full: Whether each open of a regular file needs `check_openable`.
-    """
+    """The locked files of guests that have ended. Thread-safe."""
 
     def __init__(self) -> None:
-        self.is_full = self._has_warned = False
-        self._groups: list[_Group] = []
-        self._lock = threading.Lock()
+        self._forget()
         os.register_at_fork(after_in_child=self._forget)
 
     def _forget(self) -> None:
-        self.is_full, self._groups, self._lock = False, [], threading.Lock()
+        self._groups: list[_Group] = []
+        self._lock = threading.Lock()
 
     def add(self, descriptors: Sequence[int], close_store: Callable[[], None]) -> None:
         """Close the host's descriptors and call `close_store`, once none of the files is locked."""
         numbers = frozenset(file_number(os.fstat(each)) for each in descriptors)
-        with self._lock:
-            self._groups.append(_Group(descriptors, numbers, close_store))
         self.close_unlocked()
+        if HOST_LOCKS.close(descriptors, close_store, at_risk=False):
+            return
+        with self._lock:
+            if sum(len(each.descriptors) for each in self._groups) < _max_files():
+                self._groups.append(_Group(descriptors, numbers, close_store))
+                return
+        _log.warning(
+            "closing a guest's file has released this program's POSIX lock on it, such as that of an SQLite "
+            'transaction: raise `ulimit -n`, or use isolation="process"'
+        )
+        for each in descriptors:
+            with contextlib.suppress(OSError):
+                os.close(each)
+        close_store()
 
     def close_unlocked(self) -> None:
-        """Close the groups that are no longer locked."""
+        """Close the groups and the spare descriptors that are no longer locked."""
+        if SPARE_DESCRIPTORS.files:
+            SPARE_DESCRIPTORS.close_unlocked()
+        if not self._groups:
+            return
         with self._lock:
             groups, self._groups = self._groups, []
-            at_risk = sum(len(each.descriptors) for each in groups) >= MAX_DELAYED_FILES
+            at_risk = sum(len(each.descriptors) for each in groups) >= _MANY_FILES
             locked: set[frozenset[int]] = set()  # a check can take long, and most groups have the same file
             for each in groups:
                 if each.numbers in locked or not HOST_LOCKS.close(
@@ -72,27 +88,6 @@ class DelayedCloses:
                 ):
                     locked.add(each.numbers)
                     self._groups.append(each)
-            self.is_full = sum(len(each.descriptors) for each in self._groups) >= MAX_DELAYED_FILES
-            self._has_warned &= self.is_full
-
-    def check_openable(self, number: int, path: str) -> None:
-        """Raise `FileError` if the file with a `file_number` is kept open too often (invariant 2)."""
-        if self._keeps(number):
-            self.close_unlocked()
-        if self.is_full and self._keeps(number):
-            if not self._has_warned:
-                self._has_warned = True
-                _log.warning(
-                    "guests cannot open %.200r any more, because closing it would release this program's "
-                    "POSIX lock, such as that of an SQLite connection: release the lock, or use "
-                    'isolation="process"',
-                    path,
-                )
-            raise FileError(abi.EMFILE)
-
-    def _keeps(self, number: int) -> bool:
-        with self._lock:
-            return any(number in each.numbers for each in self._groups)
 
 
 DELAYED_CLOSES: Final = DelayedCloses()

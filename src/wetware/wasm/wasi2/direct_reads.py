@@ -14,7 +14,6 @@ import contextlib
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.delayed_closes import DELAYED_CLOSES
 from wetware.wasm.wasi2.file_store import FileStore
 from wetware.wasm.wasi2.file_types import FileError, Stat
 from wetware.wasm.wasi2.kernel_stat import KernelStatLookup, open_entry, stat_entry, stat_fields
@@ -25,9 +24,9 @@ if TYPE_CHECKING:
     from wetware.wasm.unsafe.store import Instance
     from wetware.wasm.wasi.setup import OpenDirectory
 
-__all__ = ["DirectReadStore"]
+__all__ = ["FIRST_KERNEL_FD", "DirectReadStore"]
 
-_FIRST_KERNEL_FD: Final = 1 << 30  # the descriptors from here on are unknown to the engine
+FIRST_KERNEL_FD: Final = 1 << 30  # the descriptors from here on are unknown to the engine
 
 
 class DirectReadStore(FileStore):
@@ -41,7 +40,7 @@ class DirectReadStore(FileStore):
         self._engine_copies: dict[int, int] = {}  # see invariant 2
 
     def _call(self, name: str, *arguments: int) -> None:
-        if name.startswith("fd_") and arguments[0] >= _FIRST_KERNEL_FD:
+        if name.startswith("fd_") and arguments[0] >= FIRST_KERNEL_FD:
             arguments = self._in_engine(arguments[0]), *arguments[1:]
         super()._call(name, *arguments)
 
@@ -62,10 +61,8 @@ class DirectReadStore(FileStore):
         self._check_locked()
         if self._free <= 0 or (kernel := self._kernel_stat) is None:
             return None
-        if DELAYED_CLOSES.is_full and not folder:  # `FileStore.open` may have to refuse it
-            return None
         self._last_stat = found = None
-        if directory >= _FIRST_KERNEL_FD:
+        if directory >= FIRST_KERNEL_FD:
             found = open_entry(self._host.host_descriptor(directory), path, folder=folder)
             directory, parent = self._paths[directory]
             path = f"{parent}/{path}"
@@ -78,14 +75,14 @@ class DirectReadStore(FileStore):
         if found is None:
             return None
         self._free -= 1
-        self._host.adopt(number := _FIRST_KERNEL_FD + found[0], directory, found[0], found[1], self.user)
+        self._host.adopt(number := FIRST_KERNEL_FD + found[0], self._grants[directory], *found, self.user)
         self._paths[number] = directory, path
         if folder:
             self.folders.add(number)
         return number
 
     def _in_engine(self, descriptor: int) -> int:
-        if descriptor < _FIRST_KERNEL_FD:
+        if descriptor < FIRST_KERNEL_FD:
             return descriptor
         if self._region is None:
             raise FileError(abi.EIO)
@@ -109,7 +106,7 @@ class DirectReadStore(FileStore):
             super().close(copy, keep_locks=True)
 
     def _finish_close(self, descriptor: int) -> None:
-        if descriptor < _FIRST_KERNEL_FD:
+        if descriptor < FIRST_KERNEL_FD:
             super()._finish_close(descriptor)
         else:
             self._free += 1
@@ -117,14 +114,14 @@ class DirectReadStore(FileStore):
     def stat_entry(self, folder: int, name: str) -> Stat | None:
         """Describe a regular file or a folder in a folder from `open_to_read`. Otherwise return None."""
         self._check_locked()
-        if folder < _FIRST_KERNEL_FD or self._region is None:
+        if folder < FIRST_KERNEL_FD or self._region is None:
             return None
         found = stat_entry(self._host.host_descriptor(folder), name)
         fields = None if found is None else stat_fields(found)
         return None if fields is None or fields[2] == abi.FILETYPE_SYMBOLIC_LINK else Stat(fields)
 
     def stat_at(self, directory: int, lookup: int, path: str) -> Stat:
-        if directory >= _FIRST_KERNEL_FD and (found := self.stat_entry(directory, path)) is not None:
+        if directory >= FIRST_KERNEL_FD and (found := self.stat_entry(directory, path)) is not None:
             return self._cache_stat(found, directory, None, path)
         if directory in self.roots and (kernel := self._kernel_stat):
             fields = kernel.stat_at(directory - self.roots.start, path, follow=bool(lookup))
@@ -136,7 +133,7 @@ class DirectReadStore(FileStore):
         return super().stat_at(self._in_engine(directory), lookup, path)
 
     def rename(self, directory: int, path: str, other: int, new: str) -> None:
-        for descriptor in [each for each in self._paths if each >= _FIRST_KERNEL_FD]:
+        for descriptor in [each for each in self._paths if each >= FIRST_KERNEL_FD]:
             if descriptor not in self._engine_copies:  # afterwards, its path may no longer lead to it
                 with contextlib.suppress(FileError):
                     self._in_engine(descriptor)

@@ -1,7 +1,8 @@
 """A component's access to granted directories, through wasmtime's preview 1 in a separate wasmtime store.
 
 Wasmtime's path resolution confines a guest to its directories. The `wasi:filesystem` host functions call it
-through a small module of wrappers in that store. `direct_reads.py` adds the reads that bypass it.
+through a small module of wrappers in that store. `direct_reads.py` adds the reads that bypass it,
+and `borrowed_files.py` the files that the embedding program has locked.
 
 Invariants:
 
@@ -67,9 +68,9 @@ if TYPE_CHECKING:
     from wetware.wasm.unsafe.store import HelperFunction, Instance
     from wetware.wasm.wasi.setup import OpenDirectory
 
-__all__ = ["FileStore"]
+__all__ = ["CREATE_FLAG", "TRUNCATE_FLAG", "FileStore"]
 
-_CREATE_FLAG, _DIRECTORY_FLAG, _EXCLUSIVE_FLAG, _TRUNCATE_FLAG = 1, 2, 4, 8
+CREATE_FLAG, _DIRECTORY_FLAG, _EXCLUSIVE_FLAG, TRUNCATE_FLAG = 1, 2, 4, 8
 _IS_ROOT: Final = os.geteuid() == 0
 _FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
 
@@ -92,6 +93,7 @@ class FileStore(ABC):
         "_created",
         "_free",
         "_functions",
+        "_grants",
         "_host",
         "_instance",
         "_last_stat",
@@ -123,7 +125,8 @@ class FileStore(ABC):
         self.folders: set[int] = set()
         self.refused = 0
         self.roots = range(_FIRST_DIRECTORY_FD, _FIRST_DIRECTORY_FD + len(directories))
-        self._host = HostFiles(dict(zip(self.roots, directories, strict=True)))
+        self._grants = dict(zip(self.roots, directories, strict=True))
+        self._host = HostFiles(self._grants)
         self._last_stat: tuple[int, tuple[int, int | None, str | None], Stat] | None = None
 
     def _check_locked(self) -> None:
@@ -236,28 +239,30 @@ class FileStore(ABC):
         """Return the engine's descriptor for an open file."""
 
     # --- descriptors ---
-    def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
-        """Open a file or directory by its path below an open directory; the flags are WASI's `oflags`."""
+    def _check_free(self) -> None:
         if self._free <= 0:
             self._close_unlocked()
         if self._free <= 0:
             self.refused += 1
             report_limit("descriptors")
             raise FileError(abi.EMFILE)
+
+    def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
+        """Open a file or directory by its path below an open directory; the flags are WASI's `oflags`."""
+        if self._free <= 0:
+            self._check_free()
         kind = self._type_of_openable_file(directory, lookup, path)
-        if DELAYED_CLOSES.is_full and kind == abi.FILETYPE_REGULAR:
-            DELAYED_CLOSES.check_openable(self.stat_at(directory, lookup, path).number, path)
         if flags == _DIRECTORY_FLAG and kind == abi.FILETYPE_REGULAR:
             raise FileError(abi.ENOTDIR)  # the engine would open and close it first (`host_locks.py`)
         rights = (abi.RIGHT_FD_READ if read else 0) | (abi.RIGHT_FD_WRITE if write else 0)
-        if write or flags & (_CREATE_FLAG | _TRUNCATE_FLAG):
-            if flags & _CREATE_FLAG and path.endswith("/") and self._nested.protected:
+        if write or flags & (CREATE_FLAG | TRUNCATE_FLAG):
+            if flags & CREATE_FLAG and path.endswith("/") and self._nested.protected:
                 raise FileError(abi.EISDIR)
-            is_exclusive = flags & _CREATE_FLAG and flags & _EXCLUSIVE_FLAG
+            is_exclusive = flags & CREATE_FLAG and flags & _EXCLUSIVE_FLAG
             with self._changing(directory, 0 if is_exclusive else lookup, path, content=True) as entry:
                 number = self._open_via_engine(*entry, flags, rights)
             self._unwritten.add(number)
-            if flags & _TRUNCATE_FLAG and self._host.had_set_id_bits(number):
+            if flags & TRUNCATE_FLAG and self._host.had_set_id_bits(number):
                 with contextlib.suppress(FileError):  # the first write tries again
                     self._prepare_write(number)
         else:
@@ -265,7 +270,7 @@ class FileStore(ABC):
         self._paths[number] = directory, path
         if kind == abi.FILETYPE_DIRECTORY:
             self.folders.add(number)
-        if kind is None and flags & _CREATE_FLAG:
+        if kind is None and flags & CREATE_FLAG:
             self._created.add(number)
             if self.user.umask != DEFAULT_UMASK:
                 self.set_creation_mode(number, 0o666)

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.unsafe.store import LinkedModule, Linker, Store
+from wetware.wasm.wasi2.borrowed_files import BorrowingStore
 from wetware.wasm.wasi2.delayed_closes import DELAYED_CLOSES
-from wetware.wasm.wasi2.direct_reads import DirectReadStore
 from wetware.wasm.wasi2.file_store_wrappers import build_wasi_wrapper_module
 
 if TYPE_CHECKING:
@@ -34,7 +34,7 @@ class FileStores:
         try:
             setup.apply(store)
             instance = self._module.instantiate(store)
-            return DirectReadStore(instance, caller.limits.descriptors, setup.directories)
+            return BorrowingStore(instance, caller.limits.descriptors, setup.directories)
         except BaseException:
             store.close()
             raise

@@ -184,10 +184,19 @@ class HostFiles:
                 )
                 return
 
-    def adopt(self, descriptor: int, root: int, opened: int, found: os.stat_result, user: FileUser) -> None:
-        """Take over a descriptor for reading, which the kernel has confined to the grant `root`."""
+    def adopt(
+        self,
+        descriptor: int,
+        grant: OpenDirectory,
+        opened: int,
+        found: os.stat_result,
+        user: FileUser,
+        *,
+        write: bool = False,
+    ) -> None:
+        """Take over a descriptor that the engine does not have, for a file that is confined to a grant."""
         self._files[descriptor] = _HostFileDescriptor(
-            opened, file_number(found), self._roots[root], False, user, found.st_mode, found.st_size
+            opened, file_number(found), grant, write, user, found.st_mode, found.st_size
         )
         self._verified.add(descriptor)
 
@@ -284,6 +293,10 @@ class HostFiles:
     def is_verified(self, descriptor: int) -> bool:
         """Return whether `verify_same_file` has succeeded. Changing a file's mode or locks requires that."""
         return descriptor in self._verified
+
+    def grant_of(self, descriptor: int) -> OpenDirectory:
+        """Return the granted directory in which a verified file was opened."""
+        return self._files[descriptor].grant
 
     def is_writable_grant(self, root: int) -> bool:
         """Return whether a directory was granted for writing."""

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.wasi.setup import OpenDirectory
 
-__all__ = ["HOST_LOCKS", "HostLocks"]
+__all__ = ["HOST_LOCKS", "HostLocks", "is_locked", "reopen"]
 
 _log: Final = logging.getLogger(__name__)
 _MIN_PAGE_BYTES: Final = 512
@@ -76,7 +76,7 @@ def _has_lock(descriptor: int) -> bool:
         return False
 
 
-def _is_locked(descriptor: int) -> bool:
+def is_locked(descriptor: int) -> bool:
     """Return whether this process has a POSIX lock on an open file."""
     try:
         if (holder := lock_holder(descriptor, WRITE_LOCK)) is None:
@@ -85,6 +85,11 @@ def _is_locked(descriptor: int) -> bool:
         return holder == os.getpid() or any(map(_has_lock, _descriptors_of(descriptor)))
     except OSError:
         return False
+
+
+def reopen(descriptor: int, access: int) -> int:
+    """Return a descriptor for the same file that has its own locks. Raises `OSError`."""
+    return os.open(f"/proc/self/fd/{descriptor}", access | os.O_NONBLOCK)
 
 
 def _is_database(descriptor: int) -> bool:
@@ -123,6 +128,7 @@ class HostLocks:
         self._guards: dict[int, int] = {}  # by `file_number`; each is closed together with its file
         self._lock = threading.RLock()
         self._search_at = 0.0
+        self._searched: tuple[str, ...] | None = None  # the folders that wait until then; None for all
         os.register_at_fork(
             before=self._lock.acquire, after_in_parent=self._lock.release, after_in_child=self._drop_guards
         )
@@ -136,7 +142,7 @@ class HostLocks:
     def may_be_locked(self, descriptor: int, size: int) -> bool:
         """Return whether a regular file, which has had this size, must be closed with `close`."""
         return self.can_exist and (
-            (not size % _MIN_PAGE_BYTES and _is_database(descriptor)) or _is_locked(descriptor)
+            (not size % _MIN_PAGE_BYTES and _is_database(descriptor)) or is_locked(descriptor)
         )
 
     def close(self, descriptors: Sequence[int], close_others: Callable[[], None], *, at_risk: bool) -> bool:
@@ -144,12 +150,12 @@ class HostLocks:
 
         They also must while another process's lock prevents a guard, unless the caller accepts that risk.
         """
-        if any(map(_is_locked, descriptors)):
+        if any(map(is_locked, descriptors)):
             return False
         with self._lock:
             guards = self._guards_for(descriptors)
             is_safe = all([*map(_raise_guard, guards.values())])
-            if not (is_safe or at_risk) or any(map(_is_locked, guards.values())):
+            if not (is_safe or at_risk) or any(map(is_locked, guards.values())):
                 for guard in guards.values():
                     with contextlib.suppress(OSError):
                         range_lock_request(guard, F_OFD_SETLK, UNLOCKED, 0, 0)
@@ -171,18 +177,20 @@ class HostLocks:
                     # Opening for writing has effects, such as an overlay's copy, unless it was done before.
                     writes = _is_writable(each) or any(map(_is_writable, _descriptors_of(each)))
                     access = os.O_RDWR if writes else os.O_RDONLY
-                    self._guards[number] = os.open(f"/proc/self/fd/{each}", access | os.O_NONBLOCK)
+                    self._guards[number] = reopen(each, access)
                 if number in self._guards:
                     guards[number] = self._guards[number]
         return guards
 
     def warn_of_locked_files(self, program: str, directories: Sequence[OpenDirectory]) -> None:
         """Warn of the locks that a core module could release, because it calls the engine directly."""
-        if (now := time.monotonic()) < self._search_at:
-            return
-        if len(descriptors := _all_descriptors()) > _MANY_DESCRIPTORS:  # or the search would slow each spawn
-            self._search_at = now + len(descriptors) / _MANY_DESCRIPTORS
         folders = tuple(f"{_path_of(each.descriptor).rstrip('/')}/" for each in directories)
+        # A search takes longer than a spawn, and grows with the number of descriptors.
+        if (now := time.monotonic()) < self._search_at and self._searched in (folders, None):
+            return
+        descriptors = _all_descriptors()
+        self._search_at = now + len(descriptors) / _MANY_DESCRIPTORS
+        self._searched = None if len(descriptors) > _MANY_DESCRIPTORS else folders
         for each in descriptors:
             if (path := _path_of(each)).startswith(folders) and (
                 _has_lock(each) or ("sqlite3" in sys.modules and _is_database(each))
