@@ -1,6 +1,7 @@
 """A node that was stopped during a purge finishes it when it returns."""
 
 import asyncio
+import os
 import time
 from types import SimpleNamespace
 
@@ -83,3 +84,16 @@ async def test_wrong_clock_or_unchanged_hold_costs_a_readmitted_account_no_blob(
         await records.commit(put={f"work/{ada}/key": b""}, blobs=[named])
         await records.put(f"purged/{ada}", repr(time.time()))
         assert await held_after_check() == {named}
+
+        # The account pins the same content again before this node has read the record.
+        again = await hold(node, b"again", ada)
+        for path in blobs.root.glob(f"pins/{again.hex}"):
+            os.utime(path, (1, 1))
+        await records.put(f"purged/{ada}", repr(time.time() - 1))
+        await hold(node, b"again", ada)
+        assert await held_after_check() == {named, again}
+
+        # A second purge, on a node that has not applied the first.
+        await records.put(f"purged/{ada}", repr(started - 3600))
+        await purges.record_purge(store, blobs, ada)
+        assert float((await records.get(f"purged/{ada}")).value) > started

@@ -41,6 +41,8 @@ if TYPE_CHECKING:
 __all__ = ["apply_missed_purges", "record_purge", "remove_blobs"]
 
 _FOLDER: Final = "purged"
+_SAME_PURGE_SECONDS: Final = 600.0
+"""How far a node's clock may be from the time of a record, for it to belong to the running purge."""
 RETRY_INTERVAL_SECONDS: Final = 1.0
 POLL_INTERVAL_SECONDS: Final = 60.0
 """A running node can miss a purge too, during a partition."""
@@ -52,7 +54,11 @@ async def record_purge(store: ClusterStore, blobs: BlobStore, account: str) -> N
     """Record a purge that this node has applied, for the nodes that are absent."""
     records, key = InternalRecords(store.service, Space.FINISH), f"{_FOLDER}/{account}"
     found = await records.get(key)
-    if found is not None and not await asyncio.to_thread(_is_applied, blobs, account, found.value):
+    if (
+        found is not None
+        and _is_recent(found.value)  # an earlier purge's record would spare what was stored since
+        and not await asyncio.to_thread(_is_applied, blobs, account, found.value)
+    ):
         await asyncio.to_thread(_mark_applied, blobs, account, found.value)
         return
     value = repr(time.time()).encode()
@@ -91,6 +97,13 @@ async def _apply_records(store: ClusterStore, guests: Guests, started: float) ->
             await asyncio.to_thread(_mark_applied, blobs, account, item.value)
         except (LocalError, OSError, ValueError) as error:
             _log.warning("cannot apply the record %r, and will try again: %s", item.key, error)
+
+
+def _is_recent(value: bytes) -> bool:
+    try:
+        return abs(time.time() - float(value)) < _SAME_PURGE_SECONDS
+    except ValueError:
+        return False
 
 
 def _is_applied(blobs: BlobStore, account: str, value: bytes) -> bool:

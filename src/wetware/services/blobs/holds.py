@@ -54,6 +54,11 @@ class HoldRecordStore:
                 times.append((folder / digest).stat().st_mtime)
         return max(times)
 
+    def renew(self, digest: str) -> None:
+        """Set `written_at` to the present for a pinned blob."""
+        with contextlib.suppress(OSError):  # pinning it again must work on a read-only disk too
+            os.utime(self._folders[0] / digest)
+
     def all(self) -> Mapping[str, Sequence[Hold]]:
         """Return the `Hold` records of every blob, keyed by the blob's digest.
 

@@ -332,6 +332,8 @@ class BlobStore:
         """Add a `Hold` record to a blob without checking limits. The caller must have the store's lock."""
         holds = self.holds.read(cid.hex)
         if hold in holds or (hold.kind == "cached" and any(each.owner == hold.owner for each in holds)):
+            if hold.kind == "pin":  # or a purge that this node has missed would take it for the earlier pin
+                self.holds.renew(cid.hex)
             return
 
         def replaced(old: Hold) -> bool:
