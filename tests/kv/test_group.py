@@ -228,3 +228,11 @@ def test_group_settles_after_random_joins_and_departures(seed):
     else:
         assert voters in (1, DEFAULT_VOTER_COUNT)
     assert next_change("s", group.voters, group.learners, group.copies, group.silent) is None
+
+
+def test_new_learner_of_a_store_with_data_does_not_yield_to_an_empty_store():
+    learner, leftover = ReplicaState("b", 1, empty=True), ReplicaState("a", 2, empty=True)
+    assert must_drop_replica(learner, leftover)
+    assert not must_drop_replica(learner, leftover, known_store="b")
+    assert must_drop_replica(learner, leftover, ["b"], known_store="b")
+    assert must_drop_replica(learner, ReplicaState("a", 2, empty=False), known_store="b")

@@ -396,7 +396,7 @@ class LocalReplica:
                 with contextlib.suppress(WetwareError):
                     theirs = await neighbours.query_replica(peer)
                     mine = self.state or mine  # a write may have arrived meanwhile
-                    if must_drop_replica(mine, *theirs):
+                    if must_drop_replica(mine, *theirs, known_store=self.known_store_id):
                         log.warning("this node's store is being replaced by the store of node %s", peer)
                         reason = f"the store was replaced by that of {peer}, which may lack its last writes"
                         await self._retire_replica(guard, RetirementDecision("" if mine.empty else reason))

@@ -172,18 +172,23 @@ def choose_route(
     return ReplicaRoute("found") if founder == me else ReplicaRoute("ask", (founder,))
 
 
-def must_drop_replica(mine: ReplicaState, other: ReplicaState, replaced: Sequence[str] = ()) -> bool:
+def must_drop_replica(
+    mine: ReplicaState, other: ReplicaState, replaced: Sequence[str] = (), *, known_store: str = ""
+) -> bool:
     """Return whether this node must drop its replica in favor of another node's store.
 
     Args:
         mine: this node's replica.
         other: the other node's replica.
         replaced: the ids of the stores that the other node's store has replaced.
+        known_store: the id of the store that this node knows to have data.
     """
     if not mine.store or not other.store or mine.store == other.store:
         return False
     if mine.store in replaced:
         return True
+    if other.empty and mine.store == known_store:
+        return False  # a new learner of a restored store is empty too, until it gets the snapshot
     return mine.empty and (not other.empty or other.store < mine.store)
 
 
