@@ -19,6 +19,7 @@ from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.kv import cluster_store, leader, store_neighbours
 from wetware.kv.core.transaction import Transaction
 from wetware.kv.member_server import MemberServer
+from wetware.kv.replica_guard import RetirementDecision
 from wetware.schema.store_capnp import Member_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
 
@@ -117,6 +118,30 @@ def test_candidates_that_fail_slowly_do_not_take_all_turns(simulate):
     async def _(world, a, b, c, d, e):
         b.store.own.create_replica = c.store.own.create_replica = fail
         await form(world, a, d, e)
+
+
+def test_needed_candidate_is_tried_again_soon_after_a_slow_failure(simulate):
+    @simulate
+    async def _(world, a, b, c):
+        async def fail_once(_store):
+            del c.store.own.create_replica
+            await asyncio.sleep(9)
+            raise BrokenError("the disk does not respond")
+
+        c.store.own.create_replica = fail_once
+        await form(world, a, b, c)
+
+
+@pytest.mark.parametrize("delay", [0, 0.3, 0.6, 1.0])
+def test_new_learner_that_loses_its_replica_is_recruited_again(simulate, delay):
+    @simulate
+    async def _(world, a, b, c):
+        await a.store.commit(WRITE)
+        while c.store.own.guard is None:  # noqa: ASYNC110 - virtual time
+            await asyncio.sleep(0.01)
+        await asyncio.sleep(delay)
+        await c.store.own._retire_replica(c.store.own.guard, RetirementDecision(""))
+        await form(world, a, b, c)
 
 
 def test_broken_pair_is_reported_and_votes_once_it_is_repaired(simulate, caplog):

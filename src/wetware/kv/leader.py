@@ -16,7 +16,7 @@ import asyncio
 import contextlib
 import logging
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core import group
@@ -51,6 +51,13 @@ RESIGN_AFTER_SECONDS: Final = 10.0
 log: Final = logging.getLogger("wetware.store")
 
 
+class _RetryTimes(NamedTuple):
+    """When a node that has failed to join is tried again: if the store needs it as a voter, and otherwise."""
+
+    if_needed: float
+    usual: float
+
+
 class Leader:
     """Manages group membership and lease expiry while this member is the Raft leader.
 
@@ -78,7 +85,7 @@ class Leader:
         self._hand_over = hand_over
         self._next_handover = 0.0
         self._arrival_times: dict[str, float] = {}
-        self._retry_times: dict[str, float] = {}
+        self._retry_times: dict[str, _RetryTimes] = {}
         self._abstaining_since: dict[str, float] = {}
         self.paths = VoterPaths(neighbours)
         self.passed_over: set[str] = set()
@@ -170,8 +177,8 @@ class Leader:
             await self._apply(change)
         except WetwareError:  # a node that fails to join must not block the others
             now = asyncio.get_running_loop().time()
-            backoff = _JOIN_BACKOFF_SECONDS + _JOIN_BACKOFF_FACTOR * (now - started)
-            self._retry_times[change.peer] = now + backoff
+            soon = now + _JOIN_BACKOFF_SECONDS
+            self._retry_times[change.peer] = _RetryTimes(soon, soon + _JOIN_BACKOFF_FACTOR * (now - started))
             raise
 
     async def _choose_change(
@@ -209,9 +216,14 @@ class Leader:
         learners = {peer for peer in willing if copies[peer].member in status.learners}
         self.paths.retain({self._neighbours.me, *willing})
         self.passed_over = unfit_candidates(self.paths.broken, self._neighbours.me, voters, learners)
-        self._retry_times = {p: at for p, at in self._retry_times.items() if now < at and p in copies}
+        self._retry_times = {p: at for p, at in self._retry_times.items() if now < at.usual and p in copies}
         excluded = {*abstaining, *self.passed_over, *self._retry_times}
         change = choose(passed_over=excluded)
+        if change is None and len(voters) < group.DEFAULT_VOTER_COUNT:
+            # No other node wants the turn. After one timeout, the store would lack a voter for minutes.
+            waiting = (peer for peer, at in self._retry_times.items() if now < at.if_needed)
+            excluded = {*abstaining, *self.passed_over, *waiting}
+            change = choose(passed_over=excluded)
         if change is None or change.goal == "gone":
             return change
         is_fit = await self.paths.test_candidate(change.peer, voters | (learners - excluded))
