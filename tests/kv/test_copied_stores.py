@@ -98,6 +98,21 @@ def test_store_overtakes_an_abandoned_history_that_has_skipped(monkeypatch):
     simulated(monkeypatch, 1, 3, run)
 
 
+def test_overtaking_waits_to_hear_from_a_member_with_an_earlier_version(monkeypatch, caplog):
+    async def run(world):
+        await three_voters(world)
+        host, _, older = world.hosts
+        older.can_skip, older.frozen = False, True  # only its heartbeats stop
+        await world.until(lambda: older.me not in host.known, 30)
+        monkeypatch.setattr(host.store.neighbours, "discovery_settled", lambda: older.me in host.known)
+        asyncio.get_running_loop().call_later(5, setattr, older, "frozen", False)
+        await advance_revision_to(host.store, 10**15)
+        assert await put(host) < 100
+        assert "may be issued again" in caplog.text
+
+    simulated(monkeypatch, 1, 3, run)
+
+
 def test_gap_does_not_depend_on_a_correct_clock():
     assert revision_after_gap(7, now=1.0) == 7 + 10**9
     assert revision_after_gap(7, now=9.1e9) == 7 + 10**9  # JSON readers would round the tokens for ever

@@ -32,8 +32,6 @@ if TYPE_CHECKING:
 
 __all__ = ["CopyFence", "FencedClientServer"]
 
-_DISCOVERY_POLL_SECONDS: Final = 0.05
-
 log: Final = logging.getLogger("wetware.store")
 
 
@@ -70,10 +68,7 @@ class CopyFence:
             if not self.is_pending or self.problem():
                 return
             await self._engine.node.barrier()
-            # A member with an earlier version may be running, but not have been heard yet.
-            while (neighbours := self._neighbours()) and not neighbours.discovery_settled():  # noqa: ASYNC110 - there is no event for it
-                await asyncio.sleep(_DISCOVERY_POLL_SECONDS)
-            if self.problem():
+            if (neighbours := self._neighbours()) and not await neighbours.may_skip_revisions():
                 return
             state = self._engine.keyspace
             try:

@@ -44,7 +44,7 @@ async def advance_revision_to(store: ClusterStore, revision: int) -> None:
                 return
             if missing > MAX_SKIPPED_REVISIONS:
                 engine, neighbours = await store.engine(), store.neighbours
-                can_skip = neighbours is not None and not neighbours.members_unable_to_skip()
+                can_skip = neighbours is not None and await neighbours.may_skip_revisions()
                 if can_skip and isinstance(engine, EmbeddedEngine | RemoteEngine):
                     await engine.skip_to(revision)
                     return

@@ -230,8 +230,7 @@ class Operations:
             return ""
         try:
             async with asyncio.timeout(READY_TIMEOUT_SECONDS):
-                while not self._neighbours.discovery_settled():  # noqa: ASYNC110 - there is no event for it
-                    await asyncio.sleep(0.05)
+                await self._neighbours.wait_for_discovery()
                 own.check_known_store_is_reachable(self._neighbours.replicas())
                 if not self._store.exists:
                     return ""

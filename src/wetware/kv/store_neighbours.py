@@ -33,6 +33,7 @@ DISCOVERY_QUIET_SECONDS: Final = 0.8
 """Discovery is complete after this long without a new node. Nodes send four greetings in this time."""
 DISCOVERY_TIMEOUT_SECONDS: Final = 2.0
 """The cluster counts as discovered this long after joining, even if new nodes keep appearing."""
+_DISCOVERY_POLL_SECONDS: Final = 0.05
 MAX_HEARTBEAT_LAG_SECONDS: Final = 15.0
 """The maximum time until a node's heartbeats report a change of its replica."""
 MAX_POLICY_PROBLEMS: Final = 20
@@ -189,6 +190,11 @@ class StoreNeighbours:
         is_quiet = now - self._changed >= DISCOVERY_QUIET_SECONDS
         return is_quiet or now - self._discovery_start >= DISCOVERY_TIMEOUT_SECONDS
 
+    async def wait_for_discovery(self) -> None:
+        """Return once `discovery_settled`."""
+        while not self.discovery_settled():  # noqa: ASYNC110 - there is no event for it
+            await asyncio.sleep(_DISCOVERY_POLL_SECONDS)
+
     def seed_problem(self) -> str:
         """Return why no store may be created, if this node's seeds are silent and could have one; else ""."""
         seeds = self._awaited_seeds()
@@ -300,6 +306,11 @@ class StoreNeighbours:
         return {peer for peer, copy in self.replicas().items() if copy.store} - self._reporting(
             SKIP_META_ENTRY
         )
+
+    async def may_skip_revisions(self) -> bool:
+        """Return whether all running members can apply the entry that skips revisions."""
+        await self.wait_for_discovery()  # an earlier version may be running, but not have been heard yet
+        return not self.members_unable_to_skip()
 
     def eligible_replicas(
         self, state: Keyspace, replicas: Mapping[str, ReplicaState]
