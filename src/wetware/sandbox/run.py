@@ -305,7 +305,7 @@ async def initial_request(token: str, options: dict[str, Any], account: str | No
             allowed=allowed,
         )
     if files and options.get("imports"):
-        _announce_files(files, options)
+        options["env"] = {**(options.get("env") or {}), **_announcement_of(files)}
     names, options["capabilities"] = export_capabilities(options.get("capabilities"))
     options.setdefault("name", _PROGRAM_NAME)
     dirs = options.get("dirs") or ()
@@ -319,15 +319,15 @@ async def initial_request(token: str, options: dict[str, Any], account: str | No
     }
 
 
-def _announce_files(paths: Iterable[str], options: dict[str, Any]) -> None:
-    """Name the files in `env`: the node chooses the memory image before it gets the first request."""
+def _announcement_of(paths: Iterable[str]) -> dict[str, str]:
+    """Return variables that name the files: the node chooses the memory image before the first request."""
     entries = set[str]()
     for path in paths:
         entries.add(top_entry(path))
         if len(entries) > _MAX_ANNOUNCED_ENTRIES:
-            return  # the interpreter still warns of a file that the modules have missed
+            return {}  # the interpreter still warns of a file that the modules have missed
     names = "\n".join(each for each in entries if each.isprintable() and len(each) <= _MAX_NAME_LENGTH)
-    options["env"] = {**(options.get("env") or {}), FILES_VARIABLE: names}
+    return {FILES_VARIABLE: names}
 
 
 def apply_output_limit(reason: ExitReason, output: bytearray, errors: bytearray, allowed: int) -> ExitReason:
