@@ -7,6 +7,8 @@ of a checkout (such as `build/versions/af3b5cd4`, created by `versions.py`), and
 checkout's own code. `test_interface.py` describes the same names with the current code (`describe`) in a
 separate process, and compares. Undocumented names have no compatibility guarantee.
 
+Install the extra `dev-agents` first: a module whose framework is missing is left out without an error.
+
 Signatures use Python syntax without annotations, and `name=` marks an optional parameter: `node, *, args=,
 **more`.
 """

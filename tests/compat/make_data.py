@@ -1,6 +1,6 @@
 """Writes data with one version of wetware, for the tests of all later versions to read.
 
-    python tests/compat/versions.py 10 tests/compat/make_data.py /tmp/data_v10
+    python tests/compat/versions.py 11 tests/compat/make_data.py /tmp/data_v11
 
 Then move the folder to `tests/compat/`. A store records its path, so write it outside your home directory.
 
@@ -20,6 +20,11 @@ The folder will contain:
 - `full` (since format 6): a node's directory whose store has opened its reserve, and that store's snapshot.
 - `restricted` (since format 10): a node's directory that was moved, with a queue with account isolation, a
   sandbox without internet, and a deployment that has yet to prune.
+- `skipped` (since format 11): a node's directory that was moved three times. The first skip of revisions is
+  in its snapshot, the second is in its log, and the third is still due.
+- `purged` (since format 11): a node's directory with two purged accounts, each with a pinned blob. The blob
+  store has applied only the first purge.
+- `run/routed` (since format 11): an address that a load balancer may still use.
 - `cache`: one compiled program, of which only the name is valid.
 - `sent`: messages and tokens, as bytes.
 - `programs`: a C program and a Python program with a generated module, both from `ww build`.
@@ -37,6 +42,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from functools import partial
 from importlib import import_module
 from pathlib import Path
 from unittest import mock
@@ -49,11 +55,15 @@ from wetware.capnp.generate.__main__ import main as generate
 from wetware.cluster.core.heartbeat import sign_heartbeat
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.identity import NodeKey
+from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LimitError
+from wetware.kv import embedded
 from wetware.kv.core import keyspace
 from wetware.kv.core.entries import encode_snapshot_parts
+from wetware.kv.core.revision_skips import SKIP_META_ENTRY
 from wetware.kv.core.transaction import Space, Transaction
+from wetware.kv.replica_directory import ReplicaDirectory
 from wetware.raft.core.messages import (
     Change,
     ChangeType,
@@ -71,14 +81,19 @@ from wetware.raft.log import DurableLog, LogConfig
 from wetware.raft.node import Options, RaftNode
 from wetware.raft.node.core.codec import encode_batch as encode_messages
 from wetware.schema.raft_capnp import Raft
+from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.incoming import IncomingBlob
 from wetware.services.blobs.local_files import scan
 from wetware.services.blobs.store import BlobStore
 from wetware.services.pubsub.core.topics import Batch
 from wetware.services.pubsub.signed_batches import encode_batch
+from wetware.serving.routed_addresses import RoutedAddresses
 from wetware.tokens.credentials import Credential
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiled_cache import CompiledCache
+from wetware.work.core.records import RecordKey
+from wetware.work.core.replicas import REPLICA_PREFIX
+from wetware.work.endpoints import Endpoint, endpoint_key
 
 TREE = Path(wetware.__file__).parents[2]
 PROGRAMS = Path(__file__).parent / "programs"
@@ -264,6 +279,58 @@ def make_restricted(folder):
     return facts
 
 
+async def make_skipped(folder):
+    """Move a node's directory three times, and write before each move; return the versions of the writes."""
+    place, versions = folder / "never moved", {}
+    async with wetware.Node(data=place) as node:
+        versions["original"] = await node.store.put("original", "")
+
+    place = place.rename(folder / "moved once")
+    with mock.patch.object(embedded, "Options", partial(Options, snapshot_bytes=1000)):
+        async with asyncio.timeout(60), wetware.Node(data=place) as node:
+            versions["in the snapshot"] = await node.store.put("in the snapshot", bytes(1000))
+            status = node.guests.store.own.engine.node.status
+            while status().snapshot_index < status().applied:  # noqa: ASYNC110 - no event reports it
+                await asyncio.sleep(0.05)
+
+    place = place.rename(folder / "moved twice")
+    async with wetware.Node(data=place) as node:
+        versions["in the log"] = await node.store.put("in the log", "")
+
+    directory = ReplicaDirectory(place.rename(folder / "skipped"))
+    assert directory.record_place()  # as a node does that stops before its first request
+    return {"versions": versions, "meta": SKIP_META_ENTRY}
+
+
+async def make_purged(folder):
+    """Write the directory of a node that has missed one of two purges; return the accounts and blobs."""
+    env, data = environment(TREE, folder), folder / "purged"
+    applied, missed = sorted(str(NodeKey(bytes([seed]) * 32).peer) for seed in (1, 2))
+    with NodeProcess(env, "--data", data, *LOOPBACK) as node:
+        for account in applied, missed:
+            ww(env, "account", "purge", "--yes", account)
+        assert node.stop() == 0
+    mark = data / "blobs" / "purged" / missed
+    facts = {"applied": applied, "missed": missed, "time": mark.read_text(), "blobs": {}}
+    mark.unlink()
+    async with wetware.Node(blob_dir=data / "blobs") as node:
+        blobs = (await node.guests.blobs.ensure_open()).store
+        for account in applied, missed:
+            cid = await node.blobs.put(account.encode(), pin=False)
+            blobs.add_hold_within_limit(cid, Hold(account, "pin", private=True))
+            facts["blobs"][account] = cid.hex
+    return facts
+
+
+async def make_route(runtime):
+    """Publish an address; return its endpoint's record, which would end with the lease of its node."""
+    routed, endpoint = RoutedAddresses(), Endpoint("ada", "web", "http://127.0.0.1:9")
+    routed.share_through(runtime)
+    with routed.published(Address("127.0.0.1", 9), endpoint.account):
+        key = endpoint_key(RecordKey("work/ada/web/", REPLICA_PREFIX, "0"), 7)
+        return {key: endpoint.content().hex()}
+
+
 async def make_full_store(folder, limit=16_000):
     """Fill a store that has a small limit, and then its reserve. The log also has the refused writes."""
     with mock.patch.object(keyspace, "MAX_STORE_BYTES", limit), tempfile.TemporaryDirectory() as scratch:
@@ -344,6 +411,9 @@ def main(folder):
     expected["work"] = make_work(folder)
     expected["deployed"] = make_deployed(folder)
     expected["restricted"] = make_restricted(folder)
+    expected["skipped"] = asyncio.run(make_skipped(folder))
+    expected["purged"] = asyncio.run(make_purged(folder))
+    expected["endpoints"] = asyncio.run(make_route(folder / "run"))
     expected["full"] = asyncio.run(make_full_store(folder / "full"))
     (folder / "raft").mkdir()
     with tempfile.TemporaryDirectory() as name:

@@ -27,7 +27,7 @@ from wetware.work.core.functions import FUNCTION_PREFIX, RUNTIME_VERSION, Functi
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
 
-RUNTIMES = {4: 0, 5: 3, 6: 4, 7: 4, 8: 4, 9: 4, 10: 4}
+RUNTIMES = {4: 0, 5: 3, 6: 4, 7: 4, 8: 4, 9: 4, 10: 4, 11: 4}
 """The highest `RUNTIME_VERSION` that the nodes of each format can resume."""
 
 
