@@ -177,6 +177,41 @@ def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path)
                 assert sorted(item["version"] for item in items) == list(range(1, 7))
 
 
+@pytest.mark.parametrize("version", formats(first=10, last=10))
+def test_moved_replica_skips_revisions_only_after_the_old_member_is_upgraded(version, tmp_path):
+    old, new = (environment(tree, tmp_path) for tree in (checkout_or_skip(version), ROOT))
+    with contextlib.ExitStack() as stack:
+
+        def start(env, name):
+            words = ["--data", tmp_path / name, "--listen", "127.0.0.1:0", "--no-multicast"]
+            return stack.enter_context(NodeProcess(env, *words))
+
+        def put(key, writer, reader):
+            ww(new, "kv", "put", key, "", "--peer", writer.address)
+            asyncio.run(all_vote(tmp_path, writer.address))
+            items = json.loads(ww(new, "kv", "ls", "--json", "--peer", reader.address))["items"]
+            return {item["key"]: item["version"] for item in items}
+
+        def warns():
+            return "fencing tokens repeat" in ww(new, "kv", "status", "--json", "--peer", moved.address)
+
+        older, moved, _ = start(old, "older"), start(new, "unmoved"), start(new, "third")
+        put("first", moved, older)
+        assert moved.stop() == 0
+        (tmp_path / "unmoved").rename(tmp_path / "moved")
+        moved = start(new, "moved")
+        assert put("mixed", moved, older) == {"first": 1, "mixed": 2}
+        assert warns()
+        assert older.stop() == 0
+        upgraded = start(new, "older")
+        asyncio.run(all_vote(tmp_path, upgraded.address))
+        while warns():  # until the next heartbeat; each query takes a moment
+            pass
+        versions = put("upgraded", moved, upgraded)
+        assert versions.pop("upgraded") > 10**9
+        assert versions == {"first": 1, "mixed": 2}
+
+
 @pytest.mark.parametrize("version", formats(last=5))
 async def test_old_node_refuses_commands_and_files_with_a_remedy(version, tmp_path):
     env = environment(checkout_or_skip(version), tmp_path)
