@@ -132,6 +132,23 @@ def test_needed_candidate_is_tried_again_soon_after_a_slow_failure(simulate):
         await form(world, a, b, c)
 
 
+def test_retries_do_not_add_and_remove_a_spare_in_a_loop(simulate):
+    async def fail(_store):
+        await asyncio.sleep(9)
+        raise BrokenError("the disk does not respond")
+
+    @simulate
+    async def _(world, a, b, c, spare, e, f, g):
+        for host in e, f, g:
+            host.store.own.create_replica = fail
+        await form(world, a, b, c)
+        await asyncio.sleep(40)
+        await c.crash()
+        discarded = len(spare.disk.before)
+        await asyncio.sleep(20)
+        assert len(spare.disk.before) - discarded <= 1
+
+
 @pytest.mark.parametrize("delay", [0, 0.3, 0.6, 1.0])
 def test_new_learner_that_loses_its_replica_is_recruited_again(simulate, delay):
     @simulate

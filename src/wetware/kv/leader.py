@@ -219,8 +219,10 @@ class Leader:
         self._retry_times = {p: at for p, at in self._retry_times.items() if now < at.usual and p in copies}
         excluded = {*abstaining, *self.passed_over, *self._retry_times}
         change = choose(passed_over=excluded)
-        if change is None and len(voters) < group.DEFAULT_VOTER_COUNT:
-            # No other node wants the turn. After one timeout, the store would lack a voter for minutes.
+        kept = group.kept_voters(status.voters, silent, {copies[p].member for p in leaving if p in copies})
+        # No other node wants the turn: without this, one timeout would cost the store a voter for minutes.
+        # With enough voters, counting the failed nodes could add a learner that the next turn removes.
+        if change is None and len(kept) < group.DEFAULT_VOTER_COUNT:
             waiting = (peer for peer, at in self._retry_times.items() if now < at.if_needed)
             excluded = {*abstaining, *self.passed_over, *waiting}
             change = choose(passed_over=excluded)

@@ -42,6 +42,7 @@ __all__ += [
     "TwoStoresError",
     "Vote",
     "choose_route",
+    "kept_voters",
     "must_drop_replica",
     "next_change",
     "unfit_candidates",
@@ -223,6 +224,12 @@ def unfit_candidates(
     return candidates - chosen
 
 
+def kept_voters(voters: Sequence[int], silent: Mapping[int, float], leaving: Collection[int]) -> list[int]:
+    """Return the voters that need no replacement: those that are neither lost nor `leaving`."""
+    staying = (member for member in voters if member not in leaving)
+    return [member for member in staying if silent.get(member, 0.0) < VOTER_LOST_AFTER_SECONDS]
+
+
 def next_change(
     store: str,
     voters: Sequence[int],
@@ -255,7 +262,7 @@ def next_change(
     free = [peer for peer in free if peer not in passed_over]
     leaving = [member for member in voters if member in peers and peers[member] in abstaining]
     lost = [member for member in (*learners, *voters) if silent.get(member, 0.0) >= VOTER_LOST_AFTER_SECONDS]
-    kept = [member for member in voters if member not in lost and member not in leaving]
+    kept = kept_voters(voters, silent, leaving)
     live_learners = [member for member in learners if member in peers]
     followers = [member for member in live_learners if peers[member] not in passed_over]
     nodes = len(kept) + len(followers) + len(free)
