@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from node_fleet import SLEEP
+from node_fleet import SLEEP, until
 from store_voters import until_three_vote
 from versions import (
     LATEST_FIRST,
@@ -200,13 +200,13 @@ def test_moved_replica_skips_revisions_only_after_the_old_member_is_upgraded(ver
         assert moved.stop() == 0
         (tmp_path / "unmoved").rename(tmp_path / "moved")
         moved = start(new, "moved")
+        moved.event("joined", peer=older.peer)
         assert put("mixed", moved, older) == {"first": 1, "mixed": 2}
         assert warns()
         assert older.stop() == 0
         upgraded = start(new, "older")
         asyncio.run(all_vote(tmp_path, upgraded.address))
-        while warns():  # until the next heartbeat; each query takes a moment
-            pass
+        until(lambda: not warns())
         versions = put("upgraded", moved, upgraded)
         assert versions.pop("upgraded") > 10**9
         assert versions == {"first": 1, "mixed": 2}
