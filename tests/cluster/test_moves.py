@@ -1,9 +1,7 @@
 """Connections and datagrams of nodes whose addresses change, or that have several."""
 
 import asyncio
-import ctypes
 import socket
-import struct
 import subprocess
 import sys
 from types import SimpleNamespace
@@ -18,12 +16,12 @@ from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.discovery import Discovery
 from wetware.cluster.net.membership import _has_moved
 
-SO_ATTACH_FILTER = 26
+IP_MINTTL = 21
 
 
 def drop_incoming_packets(sock):
-    return_zero = ctypes.create_string_buffer(struct.pack("HBBI", 6, 0, 0, 0))
-    sock.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(return_zero)))
+    """Require a TTL that no sender uses. Some kernels let only root attach a filter to a TCP socket."""
+    sock.setsockopt(socket.IPPROTO_IP, IP_MINTTL, 255)
 
 
 async def test_check_replaces_a_dead_connection_and_keeps_that_of_a_frozen_peer(tmp_path, monkeypatch):
