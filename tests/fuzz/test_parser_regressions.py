@@ -235,6 +235,7 @@ def test_restored_and_initial_files_cannot_change_the_files_that_processes_share
         tree.add_initial_file("app/data", b"")
     data = shared.content["data"]
     assert (shared.modified, data.modified, data.decoded_content()) == (*[PROGRAM_MTIME_NS] * 2, b"old")
+    assert shared.space.used == 0
 
 
 def test_program_may_have_the_name_of_a_parent_of_the_time_zones(tree):

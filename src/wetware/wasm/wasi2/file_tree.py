@@ -244,6 +244,7 @@ class FileTree(TreeLocks):
         kind = KINDS.get(stat.S_IFMT(entry.mode))
         if kind is None or not is_valid_name(entry.name) or entry.inode > MAX_NUMBER:
             raise FileError(abi.EINVAL)
+        check_writable(folder)  # `link` checks too late: the content would count in a space that all share
         if node is None:
             node = self._storage.new_node(folder.space, kind)
             node.inode, node.mode = entry.inode, stat.S_IMODE(entry.mode)
