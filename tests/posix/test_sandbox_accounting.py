@@ -54,6 +54,18 @@ async def test_subprocess_pays_for_the_stack_and_instance_that_are_free_for_a_ro
         assert root.posix.sandbox.usage.subprocess_bytes == 0
 
 
+async def test_exit_statuses_are_charged_until_they_are_collected():
+    async with Node() as node, node.interpreter() as session:
+        await session.run(PARENT + "start(3)", files=program())
+        sandbox = fibers(node)[0].posix.sandbox
+        await session.run("os.close(go)")
+        await until(lambda: not sandbox.has_subprocesses)
+        with sandbox.lock:
+            assert sum(sandbox._held.values()) >= 3 * 500
+        await session.run("[child.wait() for child in children]")
+        assert not sandbox._held
+
+
 async def test_only_the_root_has_free_host_memory_and_tables():
     async with Node() as node, node.interpreter() as session:
         python = ["python", "-uc", "print(); input()"]

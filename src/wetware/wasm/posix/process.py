@@ -370,7 +370,9 @@ class SandboxProcess:
     def wait(self, pid: int) -> Waited | None:
         """Collect an ended child, or return None. The fiber is woken whenever a child ends."""
         with self.sandbox.lock:
-            return self.sandbox.tree.wait(self.member, pid)
+            waited = self.sandbox.tree.wait(self.member, pid)
+            self.sandbox.hold_exit_statuses()
+            return waited
 
     def has_exited(self, pid: int) -> bool:
         """Return whether `wait` for this child would not return None."""

@@ -53,6 +53,8 @@ LINUX_ERRNO: Final[dict[int, int]] = {
     ENOEXEC: errno.ENOEXEC,
     **{getattr(abi, name): number for number, name in errno.errorcode.items() if hasattr(abi, name)},
 }
+_EXIT_STATUS_BYTES: Final = 640
+"""What the process tree keeps for an ended process."""
 
 
 def process_of(caller: Caller) -> SandboxProcess:
@@ -203,6 +205,14 @@ class Sandbox:
         if self.is_closed:
             asker.hint = "the sandbox has ended; create a new one"
             raise FileError(abi.EAGAIN)
+        if not self.hold_exit_statuses():
+            asker.hint = str(self.usage.refusal(_EXIT_STATUS_BYTES))
+            raise FileError(abi.ENOMEM)
+
+    def hold_exit_statuses(self) -> bool:
+        """Charge for the ended processes that nobody has waited for. Return False if a limit refuses that."""
+        ended = len(self.tree.members) - len(self._processes)
+        return self.hold(self.root, "statuses", ended * _EXIT_STATUS_BYTES)
 
     def remove_process(self, process: SandboxProcess, status: int | None, cpu_ns: int) -> None:
         """Forget a process that has ended with a wait status, or with None one that never started."""
@@ -217,8 +227,11 @@ class Sandbox:
             self.tree.remove(process.member)
         else:
             self.perform(self.tree.end(process.member, status, cpu_ns))
+        self.hold_exit_statuses()  # if this fails, no process starts until it succeeds
 
-    def hold(self, process: SandboxProcess, purpose: Literal["launch", "program"], size: int) -> bool:
+    def hold(
+        self, process: SandboxProcess, purpose: Literal["launch", "program", "statuses"], size: int
+    ) -> bool:
         """Set the bytes that the host keeps for a process. Return False if a limit refuses them."""
         key = process.pid, purpose
         more = size - self._held.get(key, 0)
