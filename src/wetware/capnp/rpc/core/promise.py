@@ -120,8 +120,22 @@ class PromiseCap(PromiseBase):
             self._agenda.post(QueuedAnswer.cancel_if_unused, self.owner)
 
     def _flush(self, target: Cap) -> None:
+        # An argument that has resolved to this promise may have earlier calls further back in the queue. If
+        # it were sent as `target`, its recipient could overtake them. So it is sent as a promise.
+        if len(self._queue) > 1 and self._has_merged_argument() and target.resolved() is not self:
+            self._forward_queue(target.resolved())
         self._resolve_to(target)
-        target = self.resolved()
+        self._forward_queue(self.resolved())
+
+    def _has_merged_argument(self) -> bool:
+        """Return whether a queued call passes another promise that has resolved to this one."""
+        for item in self._queue:
+            for hook in item[2].caps:
+                if hook is not self and isinstance(hook, PromiseBase) and hook.resolved() is self:
+                    return True
+        return False
+
+    def _forward_queue(self, target: Cap) -> None:
         queue, self._queue = self._queue, []
         for interface_id, method_id, content, hints, answer in queue:
             answer.link(target.send(interface_id, method_id, content, hints))
