@@ -14,6 +14,8 @@ from pathlib import Path
 import pytest
 from core_vats import INTERFACE, SimLink, SimVat, cap_of, content
 
+from wetware.capnp.rpc.membrane import Membrane
+
 FILES = sorted((Path(__file__).parent / "transcripts").glob("*.txt"))
 
 
@@ -243,3 +245,17 @@ def test_transcript_matches_recorded_output(path):
     if os.environ.get("REWRITE_TRANSCRIPTS"):
         path.write_text(text)
     assert text == path.read_text()
+
+
+def test_promises_that_merge_across_a_membrane_keep_the_order_of_calls():
+    story = Story()
+    for line in "b: object x", "connect b a offering x", "a: x = bootstrap b", "run", "a: p = promise":
+        story.run(line)
+    story.refs["a", "wrapped"] = Membrane().wrap_hook(story.refs["a", "p"])
+    lines = (
+        *("a: r = promise", "a: t = promise", "a: q1 = call r first", "a: q2 = call t give with r"),
+        *("a: resolve r to t", "a: resolve t to wrapped", "a: resolve p to x"),
+        *("a > b", "b: q3 = call give.0 second", "run"),
+    )
+    delivered = [effect.split()[-1] for line in lines for effect in story.run(line) if " gets " in effect]
+    assert delivered == ["give", "first", "second"]

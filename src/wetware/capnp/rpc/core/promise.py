@@ -120,18 +120,22 @@ class PromiseCap(PromiseBase):
             self._agenda.post(QueuedAnswer.cancel_if_unused, self.owner)
 
     def _flush(self, target: Cap) -> None:
-        # An argument that has resolved to this promise may have earlier calls further back in the queue. If
-        # it were sent as `target`, its recipient could overtake them. So it is sent as a promise.
-        if len(self._queue) > 1 and self._has_merged_argument() and target.resolved() is not self:
-            self._forward_queue(target.resolved())
-        self._resolve_to(target)
+        end = target.resolved()
+        try:
+            # An argument that has resolved to this promise may have earlier calls further back in the queue.
+            # If it were sent as `target`, its recipient could overtake them. So it is sent as a promise.
+            # Only the last promise of a chain searches, or a peer could have each link scan the same calls.
+            if not isinstance(end, PromiseCap | BrokenCap) and self._has_merged_argument():
+                self._forward_queue(end)
+        finally:
+            self._resolve_to(target)
         self._forward_queue(self.resolved())
 
     def _has_merged_argument(self) -> bool:
-        """Return whether a queued call passes another promise that has resolved to this one."""
-        for item in self._queue:
+        """Return whether a queued call, other than the last, passes something that has resolved to this."""
+        for item in self._queue[:-1]:
             for hook in item[2].caps:
-                if hook is not self and isinstance(hook, PromiseBase) and hook.resolved() is self:
+                if hook is not None and hook is not self and hook.resolved() is self:
                     return True
         return False
 
