@@ -227,7 +227,7 @@ class Sandbox:
             self.tree.remove(process.member)
         else:
             self.perform(self.tree.end(process.member, status, cpu_ns))
-        self.hold_exit_statuses()  # if this fails, no process starts until it succeeds
+        self.hold_exit_statuses()  # a refusal counts like any other of the root's, and `_check_room` retries
 
     def hold(
         self, process: SandboxProcess, purpose: Literal["launch", "program", "statuses"], size: int
