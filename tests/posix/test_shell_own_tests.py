@@ -18,6 +18,8 @@ from wetware.wasm.python.command_files import shell_commands
 WORKSPACE = Workspace.from_environment()
 BUSYBOX_CONFIG = WORKSPACE.root / "busybox/source/.config"
 EXPECTATIONS = tomllib.loads(Path(__file__).with_name("shell_expectations.toml").read_text(encoding="utf-8"))
+ZERO_TIMES = rb"sed -i -E 's/^(real|user|sys) [0-9]+[.][0-9]{2}$/\1 0.00/' $BASH_TSTOUT"
+"""bash's test of `time` expects 0.00 seconds, which a busy machine exceeds."""
 
 pytestmark = [
     *PYTHON_GUESTS,
@@ -72,6 +74,8 @@ async def test_bash_differs_only_where_listed(session, tmp_path):
         await session.files.write(f"/tmp/helpers/{helper}", compile_helper(tmp_path / helper))
     await run(session, "chmod +x /tmp/helpers/*; chmod -x errors1.sub")
     await run(session, "sed -i 's|^ulimit -n 256$|& 2>/dev/null|' procsub.tests")  # it would print a warning
+    script = await session.files.read(path := "/tmp/suite/run-posixpipe")
+    await session.files.write(path, script.replace(b"\ndiff ", b"\n" + ZERO_TIMES + b"\ndiff "))
     env = {
         "THIS_SH": "/bin/bash",
         "BASH_TSTOUT": "/tmp/out",
