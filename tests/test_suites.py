@@ -131,7 +131,7 @@ def shared(): clock[0] += 20
 @pytest.mark.parametrize("seconds", [1, 2])
 def test_long(seconds): clock[0] += seconds
 
-def test_short(shared): clock[0] += 0.5
+def test_short(shared): clock[0] += 0.2
 
 def test_skipped(): pytest.skip()
 """
@@ -151,7 +151,7 @@ def test_recording_replaces_measured_times_and_keeps_the_others(tmp_path):
     }
     assert after.files == {
         "quick": {"tests/test_timed.py": 3.0},
-        "integration": {"tests/test_timed.py": 23.5},
+        "integration": {"tests/test_timed.py": 23.2},
     }
 
 
