@@ -232,3 +232,38 @@ async def test_tls_serves_the_names_of_the_domain(tmp_path):
             answer = await http.get("/probe", headers={"host": name}, extensions={"sni_hostname": name})
     assert answer.json()[1:3] == ["abc", 49983]
     assert gateway.environment["E2B_DOMAIN"] == "box.test"
+
+
+@pytest.mark.parametrize("second", ["shutdown", "response"])
+async def test_tls_connection_that_is_closed_twice_can_still_be_ended(tmp_path, second):
+    certificate, key = make_certificate("box.test")
+    (pem := tmp_path / "tls.pem").write_bytes(certificate + key)
+    tls = {"ssl": ssl.create_default_context(cadata=certificate.decode()), "server_hostname": "box.test"}
+    entered, release = asyncio.Event(), asyncio.Event()
+
+    async def held(_):
+        entered.set()
+        await release.wait()
+        return JSONResponse(1)
+
+    async with running_gateway(tmp_path, tls_cert=pem) as gateway:
+        gateway.server.api.add_route("/held", held, ["POST"])
+        gateway.server.api.routes.insert(0, gateway.server.api.routes.pop())
+        state = gateway.server._server.server_state
+        _, writer = await asyncio.open_connection("127.0.0.1", gateway.server.address.port, **tls)
+        try:
+            writer.transport._ssl_protocol._transport.pause_reading()  # so it never confirms the end of TLS
+            writer.write(head(gateway, "connection: close", path="/held"))
+            await entered.wait()
+            [connection] = state.connections
+            if second == "response":
+                writer.write(b"x" * 66_000)
+                await until(connection.transport.is_closing)
+            release.set()
+            await until(lambda: not state.tasks)
+            if second == "shutdown":
+                connection.shutdown()
+            connection._expire(0)
+            await until(lambda: connection.parser is None)
+        finally:
+            writer.transport.abort()

@@ -71,6 +71,11 @@ class _LimitedConnection(HttpToolsProtocol):
     def send_400_response(self, msg: str) -> None:  # noqa: ARG002 - uvicorn's signature
         self._refuse(HTTPStatus.BAD_REQUEST, "the request is malformed: use HTTP/1.1")
 
+    def shutdown(self) -> None:
+        # A TLS transport that is closed twice forgets its socket, so that nothing could end the connection.
+        if not self.transport.is_closing():
+            super().shutdown()
+
     def abort(self) -> None:
         self._stop_timer()
         self.connections.discard(self)
@@ -100,6 +105,9 @@ class _LimitedConnection(HttpToolsProtocol):
             head = f"content-type: application/json\r\ncontent-length: {len(body)}\r\nconnection: close"
             self.transport.write(f"HTTP/1.1 {status} {status.phrase}\r\n{head}\r\n\r\n{body}".encode())
             self.transport.close()
+            if self.cycle is not None:  # or its response would close the transport again; see `shutdown`
+                self.cycle.disconnected = True
+                self.cycle.message_event.set()
 
 
 def limited_connection(settings: Settings) -> type[asyncio.Protocol]:
