@@ -66,6 +66,22 @@ async def test_exit_statuses_are_charged_until_they_are_collected():
         assert not sandbox._held
 
 
+@pytest.mark.slow
+async def test_no_subprocess_starts_while_an_exit_status_exceeds_the_memory_limit(monkeypatch):
+    monkeypatch.setattr("wetware.wasm.posix.sandbox._EXIT_STATUS_BYTES", 1 << 40)
+    async with Node() as node, node.interpreter() as session:
+        await session.run(PARENT + "start(1)", files=program())
+        sandbox = fibers(node)[0].posix.sandbox
+        await session.run("os.close(go)")
+        await until(lambda: not sandbox.has_subprocesses)
+        refused = await session.run(
+            "try: start(1)\nexcept OSError as error: number = error.errno\nnumber == errno.ENOMEM"
+        )
+        assert refused.value is True, refused
+        again = await session.run("children[0].wait(); start(1); children[1].wait()")
+        assert again.value == 0, again
+
+
 async def test_only_the_root_has_free_host_memory_and_tables():
     async with Node() as node, node.interpreter() as session:
         python = ["python", "-uc", "print(); input()"]
