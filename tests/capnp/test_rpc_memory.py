@@ -1,19 +1,15 @@
 """Calls do not leak: object counts and memory stay constant over many calls."""
 
 import gc
-import os
+import tracemalloc
 from pathlib import Path
 
 import pytest
 from lab import Lab, as_echo, pair, tables, until
 from lab_capnp import Echo
+from resident_memory import anonymous_bytes
 
 from wetware.capnp.rpc.exceptions import FailedError
-
-
-def resident():
-    """Return the resident memory of this process, in bytes."""
-    return int(Path("/proc/self/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
 
 async def batch(echo, me, count):
@@ -33,33 +29,37 @@ async def batch(echo, me, count):
                 await call
 
 
-async def run(warm, measured):
+async def run(warm, measured, used_bytes):
     mine, theirs = pair(Lab())
     echo = mine.bootstrap(Echo)
     me = Lab()
     await batch(echo, me, warm)
     gc.collect()
-    objects, memory = len(gc.get_objects()), resident()
+    objects, memory = len(gc.get_objects()), used_bytes()
     await batch(echo, me, measured)
     await echo.ping(n=0)
     gc.collect()
-    more_objects, more_memory = len(gc.get_objects()) - objects, resident() - memory
+    more_objects, more_memory = len(gc.get_objects()) - objects, used_bytes() - memory
     del echo, me
     await until(lambda: not tables(mine) and not tables(theirs), "empty tables")
     return more_objects, more_memory
 
 
-@pytest.mark.skipif(not Path("/proc/self/statm").exists(), reason="resident memory is read from /proc")
 async def test_five_thousand_calls_do_not_leak():
-    objects, memory = await run(1_000, 5_000)
+    # Resident memory varies by megabytes with what earlier tests have left in the allocator.
+    tracemalloc.start()
+    try:
+        objects, memory = await run(1_000, 5_000, lambda: tracemalloc.get_traced_memory()[0])
+    finally:
+        tracemalloc.stop()
     assert objects < 200
-    assert memory < 6 << 20  # a leak of one kilobyte per call would be 5 MB
+    assert memory < 5_000 * 200
 
 
 @pytest.mark.nightly
 @pytest.mark.timeout(1800)
-@pytest.mark.skipif(not Path("/proc/self/statm").exists(), reason="resident memory is read from /proc")
+@pytest.mark.skipif(not Path("/proc/self/status").exists(), reason="resident memory is read from /proc")
 async def test_a_million_calls_do_not_leak():
-    objects, memory = await run(100_000, 1_000_000)
+    objects, memory = await run(100_000, 1_000_000, anonymous_bytes)
     assert objects < 200
     assert memory < 4 << 20

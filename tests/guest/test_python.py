@@ -4,15 +4,14 @@ import asyncio
 import contextlib
 import io
 import json
-import mmap
 import os
 import textwrap
 import zipfile
 from importlib import metadata
-from pathlib import Path
 
 import pytest
 from channel_host import until
+from resident_memory import anonymous_bytes
 
 from wetware import Dir, Limits, NotRunnableError
 from wetware.errors import LimitError
@@ -621,12 +620,6 @@ async def test_number_of_open_files_is_limited(run, tmp_path):
     assert (await run(source, dirs=[grant], limits=Limits(descriptors=20)))[0] == Exited(0)
 
 
-def resident_bytes():
-    """Return this OS process's resident memory, excluding unmodified file pages."""
-    _, held, shared, *_ = map(int, Path("/proc/self/statm").read_text().split())
-    return (held - shared) * mmap.PAGESIZE
-
-
 async def test_process_is_not_charged_for_the_memory_of_the_shared_interpreter_image(node, tmp_path):
     """A thousand guests should fit into 4 GB, so each is charged only for the pages that it modifies."""
     (tmp_path / "app.py").write_text("print('up')\nimport asyncio\nasyncio.run(asyncio.sleep(1e6))\n")
@@ -636,11 +629,11 @@ async def test_process_is_not_charged_for_the_memory_of_the_shared_interpreter_i
     for process in processes:
         assert await process.stdout.read(3) == b"up\n"
     assert 20 * ESTIMATED_DIRTY_BYTES <= count.committed < 25 * ESTIMATED_DIRTY_BYTES
-    before = resident_bytes()
+    before = anonymous_bytes()
     more = [await node.spawn(program, stdout="capture") for _ in range(20)]
     for process in more:
         assert await process.stdout.read(3) == b"up\n"
-    assert resident_bytes() - before < 25 * ESTIMATED_DIRTY_BYTES
+    assert anonymous_bytes() - before < 25 * ESTIMATED_DIRTY_BYTES
     for process in [*processes, *more]:
         process.kill()
         await process.monitor()

@@ -5,17 +5,12 @@ import ctypes
 
 import pytest
 from node_guests import EMPTY, until
+from resident_memory import anonymous_bytes
 
 from wetware.host import heap
 
 BLOCK, COUNT = 100_000, 400
 """Blocks small enough that the allocator takes them from the heap instead of mapping them."""
-
-
-def resident():
-    """Return the bytes of anonymous resident memory."""
-    with open("/proc/self/status") as status:  # noqa: PTH123 - read in the middle of a measurement
-        return next(int(line.split()[1]) << 10 for line in status if line.startswith("RssAnon"))
 
 
 @pytest.fixture
@@ -40,9 +35,9 @@ async def test_freed_heap_memory_is_returned_to_the_operating_system_after_a_pro
             ctypes.memset(block, 1, BLOCK)
         for block in blocks:
             libc.free(block)
-        most = resident()
+        most = anonymous_bytes()
         await (await node.spawn(EMPTY, stdout="null")).monitor()
-        await until(lambda: resident() < most - BLOCK * COUNT // 2)
+        await until(lambda: anonymous_bytes() < most - BLOCK * COUNT // 2)
     finally:
         libc.free(last)
 

@@ -6,7 +6,6 @@ Memory is compared after a warm-up round, because caches fill and the allocator 
 import asyncio
 import contextlib
 import gc
-import resource
 import threading
 import weakref
 from pathlib import Path
@@ -29,6 +28,7 @@ from node_guests import (
     sleeping,
     until,
 )
+from resident_memory import anonymous_bytes
 
 from wetware import Node
 from wetware.errors import BrokenError, LimitError, LocalError
@@ -47,7 +47,7 @@ class Footprint:
         self.threads = len([t for t in threading.enumerate() if not t.name.startswith("asyncio_")])
         self.descriptors = len(list(Path("/proc/self/fd").iterdir()))
         self.maps = len(Path("/proc/self/maps").read_text().splitlines())
-        self.resident = int(Path("/proc/self/statm").read_text().split()[1]) * resource.getpagesize()
+        self.resident = anonymous_bytes()
         self.tasks = len(asyncio.all_tasks())
 
     def assert_no_more_than(self, before, *, megabytes):

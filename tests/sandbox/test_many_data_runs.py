@@ -2,9 +2,9 @@
 
 import asyncio
 import gc
-from pathlib import Path
 
 import pytest
+from resident_memory import anonymous_bytes
 
 from wetware import Limits
 from wetware.wasm.python import data_package
@@ -25,8 +25,7 @@ int(t.groupby("item").sold.sum()["tea"])
 def held():
     """Return this process's private bytes, excluding mapped cache files."""
     gc.collect()
-    status = Path("/proc/self/status").read_text()
-    return int(status.partition("RssAnon:")[2].split()[0]) << 10
+    return anonymous_bytes()
 
 
 async def test_thousand_runs_do_not_leak_memory(node):
