@@ -263,6 +263,7 @@ async def test_tls_connection_that_is_closed_twice_can_still_be_ended(tmp_path, 
             await until(lambda: not state.tasks)
             if second == "shutdown":
                 connection.shutdown()
+            assert connection in connection.idle
             connection._expire(0)
             await until(lambda: connection.parser is None)
         finally:

@@ -108,6 +108,7 @@ class _LimitedConnection(HttpToolsProtocol):
             if self.cycle is not None:  # or its response would close the transport again; see `shutdown`
                 self.cycle.disconnected = True
                 self.cycle.message_event.set()
+                self._start_timer(KEEP_ALIVE_SECONDS)  # `close` waits for a client that may never read
 
 
 def limited_connection(settings: Settings) -> type[asyncio.Protocol]:
