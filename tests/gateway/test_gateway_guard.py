@@ -185,6 +185,34 @@ async def test_new_connection_replaces_an_idle_one_but_not_a_busy_one(tmp_path):
             assert streams
 
 
+async def test_interrupted_stream_that_is_never_read_gives_up_its_connection(gateway, monkeypatch):
+    async def endless():
+        while True:
+            yield bytes(1 << 20)
+
+    gateway.server.api.add_route("/flood", lambda _: StreamingResponse(endless()), ["POST"])
+    gateway.server.api.routes.insert(0, gateway.server.api.routes.pop())
+    connections = gateway.server._server.server_state.connections
+    monkeypatch.setattr("wetware.gateway.connection.KEEP_ALIVE_SECONDS", 0.05)
+    async with raw(gateway, head(gateway, path="/flood")):
+        await until(lambda: any(each.flow.write_paused for each in connections))
+        await gateway.node.features.tokens.service().registry.remove_token(gateway.token_id)
+        await until(lambda: not connections)
+
+
+async def test_request_of_a_client_that_has_not_read_its_responses_ends_the_connection(gateway):
+    connections = gateway.server._server.server_state.connections
+    reader, writer = await asyncio.open_connection("127.0.0.1", gateway.server.address.port)
+    with contextlib.closing(writer):
+        writer.write(request := b"GET /health HTTP/1.1\r\n\r\n")
+        await reader.readuntil(b"}")
+        writer.transport.pause_reading()
+        [connection] = connections
+        connection.transport.write(bytes(32 << 20))  # stands for many earlier responses
+        writer.write(request)
+        await until(lambda: not connections)
+
+
 @pytest.mark.parametrize("part", ["head", "body"])
 async def test_unfinished_request_times_out(tmp_path, part):
     async with running_gateway(tmp_path, **{f"{part}_seconds": 0.05}) as gateway:

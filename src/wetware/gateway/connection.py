@@ -13,11 +13,16 @@ from wetware.errors import RemoteError
 if TYPE_CHECKING:
     import asyncio
 
+    from uvicorn._types import ASGI3Application, ASGIReceiveCallable, ASGISendCallable, Scope
+    from uvicorn.protocols.http.httptools_impl import RequestResponseCycle
+
     from wetware.gateway.settings import Settings
 
 __all__ = ["KEEP_ALIVE_SECONDS", "limited_connection"]
 
 MAX_HEAD_BYTES: Final = 64 << 10
+_MAX_UNSENT_BYTES: Final = 4 << 10
+"""What may be unsent when a request begins. TLS has records of its own to send."""
 KEEP_ALIVE_SECONDS: Final = 75
 """Longer than the 60 s after which proxies close an idle connection, or they would reuse a closing one."""
 
@@ -54,11 +59,24 @@ class _LimitedConnection(HttpToolsProtocol):
         if len(self.url) + sum(len(name) + len(value) for name, value in self.headers) > MAX_HEAD_BYTES:
             self._refuse_head()
             raise RemoteError("the headers are too large")  # stops the parser
-        if self not in self.idle:  # uvicorn would no longer tell the running request of a disconnection
+        # uvicorn would no longer tell a running request of a disconnection. And behind unread responses, even
+        # a refusal would wait for the client without a timer.
+        if self not in self.idle or self.transport.get_write_buffer_size() > _MAX_UNSENT_BYTES:
             self.abort()
             raise RemoteError("pipelined requests are not supported")
         self._stop_timer()
         super().on_headers_complete()
+
+    def _start_asgi_task(self, cycle: RequestResponseCycle, app: ASGI3Application) -> None:
+        async def answer(scope: Scope, receive: ASGIReceiveCallable, send: ASGISendCallable) -> None:
+            try:
+                await app(scope, receive, send)
+            finally:
+                # The transport is closed next, which would wait forever for a client that does not read.
+                if not cycle.response_complete and self in self.connections:
+                    self._start_timer(KEEP_ALIVE_SECONDS)
+
+        super()._start_asgi_task(cycle, answer)
 
     def on_body(self, body: bytes) -> None:
         self._head_bytes = 0
@@ -108,7 +126,6 @@ class _LimitedConnection(HttpToolsProtocol):
             if self.cycle is not None:  # or its response would close the transport again; see `shutdown`
                 self.cycle.disconnected = True
                 self.cycle.message_event.set()
-                self._start_timer(KEEP_ALIVE_SECONDS)  # `close` waits for a client that may never read
 
 
 def limited_connection(settings: Settings) -> type[asyncio.Protocol]:
