@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from http import HTTPStatus
-from typing import TYPE_CHECKING, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final, cast
 
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
@@ -27,12 +27,28 @@ KEEP_ALIVE_SECONDS: Final = 75
 """Longer than the 60 s after which proxies close an idle connection, or they would reuse a closing one."""
 
 
+class _ClosedOnce:
+    """Wraps a TLS transport, which a second `close` would detach from its socket, so that `abort` fails."""
+
+    def __init__(self, transport: asyncio.Transport) -> None:
+        self._transport = transport
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(self._transport, name)
+
+    def close(self) -> None:
+        if not self._transport.is_closing():  # the peer may have closed it, too
+            self._transport.close()
+
+
 class _LimitedConnection(HttpToolsProtocol):
     settings: ClassVar[Settings]
     idle: ClassVar[dict[_LimitedConnection, asyncio.TimerHandle]]  # without a request; the oldest is first
     _head_bytes = 0
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as in uvicorn
+        if transport.get_extra_info("sslcontext"):
+            transport = cast("asyncio.Transport", _ClosedOnce(transport))
         super().connection_made(transport)
         if len(self.connections) > self.settings.max_connections:
             # Otherwise anyone could lock all clients out, with connections that send nothing.
@@ -89,11 +105,6 @@ class _LimitedConnection(HttpToolsProtocol):
     def send_400_response(self, msg: str) -> None:  # noqa: ARG002 - uvicorn's signature
         self._refuse(HTTPStatus.BAD_REQUEST, "the request is malformed: use HTTP/1.1")
 
-    def shutdown(self) -> None:
-        # A TLS transport that is closed twice forgets its socket, so that nothing could end the connection.
-        if not self.transport.is_closing():
-            super().shutdown()
-
     def abort(self) -> None:
         self._stop_timer()
         self.connections.discard(self)
@@ -123,9 +134,6 @@ class _LimitedConnection(HttpToolsProtocol):
             head = f"content-type: application/json\r\ncontent-length: {len(body)}\r\nconnection: close"
             self.transport.write(f"HTTP/1.1 {status} {status.phrase}\r\n{head}\r\n\r\n{body}".encode())
             self.transport.close()
-            if self.cycle is not None:  # or its response would close the transport again; see `shutdown`
-                self.cycle.disconnected = True
-                self.cycle.message_event.set()
 
 
 def limited_connection(settings: Settings) -> type[asyncio.Protocol]:
