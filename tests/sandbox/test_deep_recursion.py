@@ -83,5 +83,8 @@ async def test_the_native_stack_counts_against_the_memory_limit(node, isolation)
 
 async def test_stack_memory_used_by_one_snippet_is_available_to_the_next(node):
     async with node.interpreter(limits=Limits(memory="128MiB")) as python:
-        assert (await python.run(f"{ENDLESS_JSON}parse()")).value == "too deep"
-        assert (await python.run("len(bytearray(76 << 20))")).value == 76 << 20
+        # The interpreter's size varies between builds. This leaves 5 of the 120 MiB that memories and stacks
+        # get, and the recursion uses 10.
+        size = 115 * MIB - (await python.run(ENDLESS_JSON)).memory
+        assert (await python.run("parse()")).value == "too deep"
+        assert (await python.run(f"len(bytearray({size}))")).value == size
