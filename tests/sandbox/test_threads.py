@@ -182,12 +182,15 @@ async def test_native_stacks_of_threads_count_against_the_memory_limit(node):
     source = """
 import json
 def recurse():
-    try: json.loads("[" * 100_000)
-    except RecursionError: deep.release(); threading.Event().wait()
+    try: json.loads("[" * depth)
+    except (RecursionError, ValueError): deep.release(); threading.Event().wait()
 deep = threading.Semaphore(0)
 for _ in range(10): start(recurse, daemon=True); deep.acquire()"""
-    result = await node.run(PRELUDE + source, limits=Limits(memory="80MiB"))
-    assert getattr(result.reason, "which", result.reason) == "memory"
+    limits = Limits(memory="80MiB")
+    assert (await node.run(PRELUDE + source, values={"depth": 10}, limits=limits)).ok
+    result = await node.run(PRELUDE + source, values={"depth": 100_000}, limits=limits)
+    # Whether a stack or the next thread reaches the limit depends on the interpreter's size.
+    assert getattr(result.reason, "which", "") == "memory" or "can't start new thread" in result.stderr
 
 
 @BOTH_WAYS
