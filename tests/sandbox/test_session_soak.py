@@ -1,10 +1,12 @@
 """Repeatedly saving and resuming a session leaks nothing."""
 
 import os
+import statistics
 from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from resident_memory import anonymous_bytes
 
 from wetware import Node
 
@@ -26,15 +28,13 @@ def turn():
 
 def held(folder):
     """Return this process's resident bytes, other open files and memory maps, and the bytes on disk."""
-    status = Path("/proc/self/status").read_text()
-    [resident] = [int(line.split()[1]) << 10 for line in status.splitlines() if line.startswith("VmRSS")]
     with Path("/proc/self/maps").open() as maps:
         count = sum(1 for _ in maps)
     disk = sum(path.stat().st_blocks * 512 for path in folder.rglob("*") if path.is_file())
     opened = [each.resolve() for each in Path("/proc/self/fd").iterdir()]
     of_sessions = sum(each.is_relative_to(folder.resolve()) for each in opened)
     assert of_sessions < MAX_OPEN_SESSION_FILES
-    return resident, len(opened) - of_sessions, count, disk
+    return anonymous_bytes(), len(opened) - of_sessions, count, disk
 
 
 @pytest.mark.nightly
@@ -53,8 +53,10 @@ async def test_repeated_save_and_resume_does_not_leak(tmp_path):
             if number % (TURNS // 10) == 0:
                 seen.append(held(tmp_path))
                 print(number, seen[-1])
-    resident, files, maps, disk = (last - first for first, last in zip(seen[1], seen[-1], strict=True))
-    assert resident < 16 << 20
+    _, files, maps, disk = (last - first for first, last in zip(seen[1], seen[-1], strict=True))
+    # Single samples differ by tens of megabytes. Leaking each turn's buffer would add 120 MB between these.
+    resident = [sample[0] for sample in seen]
+    assert statistics.median(resident[-3:]) - max(resident[:3]) < 32 << 20
     assert files < 20
     assert maps < 200
     assert disk < 8 << 20
