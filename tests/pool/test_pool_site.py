@@ -91,10 +91,10 @@ async def test_a_rolling_restart_loses_no_request(tmp_path, fresh, restarts):
     words, answers, over = ["--serve", "127.0.0.1:*"], [], asyncio.Event()
     async with (
         started(tmp_path, "n=0", "n=1", words=words) as (nodes, client),
+        contextlib.AsyncExitStack() as stack,  # outlives the site, which would otherwise wait for a node
         await client.pool().serve(
             plugin(tmp_path / "plugin"), replicas=2, at=Serve("127.0.0.1:0", fresh=fresh)
         ) as site,
-        contextlib.AsyncExitStack() as stack,
     ):
 
         async def ask():
