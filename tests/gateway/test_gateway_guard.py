@@ -19,6 +19,11 @@ from wetware.gateway.settings import Settings
 from wetware.tokens.credentials import Credential
 
 
+def add_first_route(app, path, route):
+    app.add_route(path, route, ["GET", "POST"])
+    app.routes.insert(0, app.routes.pop())
+
+
 def add_probes(gateway):
     """Add routes that need no guest. Return the list of the streams that are open."""
     streams = []
@@ -43,8 +48,7 @@ def add_probes(gateway):
 
     for app in gateway.server.api, gateway.server.ports:
         for path, route in {"/probe": probe, "/files": probe, "/stream": stream, "/broken": broken}.items():
-            app.add_route(path, route, ["GET", "POST"])
-            app.routes.insert(0, app.routes.pop())
+            add_first_route(app, path, route)
     return streams
 
 
@@ -190,8 +194,7 @@ async def test_interrupted_stream_that_is_never_read_gives_up_its_connection(gat
         while True:
             yield bytes(1 << 20)
 
-    gateway.server.api.add_route("/flood", lambda _: StreamingResponse(endless()), ["POST"])
-    gateway.server.api.routes.insert(0, gateway.server.api.routes.pop())
+    add_first_route(gateway.server.api, "/flood", lambda _: StreamingResponse(endless()))
     connections = gateway.server._server.server_state.connections
     monkeypatch.setattr("wetware.gateway.connection.KEEP_ALIVE_SECONDS", 0.05)
     async with raw(gateway, head(gateway, path="/flood")):
@@ -275,8 +278,7 @@ async def test_tls_connection_that_is_closed_twice_can_still_be_ended(tmp_path, 
         return JSONResponse(1)
 
     async with running_gateway(tmp_path, tls_cert=pem) as gateway:
-        gateway.server.api.add_route("/held", held, ["POST"])
-        gateway.server.api.routes.insert(0, gateway.server.api.routes.pop())
+        add_first_route(gateway.server.api, "/held", held)
         state = gateway.server._server.server_state
         _, writer = await asyncio.open_connection("127.0.0.1", gateway.server.address.port, **tls)
         try:

@@ -3,6 +3,6 @@
 from pathlib import Path
 
 
-def anonymous_bytes(pid="self"):
-    """Return a process's resident memory without the pages of files, which the kernel drops and reloads."""
-    return int(Path(f"/proc/{pid}/status").read_text().partition("RssAnon:")[2].split()[0]) << 10
+def anonymous_bytes():
+    """Return this process's resident memory without file pages, which the kernel drops and reloads."""
+    return int(Path("/proc/self/status").read_text().partition("RssAnon:")[2].split()[0]) << 10
