@@ -12,6 +12,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from helper_modules import install_for_helpers
 
 import wetware
 from wetware.base.build_info import find_commit
@@ -133,7 +134,7 @@ def test_wheel_without_the_interpreter_is_built_only_on_request(monkeypatch, lib
 async def test_builder_is_limited_by_cpu_time_and_not_by_waiting(tmp_path, monkeypatch):
     builder = "import time\ndef script():\n time.sleep(3)\n open('waited', 'w')\n while True: pass"
     (tmp_path / "componentize_py.py").write_text(builder)
-    monkeypatch.syspath_prepend(tmp_path)
+    install_for_helpers(monkeypatch, tmp_path, "componentize_py")
     monkeypatch.setattr(runner, "MAX_BUILD_CPU_SECONDS", 2)
     with pytest.raises(LimitError, match="2 seconds of CPU time"):
         await runner._run_builder(tmp_path, tmp_path / "out")

@@ -18,7 +18,7 @@ from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.preparation import REWRITE_VERSION, UNROLLING_VERSION
 from wetware.wasm.memory.image_memory import ImageMemories
 from wetware.wasm.python import runner
-from wetware.wasm.python.interpreter_files import read_interpreter_files, write_linked_interpreter
+from wetware.wasm.python.interpreter_files import prepare_linking, read_interpreter_files
 from wetware.wasm.python.linked_interpreter import find_native_modules
 from wetware.wasm.python.module_code import encode_packaged_bytecode
 from wetware.wasm.python.packaged import compile_into
@@ -91,9 +91,9 @@ async def native_code_of(
         base = await runner.component_path(compiler, ComponentLinkage(with_images, engine))
         with tempfile.TemporaryDirectory(prefix="ww-linked-") as scratch:
             say(f"linking {len(libraries)} native modules")
-            units = write_linked_interpreter(Path(scratch, "all.wasm"), base, dict(sorted(libraries.items())))
+            units = prepare_linking(Path(scratch, "all.wasm"), base, dict(sorted(libraries.items())))()
         parts = read_interpreter_files(base)
-        assert parts is not None  # `write_linked_interpreter` has read them
+        assert parts is not None  # `prepare_linking` has read them
         # The interpreter's own modules come with wetware.
         modules = {Cid.of(module): module for module in units.modules.values()}
         modules = {cid: module for cid, module in modules.items() if cid not in parts.modules.values()}

@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from helper_modules import install_for_helpers
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 from tenant_cluster import TENANT, tenant_cluster
 from tiny_wheels import make_wheel
@@ -144,8 +145,8 @@ def test_memory_of_pip_is_bounded(index, monkeypatch):
 
 
 def test_only_the_end_of_long_warnings_from_pip_is_kept(tmp_path, monkeypatch):
-    command = [sys.executable, "-Sc", "raise SystemExit('a' * 10_000_000 + 'the reason')"]
-    monkeypatch.setattr(pip_runner, "_pip_command", lambda _: command)
+    (tmp_path / "pip.py").write_text("raise SystemExit('a' * 10_000_000 + 'the reason')")
+    install_for_helpers(monkeypatch, tmp_path, "pip")
     _, said = pip_runner._pip([], DeclaredDependencies(None, tmp_path, (), ()), PipOutput(print))
     assert len(said) < 5_000_000
     assert said.endswith("the reason\n")

@@ -179,8 +179,8 @@ def sent_interpreter(random_):
         source, image = _mutated_binary(random_, [seeds.INTERPRETER]), seeds.memory_image()
     else:
         source, image = _base_interpreter()[0], _mutated_image(random_)
-    units, parts = _parse_interpreter(file_with(source), file_with(image))
-    _assert_addresses_are_inside(parts.landmarks, parts.memories[0].minimum_bytes)
+    units, _, addresses = _parse_interpreter(file_with(source), file_with(image))
+    _assert_addresses_are_inside(addresses, len(image))
     _assert_still_valid(source, units.component)
 
 

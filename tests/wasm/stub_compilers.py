@@ -4,7 +4,6 @@ import os
 import signal
 import sys
 import time
-from pathlib import Path
 
 
 def reverse(bytecode):
@@ -26,8 +25,8 @@ def refuse_without_reason(bytecode):
 
 
 def wait_forever(bytecode):
-    """Signal that it is running by creating the file named in the bytecode, then block."""
-    Path(bytecode.decode()).write_text(str(os.getpid()))
+    """Signal on standard error that it is running, then block."""
+    os.write(2, b"started")
     while True:
         time.sleep(60)
 
@@ -70,7 +69,7 @@ def abort(bytecode):
 
 
 def crash(bytecode):
-    os.kill(os.getpid(), signal.SIGSEGV)
+    signal.raise_signal(signal.SIGSEGV)
 
 
 def chatter(bytecode):
@@ -79,5 +78,5 @@ def chatter(bytecode):
 
 
 def where(bytecode):
-    """Return the import path and the scheduling priority."""
-    return repr((sys.path, os.nice(0), str(Path.cwd()))).encode()
+    """Return the import path."""
+    return repr(sys.path).encode()

@@ -5,19 +5,39 @@ import gc
 import os
 import resource
 import signal
-import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 import wasmtime
+from helper_modules import install_for_helpers
 
-import wetware
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.wasm.engine import InvalidModuleError, compiler_message
 from wetware.wasm.loading import compiling
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
 from wetware.wasm.loading.compiling import CompileLimitError, CompileLimits, CompilerProcessPool
+
+
+@pytest.fixture(autouse=True)
+def children(monkeypatch):
+    """Let compiler processes import the stubs, and provide the list of those that were started."""
+
+    class Recorded(compiling._Child):
+        def __init__(self, **options):
+            super().__init__(**options)
+            children.append(self)
+
+    children = []
+    install_for_helpers(monkeypatch, Path(__file__).parent, "stub_compilers")
+    monkeypatch.setattr(compiling, "_Child", Recorded)
+    return children
+
+
+def waiting(children):
+    """Return the pids of the children that are in `wait_forever`."""
+    alive = [each for each in children if each.is_alive]
+    return [each._process.pid for each in alive if os.pread(each._errors.fileno(), 7, 0) == b"started"]
 
 
 @pytest.fixture
@@ -111,14 +131,12 @@ async def test_long_compiler_output_is_truncated(output):
     assert len(str(error.value)) < 100_000
 
 
-async def test_deadline_kills_the_compiler(output, tmp_path):
-    started = tmp_path / "started"
+async def test_deadline_kills_the_compiler(output, children):
     with pytest.raises(CompileLimitError, match=r"longer than 1\.5 seconds") as error:
-        await run(output, "wait_forever", str(started).encode(), seconds=1.5)
+        await run(output, "wait_forever", seconds=1.5)
     assert error.value.limit == "compile-seconds"
     assert isinstance(error.value, LimitError)
-    if started.exists() and started.read_text():
-        assert gone(int(started.read_text()))
+    assert gone(children[0]._process.pid)
 
 
 async def test_cpu_limit_kills_the_compiler(output):
@@ -160,37 +178,13 @@ async def test_missing_python_is_reported(output, monkeypatch):
         await run(output, "reverse")
 
 
-async def test_cancellation_kills_the_compiler(output, tmp_path):
-    started = tmp_path / "started"
-    task = asyncio.create_task(run(output, "wait_forever", str(started).encode()))
-    await until(lambda: started.exists() and started.read_text())
+async def test_cancellation_kills_the_compiler(output, children):
+    task = asyncio.create_task(run(output, "wait_forever"))
+    await until(lambda: waiting(children))
     task.cancel()
     with pytest.raises(asyncio.CancelledError):
         await task
-    assert gone(int(started.read_text()))
-
-
-async def test_compiler_exits_with_its_parent(output, tmp_path):
-    """The parent is killed, so that it cannot clean up."""
-    started = tmp_path / "started"
-    program = (
-        "import asyncio, sys; from pathlib import Path\n"
-        "from wetware.wasm.loading.compiling import CompilerProcessPool\n"
-        "async def main():\n"
-        f"    await CompilerProcessPool().compile({str(started).encode()!r}, Path({str(output)!r}), "
-        "compiler='stub_compilers:wait_forever')\n"
-        "asyncio.run(main())"
-    )
-    paths = [Path(wetware.__file__).parent.parent, Path(__file__).parent]
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(map(str, paths))}
-    command = [sys.executable, "-c", program]
-    parent = subprocess.Popen(command, env=environment)  # noqa: ASYNC220 - it returns at once
-    await until(lambda: started.exists() and started.read_text())
-    child = int(started.read_text())
-    assert not gone(child)
-    parent.send_signal(signal.SIGKILL)
-    parent.wait()
-    await until(lambda: gone(child))
+    assert gone(children[0]._process.pid)
 
 
 async def test_compiler_process_is_reused_for_the_next_module(output, processes):
@@ -214,11 +208,11 @@ async def test_failed_compiler_process_is_not_reused(output, processes, compiler
     assert await whose(output, processes) != first
 
 
-async def test_compiler_process_killed_while_idle_is_replaced(output, processes):
+async def test_compiler_process_killed_while_idle_is_replaced(output, processes, children):
     first = await whose(output, processes)
     os.kill(first, signal.SIGKILL)
     await until(lambda: gone(first))
-    await until(lambda: not processes._idle.is_alive)
+    await until(lambda: not children[0].is_alive)
     assert await whose(output, processes) != first
 
 
@@ -246,23 +240,20 @@ async def test_compile_limits_are_reset_for_each_module(output, processes):
     assert found == repr(tuple(hard)).encode()
 
 
-async def test_each_set_of_compile_limits_has_its_own_concurrency_limit(output, processes, tmp_path):
+async def test_each_set_of_compile_limits_has_its_own_concurrency_limit(output, processes, children):
     """When one allowance is exhausted, modules under another still compile."""
-    started = [tmp_path / "one", tmp_path / "two"]
     tasks = [
-        asyncio.create_task(
-            run(output, "wait_forever", str(path).encode(), processes, concurrency=1, seconds=299.0)
-        )
-        for path in started
+        asyncio.create_task(run(output, "wait_forever", processes=processes, concurrency=1, seconds=299.0))
+        for _ in range(2)
     ]
-    await until(lambda: started[0].exists() and started[0].read_text())
+    await until(lambda: waiting(children))
     assert await run(output, "reverse", processes=processes) == b"edocetyb"
-    assert not started[1].exists()
+    assert (len(children), len(waiting(children))) == (2, 1)
     tasks[0].cancel()
-    await until(lambda: started[1].exists() and started[1].read_text())
+    await until(lambda: waiting(children[1:]))
     tasks[1].cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
-    assert all(gone(int(path.read_text())) for path in started)
+    assert all(gone(each._process.pid) for each in children)
 
 
 async def test_compiler_process_does_not_import_from_the_current_directory(output, tmp_path, monkeypatch):
@@ -271,7 +262,7 @@ async def test_compiler_process_does_not_import_from_the_current_directory(outpu
     (hostile / "wetware").mkdir(parents=True)
     (hostile / "wetware" / "__init__.py").write_text("raise SystemExit('hijacked')")
     monkeypatch.chdir(hostile)
-    paths, _, _ = eval(await run(output, "where"))
+    paths = eval(await run(output, "where"))
     assert str(hostile) not in paths
     assert "" not in paths
 
@@ -281,12 +272,14 @@ async def test_untrusted_modules_compile_at_low_priority(output):
     processes = CompilerProcessPool()
     try:
         found = [
-            eval(await run(output, "where", processes=processes, low_priority=low_priority))[1:]
+            os.getpriority(
+                os.PRIO_PROCESS, int(await run(output, "who", processes=processes, low_priority=low_priority))
+            )
             for low_priority in (False, True, True, False)
         ]
     finally:
         await processes.close()
-    (first, _), (second, _), (third, _), (fourth, _) = found
+    first, second, third, fourth = found
     assert first == fourth == os.getpriority(os.PRIO_PROCESS, 0)
     assert second == third >= 10
 

@@ -9,7 +9,7 @@ import pytest
 
 SRC = Path(__file__).parents[2] / "src"
 PROGRAM = """
-import asyncio, os, shutil, sys
+import os, shutil, sys
 import wetware
 from wetware.wasm.installation import InstallationReplacedError, guard_imports
 from wetware.wasm.loading.compiling import _Child
@@ -21,7 +21,7 @@ os.rename(package, package + ".old")
 if sys.argv[1] == "upgraded":
     shutil.copytree(package + ".old", package)
 import wetware.base.backoff
-for use in (lambda: wetware.Node, lambda: asyncio.run(_Child.start(low_priority=False))):
+for use in (lambda: wetware.Node, lambda: _Child(low_priority=False)):
     try:
         use()
     except InstallationReplacedError as error:

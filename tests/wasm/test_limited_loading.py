@@ -17,7 +17,7 @@ from wetware.base.linux import memfd_create
 from wetware.errors import LimitError
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.isolation import code as worker_code
-from wetware.wasm.loading import child_calls, compiler, inspection, loader, turns
+from wetware.wasm.loading import child_calls, child_results, compiler, inspection, loader, turns
 from wetware.wasm.loading.binary import leb, name_bytes
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiling import BACKGROUND_LIMITS, UNTRUSTED_PROGRAM_LIMITS, CompilerProcessPool
@@ -342,8 +342,8 @@ async def test_address_space_for_untrusted_programs_does_not_depend_on_the_cpu_c
 
 
 def test_oversized_result_stays_in_the_compiler_process(tmp_path, monkeypatch):
-    monkeypatch.setattr(child_calls, "MAX_RESULT_BYTES", 1000)
-    (tmp_path / "result").write_bytes(child_calls.run_call(child_calls.encode_call(partial(bytes, 1000))))
+    monkeypatch.setattr(child_results, "MAX_RESULT_BYTES", 1000)
+    (tmp_path / "result").write_bytes(child_calls.run_call(child_calls.encode_call(partial(bytes, 1000))[0]))
     with pytest.raises(LimitError) as caught:
         child_calls.read_result(tmp_path / "result")
     assert (caught.value.limit, caught.value.allowed) == ("compile-output", 1000)

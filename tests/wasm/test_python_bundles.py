@@ -10,7 +10,7 @@ import pytest
 from tiny_wheels import make_wheel
 
 from wetware.errors import BrokenError, LimitError
-from wetware.wasm.python import fetch as fetching
+from wetware.wasm import helper_process
 from wetware.wasm.python.build import build
 from wetware.wasm.python.bundle import (
     MAX_BUNDLE_BYTES,
@@ -337,8 +337,9 @@ def test_modules_of_the_program_do_not_shadow_the_modules_that_pip_imports(app, 
 
 
 def test_missing_pip_is_reported(app, tmp_path, monkeypatch):
-    monkeypatch.setattr(fetching, "find_spec", lambda _name: None)
-    with pytest.raises(fetching.MissingPipError, match="-m ensurepip"):
+    packages = {**helper_process._installation()[1], "pip": []}
+    monkeypatch.setattr(helper_process, "_installation", lambda: ([], packages))
+    with pytest.raises(BundleError, match=r"No module named 'pip'.*with its dependencies"):
         build(app({"requirements.txt": "tiny"}), links=[tmp_path])
 
 

@@ -18,7 +18,7 @@ def builder(tmp_path, monkeypatch):
     """Provide a builder that records its pid, and then blocks or runs a given script."""
 
     def make(what="exec sleep 1000"):
-        path = tmp_path / "builder"
+        path = tmp_path / "python"
         path.write_text(
             f"#!/bin/sh\necho $$ > {tmp_path}/started\nmv {tmp_path}/started {tmp_path}/pid\n{what}\n"
         )
@@ -74,7 +74,7 @@ async def test_builder_failure_includes_its_output(builder):
 
 async def test_builder_start_failure_is_reported(builder, monkeypatch):
     folder = builder()
-    monkeypatch.setattr(sys, "executable", str(folder / "nothing"))
+    monkeypatch.setattr(sys, "executable", str(folder / "missing-python"))
     with pytest.raises(BrokenError, match="could not be started"):
         await runner._run_builder(folder, folder / "out")
 

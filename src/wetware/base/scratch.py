@@ -30,7 +30,7 @@ def scratch_file() -> IO[bytes]:
 
 @contextlib.contextmanager
 def scratch_path() -> Iterator[Path]:
-    """Like `scratch_file`, but yield a path that this user's other processes can open.
+    """Like `scratch_file`, but yield a path that this process can open.
 
     Raises:
         OSError: as for `scratch_file`.
@@ -39,7 +39,7 @@ def scratch_path() -> Iterator[Path]:
         path = None
         with contextlib.suppress(OSError):
             file = cleanup.enter_context(os.fdopen(memfd_create("wetware"), "w+b"))
-            path = Path(f"/proc/{os.getpid()}/fd/{file.fileno()}")
+            path = Path(f"/proc/self/fd/{file.fileno()}")
         if path is not None and path.exists():
             yield path
             return

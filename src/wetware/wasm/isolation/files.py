@@ -8,6 +8,7 @@ Invariants:
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import re
@@ -64,8 +65,10 @@ def landlock_version() -> int:
         return 0
 
 
-def restrict_files(directories: Sequence[Directory]) -> None:
+def restrict_files(directories: Sequence[Directory], readable: Sequence[str] = ()) -> None:
     """Restrict this thread, and the threads that it starts later, to the given directories.
+
+    The files and directories in `readable` can be read too, if they exist.
 
     The process must have set `no_new_privs` first, or else the kernel rejects the restriction. Raises
     `OSError` for a missing directory, or if the kernel refuses. Does nothing if it has no Landlock.
@@ -78,13 +81,19 @@ def restrict_files(directories: Sequence[Directory]) -> None:
     ruleset = syscall(_CREATE, rules, size, 0)
     try:
         for directory in directories:
-            place = os.open(directory.host, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
-            try:
-                allowed = (_READ_RIGHTS | _WRITE_RIGHTS if directory.writable else _READ_RIGHTS) & handled
-                rule = struct.pack("<Qi", allowed, place)
-                syscall(_ADD, ruleset, _RULE_PATH_BENEATH, rule, 0)
-            finally:
-                os.close(place)
+            allowed = _READ_RIGHTS | _WRITE_RIGHTS if directory.writable else _READ_RIGHTS
+            _allow(ruleset, directory.host, allowed & handled)
+        for path in readable:
+            with contextlib.suppress(OSError):
+                _allow(ruleset, path, _READ_RIGHTS if os.path.isdir(path) else _READ_FILE)  # noqa: PTH112 - a string
         syscall(_RESTRICT, ruleset, 0)
     finally:
         os.close(ruleset)
+
+
+def _allow(ruleset: int, path: str, rights: int) -> None:
+    place = os.open(path, os.O_PATH | os.O_CLOEXEC | (os.O_DIRECTORY if rights & _READ_DIR else 0))
+    try:
+        syscall(_ADD, ruleset, _RULE_PATH_BENEATH, struct.pack("<Qi", rights, place), 0)
+    finally:
+        os.close(place)

@@ -12,8 +12,8 @@ Invariants:
 2. Each byte received is one request (`records.py`). The response to a request for a worker is a
    `WORKER_STATUS_RECORD` with two descriptors: the node's end of the worker's socket, and a pidfd. If no
    worker could be forked, it has no descriptors. Another record reports each worker's exit.
-3. When the node closes its socket, the server kills its workers and exits. If the server itself is killed,
-   the kernel kills them.
+3. When the node closes its socket, the server kills its workers and exits. If the server or the node is
+   killed, the kernel kills them.
 """
 
 from __future__ import annotations
@@ -169,7 +169,3 @@ def _become_worker(engines: Engines, own: socket.socket, server: int) -> None:
         status = 0
     finally:
         os._exit(status)
-
-
-if __name__ == "__main__":
-    main()

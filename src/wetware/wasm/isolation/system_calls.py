@@ -9,6 +9,8 @@ Invariants:
    does not cover, needs a writable directory.
 5. New mappings are private, so the node's measurement includes their pages (`Worker.measure`).
 6. The only `ioctl` is `PAGEMAP_SCAN`, on the descriptor of a reused worker's own page map.
+
+The compiler process has the filter of a worker without directories, after the rules of `_compiler_rules`.
 """
 
 from __future__ import annotations
@@ -32,6 +34,7 @@ __all__ = [
     "build_seccomp_filter",
     "can_apply_seccomp",
     "has_seccomp",
+    "restrict_compiler_system_calls",
     "restrict_system_calls",
     "syscall",
 ]
@@ -119,6 +122,15 @@ _WRITING_SYSCALLS: Final = {
     "fallocate": (285, 47),
     "fgetxattr": (193, 10),  # reads the ACL of a file that is being replaced
 }
+_COMPILER_SYSCALLS: Final = {
+    **{name: _FILE_SYSCALLS[name] for name in ("newfstatat", "statx", "readlinkat", "getdents64")},
+    "stat": (4, None),  # these three are for older C libraries
+    "lstat": (6, None),
+    "readlink": (89, None),
+    "getcwd": (79, 17),
+    "uname": (63, 160),
+}
+_PRLIMIT_SYSCALL: Final = (302, 261)
 _FCHMOD_SYSCALL: Final = (91, 52)
 """Allowed only with a writable directory, because Landlock does not restrict changes of modes.
 
@@ -198,6 +210,25 @@ def _assemble(code: Sequence[_Instruction]) -> bytes:
     return b"".join([_INSTRUCTION.pack(*instruction) for instruction in code])
 
 
+def _only_threads() -> list[_Instruction]:
+    flags = _CLONE_THREAD_AND_FILES
+    return [_argument(0), (_AND, 0, 0, flags), *_if_any([flags], _ALLOW), _REFUSE]
+
+
+def _compiler_rules(column: int) -> list[_Instruction]:
+    """Return the rules that let the compiler import modules, start threads, and map code."""
+    calls = *_COMPILER_SYSCALLS.values(), _MMAP_SYSCALL, _MPROTECT_SYSCALL, _MREMAP_SYSCALL
+    # Without Landlock, or for a file in memory, only this rule keeps it from writing.
+    reading = os.O_CLOEXEC | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_LARGEFILE
+    no_new_limit = *_refuse_bits(2, -1), _argument(2, upper=True), *_if_any([0], _ALLOW), _REFUSE
+    return [
+        *_if_any([number for each in calls if (number := each[column]) is not None], _ALLOW),
+        *_if_any([_FILE_SYSCALLS["openat"][column]], *_refuse_bits(2, ~reading), _ALLOW),
+        *_if_any([_CLONE_SYSCALL[column]], *_only_threads()),
+        *_if_any([_PRLIMIT_SYSCALL[column]], *_refuse_bits(0, -1), *no_new_limit),
+    ]
+
+
 @cache
 def _common_rules(column: int, files: bool, writable: bool) -> bytes:
     """Return the end of the filter, which does not depend on the process."""
@@ -224,8 +255,7 @@ def _common_rules(column: int, files: bool, writable: bool) -> bytes:
     allowed = list(_BASE_SYSCALLS.values())
     if files:
         allowed += _FILE_SYSCALLS.values()
-        flags = _CLONE_THREAD_AND_FILES
-        checked[_CLONE_SYSCALL] = [_argument(0), (_AND, 0, 0, flags), *_if_any([flags], _ALLOW), _REFUSE]
+        checked[_CLONE_SYSCALL] = _only_threads()
     if writable:
         allowed += _WRITING_SYSCALLS.values()
         checked[_FCHMOD_SYSCALL] = [*_refuse_bits(1, stat.S_ISUID), _ALLOW]
@@ -242,11 +272,14 @@ def build_seccomp_filter(
     writable: bool = False,
     images: Sequence[int] = (),
     pagemap: int | None = None,
+    compiler: bool = False,
 ) -> bytes:
     """Return the filter for an architecture and process. Raises `KeyError` for an unknown architecture."""
     column, audit = _ARCHITECTURES[machine]
     code = [_LOAD_MACHINE, (_EQUAL, 1, 0, audit), (_RETURN, 0, 0, _KILL), _LOAD_NUMBER]
     code += _if_any([_TGKILL_SYSCALL[column]], _argument(0), *_if_any([pid], _ALLOW), _REFUSE)
+    if compiler:
+        code += _compiler_rules(column)
     if pagemap is not None:
         scan = _argument(1), *_if_any([_PAGEMAP_SCAN], _ALLOW)
         code += _if_any([_IOCTL_SYSCALL[column]], _argument(0), *_if_any([pagemap], *scan), _REFUSE)
@@ -292,6 +325,15 @@ def restrict_system_calls(
     program = build_seccomp_filter(
         MACHINE, os.getpid(), files=files, writable=writable, images=images, pagemap=pagemap
     )
+    _install(program)
+
+
+def restrict_compiler_system_calls() -> None:
+    """Like `restrict_system_calls`, for the compiler process."""
+    _install(build_seccomp_filter(MACHINE, os.getpid(), files=False, compiler=True))
+
+
+def _install(program: bytes) -> None:
     code = ctypes.create_string_buffer(program, len(program))
     header = struct.pack("@HP", len(program) // _INSTRUCTION.size, ctypes.addressof(code))
     number = _SECCOMP_SYSCALL[_ARCHITECTURES[MACHINE][0]]

@@ -18,17 +18,14 @@ import os
 import pickle
 import platform
 import socket
-import subprocess
-import sys
 from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.linux import memfd_create, pidfd_open
+from wetware.base.linux import memfd_create
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Trapped
-from wetware.wasm.gil import GIL_OPTIONS
-from wetware.wasm.installation import check_installation_unchanged
+from wetware.wasm.helper_process import start_helper
 from wetware.wasm.isolation.dedicated_workers import DedicatedWorkers
 from wetware.wasm.isolation.guest import IsolatedGuest
 from wetware.wasm.isolation.idle_workers import IdleWorkers
@@ -51,14 +48,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Workers"]
 
-_INHERITED_ENV_NAMES: Final = (
-    "LD_LIBRARY_PATH",
-    "LANG",
-    "LC_ALL",
-    "PYTHONHOME",
-    "PYTHONPYCACHEPREFIX",
-    "WW_HINTS_FOR",
-)
 SPARE_WORKERS: Final = 2
 SAMPLE_INTERVAL_SECONDS: Final = 0.1
 SHUTDOWN_TIMEOUT_SECONDS: Final = 5.0
@@ -295,23 +284,15 @@ class _ForkServer:
         self._preloaded_rank: tuple[bool, ...] = ()
         self._loop = asyncio.get_running_loop()
         self._socket, theirs = socket.socketpair()
-        check_installation_unchanged()
-        # Pass no other variables: workers inherit them, and they may contain secrets.
-        environment = {name: os.environ[name] for name in _INHERITED_ENV_NAMES if name in os.environ}
-        environment["PYTHONPATH"] = os.pathsep.join(path for path in sys.path if path)
-        with theirs:
-            command = [sys.executable, *GIL_OPTIONS, "-P", "-m", "wetware.wasm.isolation.fork_server"]
-            command.append(str(theirs.fileno()))
-            self._process = subprocess.Popen(  # noqa: S603 - this interpreter
-                [*command, *["interpreted"] * interpreted],
-                pass_fds=[theirs.fileno()],
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL,
-                env=environment,
-                # In a new session, Ctrl-C reaches only this process, which then ends the guests. And if the
-                # kernel shares CPU time by session, busy workers cannot starve the node.
-                start_new_session=True,
+        with theirs, contextlib.ExitStack() as cleanup:
+            cleanup.enter_context(self._socket)
+            self._helper = start_helper(
+                "wetware.wasm.isolation.fork_server:main",
+                str(theirs.fileno()),
+                *["interpreted"] * interpreted,
+                descriptors=[theirs.fileno()],
             )
+            cleanup.pop_all()
         self._socket.setblocking(False)
         self._loop.add_reader(self._socket, self._on_readable)
 
@@ -344,8 +325,8 @@ class _ForkServer:
                 record = b""
             if len(record) < WORKER_STATUS_RECORD.size:
                 self._disconnect()
-                self._process.kill()
-                self._process.wait()
+                self._helper.kill()
+                self._helper.join()
                 self._lost()
                 return
             number, pid, status = WORKER_STATUS_RECORD.unpack(record)
@@ -353,20 +334,16 @@ class _ForkServer:
 
     def _disconnect(self) -> None:
         self._loop.remove_reader(self._socket)
-        self._socket.close()
+        with self._socket, contextlib.suppress(OSError):
+            self._socket.shutdown(socket.SHUT_RDWR)  # a forked child of this program may have it open too
 
     async def close(self) -> None:
         """Stop the fork server, and wait for it to exit."""
         self._disconnect()
-        ended = asyncio.Event()
-        process = pidfd_open(self._process.pid)
-        self._loop.add_reader(process, ended.set)
         try:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(SHUTDOWN_TIMEOUT_SECONDS):
-                    await ended.wait()
+                    await self._helper.wait()
         finally:
-            self._loop.remove_reader(process)
-            os.close(process)
-            self._process.kill()  # the kernel then kills its workers
-            self._process.wait()
+            self._helper.kill()
+            self._helper.join()

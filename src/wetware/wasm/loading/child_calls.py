@@ -1,11 +1,12 @@
-"""Encodes the function calls that `Compiler.call` makes in the compiler process, and their results.
+"""Encodes the function calls that `Compiler.call` makes in the compiler process.
 
-Both are pickles. That adds no trust: the same process and the same cache supply the native code that the node
-executes. A user's bytes appear only as values inside a pickle.
+A call is a pickle, in which a user's bytes appear only as values. Each `OwnedFile` among its arguments is
+sent as a descriptor. A result is never a pickle (`child_results.py`).
 """
 
 from __future__ import annotations
 
+import io
 import os
 import pickle
 from functools import cache
@@ -13,7 +14,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import wetware
-from wetware.errors import LimitError, WetwareError
+from wetware.errors import WetwareError
+from wetware.wasm.loading.child_results import decode_result, encode_result
+from wetware.wasm.memory.dirty_pages import OwnedFile
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -21,37 +24,42 @@ if TYPE_CHECKING:
 __all__ = ["CALL_FUNCTION", "code_version", "encode_call", "read_result", "run_call"]
 
 CALL_FUNCTION: Final = f"{__name__}:run_call"
-MAX_RESULT_BYTES: Final = 320 << 20
-"""The maximum size of a result. It fits the largest program after rewriting."""
 
 _CODE_FOLDERS: Final = ("", "component", "linking", "loading", "posix/calls", "python", "wasi", "wasi2")
 
 
-def encode_call(call: Callable[[], object]) -> bytes:
-    """Encode a `partial` of a module-level function."""
-    return pickle.dumps(call)
+def encode_call(call: Callable[[], object]) -> tuple[bytes, list[int]]:
+    """Encode a `partial` of a module-level function. The descriptors stay open for as long as it exists."""
+    descriptors: list[int] = []
+
+    class Pickler(pickle.Pickler):
+        def persistent_id(self, value: object) -> int | None:
+            if not isinstance(value, OwnedFile):
+                return None
+            descriptors.append(value.descriptor)
+            return len(descriptors) - 1
+
+    Pickler(request := io.BytesIO()).dump(call)
+    return request.getvalue(), descriptors
 
 
-def run_call(request: bytes) -> bytes:
+def run_call(request: bytes, *descriptors: int) -> bytes:
     """Make an encoded call, and encode its result or error. Runs in the compiler process."""
+
+    class Unpickler(pickle.Unpickler):
+        def persistent_load(self, index: int) -> OwnedFile:
+            return OwnedFile(descriptors[index])
+
     try:
-        result = pickle.dumps(pickle.loads(request)())  # noqa: S301 - from the node
+        return encode_result(Unpickler(io.BytesIO(request)).load()())
     except (WetwareError, OSError) as error:
-        result = pickle.dumps(error)
-    if len(result) <= MAX_RESULT_BYTES:
-        return result
-    message = (
-        f"the program expands to {len(result)} bytes, but the limit is {MAX_RESULT_BYTES}; make it smaller"
-    )
-    return pickle.dumps(
-        LimitError(message, limit="compile-output", used=len(result), allowed=MAX_RESULT_BYTES)
-    )
+        return encode_result(error)
 
 
 def read_result(path: Path) -> object:
     """Return the result in a file from `run_call`, or raise its error."""
     with path.open("rb") as file:
-        result = pickle.load(file)  # noqa: S301 - see the module's docstring
+        result = decode_result(file)
     if isinstance(result, Exception):
         try:
             raise result

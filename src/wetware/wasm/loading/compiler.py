@@ -39,7 +39,7 @@ from wetware.wasm.loading.preparation import REWRITE_VERSION, UNROLLING_VERSION,
 from wetware.wasm.loading.turns import Turn, Turns, current_turn, from_elsewhere, may_compile_in_node
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
+    from collections.abc import AsyncIterator, Callable, Sequence
 
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.compiling import CompileLimits, CompilerProcessPool
@@ -137,7 +137,8 @@ class Compiler:
     async def call(self, call: partial[_T], *, cache_as: Cid | None = None) -> _T:
         """Call a module-level function on untrusted input in the child process, and return its result.
 
-        If `cache_as` is given, it must identify the arguments, and the result is cached on disk.
+        The function can open only installed files, so pass others as `OwnedFile`. `child_results.py` lists
+        what it can return. If `cache_as` is given, it must identify the arguments, and the result is cached.
 
         Raises the function's `WetwareError` or `OSError`, and the errors of `compile`.
         """
@@ -145,6 +146,7 @@ class Compiler:
         if self._parent is not None:
             return await self._parent.call(call, cache_as=cache_as)
         from wetware.wasm.loading.child_calls import CALL_FUNCTION, code_version, encode_call, read_result
+        from wetware.wasm.loading.child_results import MAX_RESULT_BYTES
 
         cache, key = self.cache, ""
         if cache is not None and cache_as is not None:
@@ -157,7 +159,11 @@ class Compiler:
 
         current_turn()  # before the arguments are copied
         with scratch_path() as scratch:
-            await self._run_in_child(await asyncio.to_thread(encode_call, call), scratch, CALL_FUNCTION)
+            request, descriptors = await asyncio.to_thread(encode_call, call)
+            await self._run_in_child(
+                request, scratch, CALL_FUNCTION, max_bytes=MAX_RESULT_BYTES, descriptors=descriptors
+            )
+            del request  # it can be as large as the result
             result = await _to_thread_uninterrupted(read_result, scratch)
             if cache is not None and key:
                 await _to_thread_uninterrupted(cache.store, key, scratch)
@@ -350,7 +356,7 @@ class Compiler:
                 )
                 interpreted = compiling.PULLEY_COMPILE_FUNCTION
             compiler = interpreted if self._engine.interpreted else native
-            # The node maps all of the result to authenticate it, so the child must refuse a huge one.
+            # The node maps all of the result to authenticate it, so a huge one must be refused.
             max_bytes = MAX_CODE_GROWTH * len(source) + EXTRA_CODE_BYTES if from_elsewhere.get() else 0
             await self._run_in_child(source, scratch, compiler, allowance, code_bytes, max_bytes=max_bytes)
             kept = (
@@ -371,6 +377,7 @@ class Compiler:
         code_bytes: int = 0,
         *,
         max_bytes: int = 0,
+        descriptors: Sequence[int] = (),
     ) -> None:
         """Make one request to the child process, by default with the limits of the current load."""
         from wetware.wasm.loading.compiling import CompilerProcessPool
@@ -380,7 +387,13 @@ class Compiler:
         if self._processes is None:
             self._processes = CompilerProcessPool()
         seconds = await self._processes.compile(
-            source, output, allowance, compiler=function, code_bytes=code_bytes, max_bytes=max_bytes
+            source,
+            output,
+            allowance,
+            compiler=function,
+            code_bytes=code_bytes,
+            max_bytes=max_bytes,
+            descriptors=descriptors,
         )
         if turn is not None:
             _charge(turn, seconds, output, allowance)

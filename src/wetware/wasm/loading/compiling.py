@@ -3,10 +3,11 @@
 Invariants:
 
 1. For any module, the caller gets the compiled file or a typed error within the deadline, and no process
-   leaks. A child is killed on every path except success, and exits by itself if this process dies.
-2. A child is a new Python process (spawned, never forked) with this one's import path, minus the current
-   directory.
-3. The bytecode is sent through a pipe, not by file name, so what is compiled is exactly what was hashed.
+   leaks. A child is killed on every path except success.
+2. A child is a confined helper process (`compiler_confinement.py`) that serves only one account. The node
+   sets its limits, and bounds what it reads of a reply.
+3. The bytecode and the result go through a socket, so what is compiled is exactly what was hashed, and the
+   child cannot change a result later.
 4. After a module of ordinary size, a child waits `CHILD_IDLE_TIMEOUT_SECONDS` for another, because starting
    one takes longer than most compilations.
 5. Programs of the node's user compile at normal priority, and those from guests and peers at idle priority
@@ -19,21 +20,22 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import io
 import math
 import os
+import resource
 import signal
-import sys
+import socket
 import time
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import IO, Final
+from typing import IO, TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.scratch import scratch_file
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
-from wetware.wasm.child_environment import without_credentials
 from wetware.wasm.engine import InvalidModuleError, compiler_message
-from wetware.wasm.installation import check_installation_unchanged
+from wetware.wasm.helper_process import ENGINE_VARIABLES, inherited, start_helper
 from wetware.wasm.loading.compile_child import (
     LOW_PRIORITY_ARGUMENT,
     MAX_MESSAGE_BYTES,
@@ -42,8 +44,11 @@ from wetware.wasm.loading.compile_child import (
     STATUS_COMPILE_ERROR,
     STATUS_COMPILED,
     STATUS_OUT_OF_MEMORY,
-    STATUS_TOO_LARGE,
 )
+from wetware.wasm.loading.turns import current_account
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 __all__ = [
     "BACKGROUND_LIMITS",
@@ -65,6 +70,8 @@ PULLEY_WORKER_COMPILE_FUNCTION = "wetware.wasm.engine:compile_for_pulley_worker"
 
 CHILD_IDLE_TIMEOUT_SECONDS: Final = 10.0
 """How long a child waits for another module."""
+MAX_IDLE_CHILDREN: Final = 4
+"""The number of children that wait. Accounts take turns, so one would be replaced at each request."""
 MAX_MODULE_BYTES_FOR_CHILD_REUSE: Final = 4 * 1024 * 1024
 """The module size above which a child is not reused, because it may have grown too much."""
 
@@ -76,7 +83,8 @@ _MAX_REPORTED_PROGRESS: Final = 0.95
 _MAX_LOW_PRIORITY_THREADS: Final = 8
 """With this many threads, compiling the Python interpreter takes 1.4 GiB of address space."""
 
-_PIPE_CHUNK_BYTES: Final = 1024 * 1024
+_CHUNK_BYTES: Final = 1024 * 1024
+_MAX_OUTPUT_BYTES: Final = 4 << 30
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -139,6 +147,13 @@ class CompileLimitError(LimitError):
     """A compilation was stopped because it took too long or used too much memory."""
 
 
+class _Purpose(NamedTuple):
+    """The requests that a child may serve. A process's priority cannot be raised again once it is lowered."""
+
+    account: str | None
+    low_priority: bool
+
+
 class CompilerProcessPool:
     """The compiler subprocesses of one node. Call `close` to end them.
 
@@ -147,8 +162,7 @@ class CompilerProcessPool:
 
     def __init__(self) -> None:
         self._semaphores: dict[CompileLimits, asyncio.Semaphore] = {}
-        self._idle: _Child | None = None
-        self._idle_timer: asyncio.TimerHandle | None = None
+        self._idle: dict[_Purpose, tuple[_Child, asyncio.TimerHandle]] = {}  # the oldest is first
         self._killed_children: list[_Child] = []
         self._closed = False
         self._estimated_seconds: dict[_Child, float] = {}  # the estimated CPU seconds of each
@@ -171,6 +185,7 @@ class CompilerProcessPool:
         compiler: str = DEFAULT_COMPILE_FUNCTION,
         code_bytes: int = 0,
         max_bytes: int = 0,
+        descriptors: Sequence[int] = (),
     ) -> float:
         """Compile a module into an existing file, such as one from `CompiledCache.create_scratch_file`.
 
@@ -180,7 +195,8 @@ class CompilerProcessPool:
             allowance: The limits of the compilation.
             compiler: The name (`package.module:function`) of a function from bytecode to native code.
             code_bytes: The module's code size, for `progress`; 0 if unknown.
-            max_bytes: The maximum size of the native code; 0 for none.
+            max_bytes: The maximum size of the native code; 0 for 4 GiB.
+            descriptors: Open files, which the function gets as further arguments.
 
         Returns:
             The seconds that it took, without the wait for other compilations.
@@ -192,117 +208,102 @@ class CompilerProcessPool:
             BrokenError: The child could not start, or exited without a reply.
         """
         async with self._semaphores.setdefault(allowance, asyncio.Semaphore(allowance.concurrency)):
-            child = await self._acquire_child(low_priority=allowance.low_priority)
+            purpose = _Purpose(current_account(), allowance.low_priority)
+            child = await self._acquire_child(purpose)
             if code_bytes:
                 self._estimated_seconds[child] = code_bytes * _COMPILE_SECONDS_PER_BYTE
             try:
                 started = time.monotonic()
-                await child.compile(bytecode, output, allowance, compiler, max_bytes)
+                await child.compile(bytecode, output, allowance, compiler, max_bytes, descriptors)
                 return time.monotonic() - started
             finally:
                 self._estimated_seconds.pop(child, None)
                 if (
                     child.usable
-                    and self._idle is None
+                    and purpose not in self._idle
+                    and not descriptors  # or it could keep them
                     and not self._closed
                     and len(bytecode) <= MAX_MODULE_BYTES_FOR_CHILD_REUSE
                 ):
-                    self._keep_idle_child(child)
+                    self._keep_idle_child(purpose, child)
                 else:
                     await uninterrupted(child.kill_and_clean_up())
 
-    async def _acquire_child(self, *, low_priority: bool) -> _Child:
+    async def _acquire_child(self, purpose: _Purpose) -> _Child:
+        await self._reap()
         if self._closed:
             raise ClosedError("cannot compile: this node is closed")
-        await self._reap()
-        child, self._idle = self._idle, None
-        if self._idle_timer is not None:
-            self._idle_timer.cancel()
-        if child is not None:
-            if child.is_alive and child.low_priority == low_priority:
+        if purpose in self._idle:
+            if (child := self._take_idle_child(purpose)).is_alive:
                 return child
-            await uninterrupted(child.kill_and_clean_up())
-        # Cancelling halfway through the start would leak a process.
-        return await uninterrupted(_Child.start(low_priority=low_priority), self._kill_child)
+            self._killed_children.append(child)
+        try:
+            return _Child(low_priority=purpose.low_priority)
+        except OSError as error:
+            raise BrokenError(f"cannot start the compiler process: {error.strerror or error}") from None
 
-    def _keep_idle_child(self, child: _Child) -> None:
-        self._idle = child
-        self._idle_timer = asyncio.get_running_loop().call_later(
-            CHILD_IDLE_TIMEOUT_SECONDS, self._on_idle_timeout, child
+    def _keep_idle_child(self, purpose: _Purpose, child: _Child) -> None:
+        if len(self._idle) >= MAX_IDLE_CHILDREN:
+            self._kill_idle_child(next(iter(self._idle)))
+        timer = asyncio.get_running_loop().call_later(
+            CHILD_IDLE_TIMEOUT_SECONDS, self._kill_idle_child, purpose
         )
+        self._idle[purpose] = child, timer
 
-    def _on_idle_timeout(self, child: _Child) -> None:
-        if self._idle is child:
-            self._idle = None
-            self._kill_child(child)
+    def _take_idle_child(self, purpose: _Purpose) -> _Child:
+        child, timer = self._idle.pop(purpose)
+        timer.cancel()
+        return child
 
-    def _kill_child(self, child: _Child) -> None:
+    def _kill_idle_child(self, purpose: _Purpose) -> None:
         """Kill a child. `_reap` waits for it later."""
+        self._killed_children.append(child := self._take_idle_child(purpose))
         child.kill()
-        self._killed_children.append(child)
 
     async def _reap(self) -> None:
         while self._killed_children:
             await uninterrupted(self._killed_children.pop().kill_and_clean_up())
 
     async def close(self) -> None:
-        """Stop the idle child. Every compilation must have finished or been cancelled. Idempotent."""
+        """Stop the idle children. Every compilation must have finished or been cancelled. Idempotent."""
         self._closed = True
-        if self._idle_timer is not None:
-            self._idle_timer.cancel()
-        if self._idle is not None:
-            self._killed_children.append(self._idle)
-            self._idle = None
+        for purpose in [*self._idle]:
+            self._kill_idle_child(purpose)
         await self._reap()
 
 
 class _Child:
-    """A child process that runs the compiler.
+    """A child process that runs the compiler. Raises `OSError` if it cannot start.
 
     Attributes:
         usable: Whether the child is waiting for another request.
-        low_priority: See `CompileLimits.low_priority`. A process's priority cannot be raised again once it is
-            lowered.
     """
 
-    def __init__(self, process: asyncio.subprocess.Process, errors: IO[bytes], *, low_priority: bool) -> None:
-        self._process = process
-        self._errors = errors
+    def __init__(self, *, low_priority: bool) -> None:
         self.usable = False
-        self.low_priority = low_priority
         self._used_before = 0.0
-
-    @classmethod
-    async def start(cls, *, low_priority: bool) -> _Child:
-        check_installation_unchanged()
-        environment = {**without_credentials(), "PYTHONPATH": os.pathsep.join(filter(None, sys.path))}
+        environment = inherited(ENGINE_VARIABLES)
         if low_priority:
             # glibc reserves 64 MiB for each thread, so 32 CPUs would use up the lower limit on address space.
             environment.setdefault("MALLOC_ARENA_MAX", str(_MAX_LOW_PRIORITY_THREADS))
             if (os.cpu_count() or 1) > _MAX_LOW_PRIORITY_THREADS:
                 environment.setdefault("RAYON_NUM_THREADS", str(_MAX_LOW_PRIORITY_THREADS))
         with contextlib.ExitStack() as cleanup:
-            try:
-                # Send stderr to a file: an unread pipe would fill up and block the child.
-                errors = cleanup.enter_context(scratch_file())
-                process = await asyncio.create_subprocess_exec(
-                    *(
-                        sys.executable,
-                        "-P",
-                        "-m",
-                        "wetware.wasm.loading.compile_child",
-                        *([LOW_PRIORITY_ARGUMENT] * low_priority),
-                    ),
-                    stdin=asyncio.subprocess.PIPE,
-                    stdout=asyncio.subprocess.PIPE,
-                    stderr=errors,
-                    env=environment,
-                    start_new_session=True,  # Ctrl-C reaches only this process, which kills the child
-                )
-            except OSError as error:
-                raise BrokenError(f"cannot start the compiler process: {error.strerror or error}") from None
+            # Send stderr to a file: an unread pipe would fill up and block the child.
+            self._errors = cleanup.enter_context(scratch_file())
+            self._socket, theirs = map(cleanup.enter_context, socket.socketpair())
+            self._helper = start_helper(
+                "wetware.wasm.loading.compile_child:main",
+                str(theirs.fileno()),
+                *[LOW_PRIORITY_ARGUMENT] * low_priority,
+                variables=environment,
+                descriptors=[theirs.fileno()],
+                stderr=self._errors,
+            )
             cleanup.pop_all()
-        return cls(process, errors, low_priority=low_priority)
+        theirs.close()
+        self._socket.setblocking(False)
+        self._process = self._helper.process
 
     @property
     def is_alive(self) -> bool:
@@ -321,15 +322,26 @@ class _Child:
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
     async def compile(
-        self, bytecode: bytes, output: Path, allowance: CompileLimits, compiler: str, max_bytes: int
+        self,
+        bytecode: bytes,
+        output: Path,
+        allowance: CompileLimits,
+        compiler: str,
+        max_bytes: int,
+        descriptors: Sequence[int],
     ) -> None:
         self.usable = False
         self._used_before = self._cpu_seconds()
         try:
             async with asyncio.timeout(allowance.seconds):
-                replied, code, message = await self._send_compile_request(
-                    bytecode, output, allowance, compiler, max_bytes
-                )
+                try:
+                    self._set_limits(allowance)
+                    await self._send_request(compiler.encode(), bytecode, descriptors)
+                    code, message = await self._receive_reply(output, len(bytecode), max_bytes)
+                except (ConnectionError, ProcessLookupError):  # the child's exit code says why
+                    code = await self._helper.wait()
+                    said = os.pread(self._errors.fileno(), MAX_MESSAGE_BYTES, 0).decode(errors="replace")
+                    raise _error_for_failed_child(code, said, allowance) from None
         except TimeoutError:
             raise CompileLimitError(
                 f"compiling the program took longer than {allowance.seconds:g} seconds; raise the limit "
@@ -338,59 +350,73 @@ class _Child:
                 used=allowance.seconds,
                 allowed=allowance.seconds,
             ) from None
-        if replied and code == STATUS_TOO_LARGE:
-            raise CompileLimitError(
-                f"a module of {len(bytecode)} bytes compiles to {message} bytes, but the limit for its size "
-                f"is {max_bytes}; declare fewer or smaller memories and tables",
-                limit="compile-output",
-                used=int(message),
-                allowed=max_bytes,
-            )
-        self.usable = replied and code in (STATUS_COMPILED, STATUS_COMPILE_ERROR)
+        except OSError as error:
+            raise BrokenError(
+                f"cannot use the compiler process: {error.strerror or error}; check the node's memory and "
+                "resource limits"
+            ) from None
+        self.usable = code in (STATUS_COMPILED, STATUS_COMPILE_ERROR)
         if not self.usable:
             raise _error_for_failed_child(code, message, allowance)
         if code == STATUS_COMPILE_ERROR:
             raise InvalidModuleError(message)
 
-    async def _send_compile_request(
-        self, bytecode: bytes, output: Path, allowance: CompileLimits, compiler: str, max_bytes: int
-    ) -> tuple[bool, int, str]:
-        """Send a compile request to the child.
+    def _set_limits(self, allowance: CompileLimits) -> None:
+        until = math.ceil(self._used_before) + allowance.cpu_seconds if allowance.cpu_seconds else 0
+        resource.prlimit(self._process.pid, resource.RLIMIT_CORE, (0, 0))
+        for what, wanted in (
+            (resource.RLIMIT_AS, allowance.memory_bytes),
+            (resource.RLIMIT_FSIZE, allowance.memory_bytes),
+            (resource.RLIMIT_CPU, until),
+        ):
+            _, hard = resource.prlimit(self._process.pid, what)
+            fits = wanted and (hard == resource.RLIM_INFINITY or wanted < hard)
+            # The soft limit, whose signal identifies the cause, and which the next request can raise.
+            resource.prlimit(self._process.pid, what, (wanted if fits else hard, hard))
 
-        Return whether the child replied, the reply's code (or else the child's exit code), and the message.
-        """
-        stdin, stdout = self._process.stdin, self._process.stdout
-        if stdin is None or stdout is None:  # pragma: no cover - both were asked for
-            raise BrokenError("the compiler process has no pipes")
-        with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the child's exit code says why
-            names = compiler.encode(), os.fsencode(output)
-            limits = allowance.memory_bytes, allowance.cpu_seconds, max_bytes
-            stdin.write(REQUEST_HEADER.pack(len(bytecode), *limits, *map(len, names)) + b"".join(names))
-            for start in range(0, len(bytecode), _PIPE_CHUNK_BYTES):
-                stdin.write(bytecode[start : start + _PIPE_CHUNK_BYTES])
-                await stdin.drain()
-        try:
-            code, length = REPLY_HEADER.unpack(await stdout.readexactly(REPLY_HEADER.size))
-            return True, code, (await stdout.readexactly(length)).decode(errors="replace")
-        except asyncio.IncompleteReadError:
-            ended = await self._process.wait()
-            self._errors.seek(0)
-            return False, ended, self._errors.read(MAX_MESSAGE_BYTES).decode(errors="replace")
+    async def _send_request(self, compiler: bytes, bytecode: bytes, descriptors: Sequence[int]) -> None:
+        header = REQUEST_HEADER.pack(len(compiler), len(bytecode))
+        socket.send_fds(self._socket, [header + compiler], descriptors)  # the socket's buffer is empty
+        await asyncio.get_running_loop().sock_sendall(self._socket, bytecode)
+
+    async def _receive_reply(self, output: Path, module_bytes: int, max_bytes: int) -> tuple[int, str]:
+        """Write a result to `output`. Return the reply's code and message."""
+        await self._receive(REPLY_HEADER.size, header := io.BytesIO())
+        code, length = REPLY_HEADER.unpack(header.getvalue())
+        if code != STATUS_COMPILED:
+            if length > MAX_MESSAGE_BYTES:
+                raise BrokenError("the compiler process gave an invalid reply; please report the program")
+            await self._receive(length, message := io.BytesIO())
+            return code, message.getvalue().decode(errors="replace")
+        if length > (allowed := max_bytes or _MAX_OUTPUT_BYTES):
+            raise CompileLimitError(
+                f"a module of {module_bytes} bytes compiles to {length} bytes, but the limit for its size "
+                f"is {allowed}; declare fewer or smaller memories and tables",
+                limit="compile-output",
+                used=length,
+                allowed=allowed,
+            )
+        with output.open("wb") as file:
+            await self._receive(length, file)
+        return code, ""
+
+    async def _receive(self, size: int, into: IO[bytes]) -> None:
+        while size:
+            chunk = await asyncio.get_running_loop().sock_recv(self._socket, min(size, _CHUNK_BYTES))
+            if not chunk:
+                raise ConnectionResetError
+            size -= into.write(chunk)
+            await asyncio.sleep(0)  # `sock_recv` does not yield for as long as the child keeps up
 
     def kill(self) -> None:
         self.usable = False
-        with contextlib.suppress(ProcessLookupError):
-            self._process.kill()
+        self._helper.kill()
 
     async def kill_and_clean_up(self) -> None:
-        """Kill the child, wait for it, and always close its pipe and file."""
+        """Kill the child, wait for it, and always close its socket and file."""
         self.kill()
-        if self._process.stdin is not None:
-            self._process.stdin.close()
-        try:
-            await self._process.wait()
-        finally:
-            self._errors.close()
+        with self._socket, self._errors:
+            await self._helper.wait()
 
 
 def _error_for_failed_child(code: int, message: str, allowance: CompileLimits) -> WetwareError:
@@ -411,5 +437,10 @@ def _error_for_failed_child(code: int, message: str, allowance: CompileLimits) -
             limit="compile-memory",
             used=allowance.memory_bytes,
             allowed=allowance.memory_bytes,
+        )
+    if code == -signal.SIGSYS:
+        return BrokenError(
+            "the system call filter of this service has killed the compiler process: allow the calls "
+            "`seccomp` and `landlock_*`, or set `SystemCallErrorNumber=EPERM` in its unit"
         )
     return BrokenError(f"the compiler process exited with code {code}: {compiler_message(message)}")

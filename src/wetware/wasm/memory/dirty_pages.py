@@ -33,6 +33,10 @@ class OwnedFile:
         self.descriptor = file if isinstance(file, int) else os.open(file, os.O_RDONLY | os.O_CLOEXEC)
         self.open_descriptors.add(self.descriptor)
 
+    def read(self) -> bytes:
+        """Return the whole content, of at most 2 GiB. Raises `OSError`."""
+        return os.pread(self.descriptor, os.fstat(self.descriptor).st_size, 0)
+
     def __del__(self, close: Callable[[int], None] = os.close) -> None:
         if hasattr(self, "descriptor"):
             self.open_descriptors.discard(self.descriptor)

@@ -67,6 +67,7 @@ class DeclaredDependencies:
         wheels: The wheels next to the program.
         ignored: One message for each unsupported declaration.
         pip_options: Options for every run of pip that these dependencies cause.
+        variables: The environment variables that a requirements file names as `${NAME}`, which pip expands.
     """
 
     source: Path | None
@@ -75,6 +76,7 @@ class DeclaredDependencies:
     wheels: tuple[Path, ...]
     ignored: tuple[str, ...] = field(default=())
     pip_options: tuple[str, ...] = ()
+    variables: tuple[str, ...] = ()
 
 
 def is_index_requirement(requirement: str) -> bool:
@@ -105,7 +107,8 @@ def read_dependencies(path: Path) -> DeclaredDependencies:
             said = _read_requirement_lines(source, set())
             for line in said:
                 _check_is_package(line, source, folder)
-            return DeclaredDependencies(source if said else None, folder, (), wheels)
+            named = tuple(re.findall(r"\$\{(\w+)\}", "\n".join(said)))
+            return DeclaredDependencies(source if said else None, folder, (), wheels, variables=named)
         elif (source := path / _PROJECT_FILE).is_file():
             requirements, ignored = _project_dependencies(parse_toml(_read_text(source)))
         else:

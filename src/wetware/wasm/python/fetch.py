@@ -15,24 +15,23 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
+import io
 import json
 import re
 import subprocess
-import sys
 import tempfile
 import threading
 import zipfile
 from collections import deque
 from functools import partial
-from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.extras import extra_command
 from wetware.base.package_extras import COMPRESSION, EXTRAS
 from wetware.base.private_paths import scratch_folder
-from wetware.base.process_group import process_group
 from wetware.errors import BrokenError
+from wetware.wasm.helper_process import inherited, start_helper
 from wetware.wasm.python import data_package, guest_pip
 from wetware.wasm.python.accelerated import (
     PACKAGES_WITH_PURE_FALLBACK,
@@ -54,11 +53,11 @@ from wetware.wasm.python.wheels import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from wetware.wasm.python.declared import DeclaredDependencies
 
-__all__ = ["MissingPipError", "fetch", "how_to_install"]
+__all__ = ["fetch", "how_to_install"]
 
 _PIP_TARGET_ARGUMENTS: Final = [
     *("--python-version", PYTHON_VERSION, "--implementation", "cp"),
@@ -74,10 +73,13 @@ _MAX_MESSAGE_LENGTH: Final = 2_000
 _MAX_ERROR_LINES: Final = 2_000
 _PIP_RETRIES: Final = "2"  # at least one: only retry messages reveal an unreachable index
 _PIP_LOOKUP_TIMEOUT_SECONDS: Final = 60.0  # for looking up one package, to explain why it was rejected
-
-
-class MissingPipError(BundleError):
-    """pip is not installed in this Python."""
+_PIP_VARIABLES: Final = (
+    *("PIP_*", "HOME", "NETRC", "XDG_*", "*_proxy", "*_PROXY", "SSL_CERT_*", "*_CA_BUNDLE", "OPENSSL_*"),
+    "NIX_SSL_CERT_FILE",
+    # For keyring and its backends.
+    *("PATH", "*KEYRING*", "DBUS_SESSION_BUS_ADDRESS", "GOOGLE_APPLICATION_CREDENTIALS", "VSS_NUGET_*"),
+)
+"""The variables for pip's configuration, proxies, certificates and credentials."""
 
 
 def fetch(
@@ -100,7 +102,6 @@ def fetch(
         index_only: Whether to reject requirements given as URLs, even in dependencies.
 
     Raises:
-        MissingPipError: pip is not installed.
         NativeCodeError: A package has no pure-Python wheel.
         BundleError: pip cannot provide the packages; the message says why.
         BrokenError: The package index is unreachable.
@@ -143,11 +144,6 @@ def _fetch(
     more: Sequence[str],
 ) -> tuple[list[Path], list[str]]:
     """Like `fetch`, with additional arguments for pip. Return the wheels and the warnings."""
-    if find_spec("pip") is None:
-        raise MissingPipError(
-            f"dependencies are fetched by pip, but {sys.executable} does not have pip; install it with: "
-            f"{sys.executable} -m ensurepip"
-        )
     wanted = list(needed.requirements)
     if needed.source is not None and not wanted:
         wanted = ["--requirement", str(needed.source.resolve())]
@@ -254,40 +250,44 @@ def _missing_requirement(said: str) -> str | None:
     return found[1] if found is not None and is_index_requirement(found[1]) else None
 
 
-def _pip_command(arguments: Sequence[str]) -> list[str]:
-    # Without -P, modules next to `guest_pip.py` would shadow packages with the same names.
-    return [
-        *(
-            sys.executable,
-            "-P",
-            guest_pip.__file__,
-            "--disable-pip-version-check",
-            "--no-input",
-            "--no-color",
-        ),
-        *arguments,
-    ]
+@contextlib.contextmanager
+def _running_pip(
+    arguments: Sequence[str], needed: DeclaredDependencies, output: int
+) -> Iterator[subprocess.Popen[bytes]]:
+    """Run pip until the end of a `with` block. `output` is for both of its streams."""
+    with scratch_folder(ignore_cleanup_errors=True) as scratch:  # a killed pip cannot remove its files
+        pip = start_helper(
+            f"{guest_pip.__name__}:run",
+            *("--disable-pip-version-check", "--no-input", "--no-color", *arguments, *needed.pip_options),
+            variables={**inherited([*_PIP_VARIABLES, *needed.variables]), "TMPDIR": scratch},
+            cwd=needed.folder,
+            stdout=output,
+            stderr=output,
+        )
+        try:
+            yield pip.process
+        finally:
+            pip.kill()
+            pip.join()
 
 
 def _pip(arguments: Sequence[str], needed: DeclaredDependencies, output: PipOutput) -> tuple[int, str]:
     """Run pip, and return its exit code and standard error."""
-    with process_group(
-        _pip_command([*arguments, *needed.pip_options, "--progress-bar", "off"]),
-        cwd=needed.folder,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        encoding="utf-8",
-        errors="replace",
-    ) as pip:
+    with contextlib.ExitStack() as stack:
+        pip = stack.enter_context(
+            _running_pip([*arguments, "--progress-bar", "off"], needed, subprocess.PIPE)
+        )
+        stdout, stderr = (
+            stack.enter_context(io.TextIOWrapper(each, "utf-8", "replace"))
+            for each in filter(None, (pip.stdout, pip.stderr))
+        )
         # Only the end is kept: pip's warnings quote the metadata of wheels, which can be of any size.
         complaints: deque[str] = deque(maxlen=_MAX_ERROR_LINES)
-        assert pip.stderr is not None
-        lines = iter(partial(pip.stderr.readline, _MAX_MESSAGE_LENGTH), "")
+        lines = iter(partial(stderr.readline, _MAX_MESSAGE_LENGTH), "")
         reader = threading.Thread(target=lambda: complaints.extend(lines))
         reader.start()
         try:
-            for line in pip.stdout or ():
+            for line in stdout:
                 output.read(line)
                 if output.is_futile:
                     pip.terminate()
@@ -376,13 +376,7 @@ def _find_native_wheel_in_index(wanted: str, needed: DeclaredDependencies) -> st
         arguments = ["install", "--dry-run", "--quiet", "--no-deps", "--ignore-installed"]
         arguments += ["--only-binary", ":all:", "--target", scratch, "--report", str(report), wanted]
         with contextlib.suppress(OSError, subprocess.SubprocessError, ValueError, LookupError, BundleError):
-            with process_group(
-                _pip_command([*arguments, *needed.pip_options]),
-                cwd=needed.folder,
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
-            ) as pip:
+            with _running_pip(arguments, needed, subprocess.DEVNULL) as pip:
                 pip.wait(_PIP_LOOKUP_TIMEOUT_SECONDS)
             url = json.loads(report.read_bytes())["install"][0]["download_info"]["url"]
             path = Path(str(url).rpartition("/")[2])

@@ -25,6 +25,8 @@ import time
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
+from wetware.base.text import decode_text
+
 INDEX_ONLY_OPTION: Final = "--index-only"
 """The argument that rejects all requirements given as URLs, even wheels."""
 LOCAL_PROJECTS_OPTION: Final = "--local-projects="
@@ -81,7 +83,7 @@ def _enforce_bounds(allowed: list[str] | None, max_bytes: int, max_memory: int, 
     """End pip if it looks for a package that is not allowed, or uses too much disk, memory or time."""
     finder = importlib.import_module("pip._internal.index.package_finder").PackageFinder
     find = finder.find_all_candidates
-    downloads = Path(os.environ["TMPDIR"])  # `process_group` gives each command its own
+    downloads = Path(os.environ["TMPDIR"])  # `fetch.py` gives each command its own
 
     def stop(reason: str) -> NoReturn:
         try:
@@ -148,10 +150,6 @@ def _skip_index_for(names: set[str]) -> None:
 
 def _accept_all_supported_encodings() -> None:
     """Make pip read requirements files in every encoding that wetware supports."""
-    sys.path.insert(0, str(Path(__file__).parents[3]))
-    from wetware.base.text import decode_text
-
-    del sys.path[0]
     files: Any = importlib.import_module("pip._internal.req.req_file")
     for name in ("auto_decode", "_decode_req_file"):  # the names before and since pip 25
         if hasattr(files, name):
@@ -179,7 +177,3 @@ def _allow_prereleases() -> None:
 
     if applicable is not None:
         evaluator.get_applicable_candidates = with_prereleases
-
-
-if __name__ == "__main__":
-    run()

@@ -12,7 +12,9 @@ Invariants:
 from __future__ import annotations
 
 import json
+import os
 import tempfile
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -51,13 +53,14 @@ if TYPE_CHECKING:
 __all__ = [
     "SUFFIXES",
     "InterpreterParts",
+    "prepare_linking",
     "read_interpreter_files",
     "write_interpreter_files",
-    "write_linked_interpreter",
 ]
 
 SUFFIXES: Final = (".wasm", ".image", ".symbols", ".json")
 """The suffixes of an interpreter's files."""
+_MAX_MANIFEST_BYTES: Final = 4 << 20
 
 
 def write_atomically(path: Path, content: bytes | bytearray) -> None:
@@ -100,22 +103,26 @@ def write_interpreter_files(
     source = rewrite_handles_as_numbers(rewrite_with_fast_calls(module.encode_component()))
     if optimize is not None:
         source = optimize(source)
-    write_atomically(path.with_suffix(".image"), content)
+
+    def write(suffix: str, data: bytes | bytearray) -> None:
+        write_atomically(path.with_suffix(suffix), data)
+
+    write(".image", content)
     symbols = {"addresses": shared.addresses, "places": shared.places}
-    write_atomically(path.with_suffix(".symbols"), json.dumps(symbols).encode())
+    write(".symbols", json.dumps(symbols).encode())
     info = read_component(source)
-    return _write_metadata(path, source, info.memories, info.tables, landmarks)
+    return _write_metadata(write, source, info.memories, info.tables, landmarks)
 
 
 def _write_metadata(
-    path: Path,
+    write: Callable[[str, bytes], None],
     source: bytes,
     memories: list[MemoryType],
     tables: list[TableType],
     landmarks: InterpreterAddresses,
 ) -> CompilationUnits:
     units = split_into_compilation_units(source)
-    write_atomically(path, source)
+    write(".wasm", source)
     note = {
         "code": str(Cid.of(units.component)),
         "modules": {name: str(Cid.of(module)) for name, module in units.modules.items()},
@@ -124,42 +131,61 @@ def _write_metadata(
         "landmarks": landmarks,
         "instance_bytes": read_component(source).instance_bytes,
     }
-    write_atomically(path.with_suffix(".json"), json.dumps(note).encode())
+    write(".json", json.dumps(note).encode())
     return units
 
 
-def write_linked_interpreter(path: Path, base: Path, libraries: Mapping[str, bytes]) -> CompilationUnits:
-    """Link native modules to the interpreter at `base`, write the files, and return the units to compile.
+def prepare_linking(path: Path, base: Path, libraries: Mapping[str, bytes]) -> partial[CompilationUnits]:
+    """Return a call that links native modules to the interpreter at `base`, and returns the units to compile.
 
-    The modules are keyed by path.
+    The modules are keyed by path. The call writes the new interpreter at `path`, not atomically. Its files
+    are already open, so it can run in the compiler process.
 
     Raises:
         OSError: The files cannot be read or written.
-        UnlinkableError: A module cannot be linked.
+        UnlinkableError: From the call, if a module cannot be linked.
     """
     parts = read_interpreter_files(base)
     if parts is None:
         raise FileNotFoundError(base)
-    source, symbols = base.read_bytes(), json.loads(base.with_suffix(".symbols").read_bytes())
+    old = {each: OwnedFile(base.with_suffix(each)) for each in (".wasm", ".image", ".symbols")}
+    new = {
+        each: OwnedFile(os.open(path.with_suffix(each), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
+        for each in (".wasm", ".image", ".json")
+    }
+    return partial(_link, old, new, libraries, parts.memories, parts.tables, parts.landmarks)
+
+
+def _link(
+    old: Mapping[str, OwnedFile],
+    new: Mapping[str, OwnedFile],
+    libraries: Mapping[str, bytes],
+    memories: list[MemoryType],
+    tables: list[TableType],
+    landmarks: InterpreterAddresses,
+) -> CompilationUnits:
+    def write(suffix: str, data: bytes | bytearray) -> None:
+        with os.fdopen(new[suffix].descriptor, "wb", closefd=False) as file:
+            file.write(data)
+
+    source, symbols = old[".wasm"].read(), json.loads(old[".symbols"].read())
+    content = bytearray(old[".image"].read())
     interface = SharedLibrary.read("interpreter", main_module(source)[1], interface=True)
-    largest = max(parts.tables, key=lambda table: table.minimum)
+    largest = max(tables, key=lambda table: table.minimum)
     interpreter = Interpreter(
-        *(interface, symbols["addresses"], symbols["places"], parts.image.size, largest.minimum)
+        *(interface, symbols["addresses"], symbols["places"], len(content), largest.minimum)
     )
     linked = link(
         source, interpreter, libraries, data_package.installed_folders(data_package.PREPARED_LIBRARIES_FOLDER)
     )
-    content = bytearray(base.with_suffix(".image").read_bytes()) + linked.memory
+    content += linked.memory
     content.extend(bytes(-len(content) % PAGE_SIZE))
-    write_atomically(path.with_suffix(".image"), content)
-    memories = [MemoryType(len(content) // PAGE_SIZE, None), *parts.memories[1:]]
+    write(".image", content)
+    memories = [MemoryType(len(content) // PAGE_SIZE, None), *memories[1:]]
     tables = [
-        TableType("funcref", linked.table, table.maximum) if table is largest else table
-        for table in parts.tables
+        TableType("funcref", linked.table, table.maximum) if table is largest else table for table in tables
     ]
-    return _write_metadata(
-        path, linked.component, memories, tables, parts.landmarks.with_native_modules(content)
-    )
+    return _write_metadata(write, linked.component, memories, tables, landmarks.with_native_modules(content))
 
 
 def _parse_limits(low: object, high: object) -> tuple[int, int | None]:
@@ -169,7 +195,8 @@ def _parse_limits(low: object, high: object) -> tuple[int, int | None]:
 def read_interpreter_files(path: Path) -> InterpreterParts | None:
     """Read the parts of an interpreter. Return None if any is missing."""
     try:
-        note = json.loads(path.with_suffix(".json").read_bytes())
+        with path.with_suffix(".json").open("rb") as file:  # the compiler process may have written it
+            note = json.loads(file.read(_MAX_MANIFEST_BYTES))
         memories = [MemoryType(*_parse_limits(low, high)) for low, high in note["memories"]]
         tables = [TableType("funcref", *_parse_limits(low, high)) for low, high in note["tables"]]
         modules = {str(name): Cid.parse(cid) for name, cid in note["modules"].items()}
@@ -181,5 +208,5 @@ def read_interpreter_files(path: Path) -> InterpreterParts | None:
         return InterpreterParts(
             Cid.parse(note["code"]), memories, tables, image, landmarks, OwnedFile(path), modules, size
         )
-    except (OSError, ValueError, KeyError, TypeError, AttributeError, LocalError):
+    except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError, LocalError):
         return None

@@ -26,8 +26,9 @@ from blake3 import blake3
 from wetware.errors import LocalError
 from wetware.wasm.linking.linked_component import linker_digest
 from wetware.wasm.loading.cid import Cid
+from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python import runner
-from wetware.wasm.python.interpreter_files import SUFFIXES, read_interpreter_files, write_linked_interpreter
+from wetware.wasm.python.interpreter_files import SUFFIXES, prepare_linking, read_interpreter_files
 from wetware.wasm.python.wheels import is_library
 
 if TYPE_CHECKING:
@@ -110,12 +111,12 @@ async def _link(
     """Write the files of an interpreter with native modules, and return the parts to compile."""
     if read_interpreter_files(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
-            return await compiler.call(partial(runner.read_compilation_units, path))
+            return await compiler.call(partial(runner.read_compilation_units, OwnedFile(path)))
     named = {f"/{name}": libraries[name] for name in sorted(libraries)}
     # A killed process cannot remove its unfinished files.
     with tempfile.TemporaryDirectory(prefix=".new-", dir=path.parent) as scratch:
         new = Path(scratch, path.name)
-        units = await compiler.call(partial(write_linked_interpreter, new, base, named))
+        units = await compiler.call(prepare_linking(new, base, named))
         for suffix in SUFFIXES:  # the manifest is last
             with contextlib.suppress(FileNotFoundError):
                 new.with_suffix(suffix).replace(path.with_suffix(suffix))

@@ -18,7 +18,6 @@ import contextlib
 import logging
 import os
 import signal
-import sys
 from functools import partial
 from importlib import metadata
 from pathlib import Path
@@ -30,15 +29,16 @@ from wetware.base.installing import install_command
 from wetware.base.locks import lock
 from wetware.base.private_directory import UnsafeDirectoryError, cache_root, private_directory
 from wetware.base.private_paths import scratch_folder
+from wetware.base.scratch import scratch_file
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LimitError, LocalError
-from wetware.wasm.child_environment import without_credentials
 from wetware.wasm.component.linkage import check_import_types
 from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.preparation import REWRITE_VERSION
 from wetware.wasm.loading.turns import current_turn
+from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python import data_package
 from wetware.wasm.python.interpreter_files import read_interpreter_files, write_interpreter_files
 from wetware.wasm.python.loaded_interpreter import Runner
@@ -48,6 +48,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.engine import Component, Module
+    from wetware.wasm.helper_process import Helper
     from wetware.wasm.linking.units import CompilationUnits
     from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.python.interpreter_files import InterpreterParts
@@ -84,14 +85,6 @@ MAX_BUILD_MEMORY_BYTES: Final = 4 << 30
 PACKAGED_INTERPRETER_DIRECTORY: Final = Path(__file__).parent / "packaged_interpreter"
 """The folder in an installed package that holds the files from `packaged.build_packaged_files`."""
 
-_BUILD_SCRIPT: Final = """
-import contextlib, resource
-for kind, limits in (resource.RLIMIT_DATA, ({memory}, {memory})), (resource.RLIMIT_CPU, ({cpu}, {cpu} + 5)):
-    with contextlib.suppress(OSError, ValueError):  # the user's own limit is lower
-        resource.setrlimit(kind, limits)
-from componentize_py import script
-script()
-"""
 _LOCK_POLL_SECONDS: Final = 0.2
 _SIZE_POLL_SECONDS: Final = 2.0
 _PACKAGE_DIRECTORY: Final = Path(__file__).parent.parent.parent
@@ -305,16 +298,16 @@ async def load_or_compile(
     return _checked_runner(cid, linkage, component, modules, parts)
 
 
-def read_compilation_units(path: Path) -> CompilationUnits:
+def read_compilation_units(file: OwnedFile) -> CompilationUnits:
     """Split the interpreter in a file. Raises `OSError` or `LocalError`."""
-    return split_into_compilation_units(path.read_bytes())
+    return split_into_compilation_units(file.read())
 
 
 async def _write_runner_files(files: Mapping[str, bytes], path: Path) -> CompilationUnits:
     """Build the guest interpreter from these sources and write its files, unless the files exist."""
     if read_interpreter_files(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
-            return await asyncio.to_thread(read_compilation_units, path)
+            return await asyncio.to_thread(read_compilation_units, OwnedFile(path))
     return await asyncio.to_thread(write_interpreter_files, path, await _build(files))
 
 
@@ -347,10 +340,11 @@ async def cached_compilation_units(
     linked = found.parent == folders[-1]
     # Named like the other files of a linked interpreter, the lock is pruned with them.
     async with _build_lock(found.with_suffix(".workers.lock") if linked else folders[1] / f"{cid}-workers"):
+        read = partial(read_compilation_units, OwnedFile(found))
         if compiler is None or not linked:
-            yield await asyncio.to_thread(read_compilation_units, found)
+            yield await asyncio.to_thread(read)
         else:
-            yield await compiler.turns.run(lambda: compiler.call(partial(read_compilation_units, found)))
+            yield await compiler.turns.run(lambda: compiler.call(read))
 
 
 # --- the source ---
@@ -419,42 +413,34 @@ def _write_files(directory: Path, files: Mapping[str, bytes]) -> None:
 
 
 async def _run_builder(directory: Path, output: Path) -> None:
+    from wetware.wasm.helper_process import ENGINE_VARIABLES, inherited, start_helper
+
     source = directory / "source"
-    script = _BUILD_SCRIPT.format(memory=MAX_BUILD_MEMORY_BYTES, cpu=MAX_BUILD_CPU_SECONDS)
-    command = [sys.executable, "-P", "-c", script]
-    command += ["--wit-path", str(source / "guest.wit"), "--world", "python", "componentize"]
-    command += ["--python-path", str(source)]
-    command += ["--output", str(output), "app"]
-    environment = {k: v for k, v in without_credentials().items() if k not in {"VIRTUAL_ENV", "PYTHONHOME"}}
-    environment["TMPDIR"] = str(directory)  # so that a killed builder's files are removed too
-    environment["PYTHONPATH"] = os.pathsep.join(path for path in sys.path if path)
-    starting = asyncio.create_subprocess_exec(
-        *command,
-        stdin=asyncio.subprocess.DEVNULL,
-        stdout=asyncio.subprocess.DEVNULL,
-        stderr=asyncio.subprocess.PIPE,
-        cwd=directory,
-        env=environment,
-        start_new_session=True,  # Ctrl-C reaches only this process, which kills the child
-    )
-    unwanted: list[asyncio.subprocess.Process] = []
-    try:
-        # Cancelling the start would leak a running process.
-        child = await uninterrupted(starting, unwanted.append)
-    except OSError as error:
-        raise BrokenError(f"{_BUILDER_PACKAGE} could not be started: {error.strerror or error}") from None
-    finally:
-        for process in unwanted:
-            await _kill_and_wait(process)
-    watching = asyncio.create_task(_enforce_build_disk_limit(child, directory))
-    try:
-        _, said = await child.communicate()
-    finally:
-        watching.cancel()
-        await _kill_and_wait(child)
+    with scratch_file() as errors:
+        try:
+            child = start_helper(
+                "wetware.wasm.python.builder_child:main",
+                *(str(MAX_BUILD_MEMORY_BYTES), str(MAX_BUILD_CPU_SECONDS)),
+                *("--wit-path", str(source / "guest.wit"), "--world", "python", "componentize"),
+                *("--python-path", str(source), "--output", str(output), "app"),
+                # With this TMPDIR, a killed builder's files are removed too.
+                variables={**inherited(ENGINE_VARIABLES), "TMPDIR": str(directory)},
+                cwd=directory,
+                stderr=errors,
+            )
+        except OSError as error:
+            raise BrokenError(f"{_BUILDER_PACKAGE} could not be started: {error.strerror or error}") from None
+        watching = asyncio.create_task(_enforce_build_disk_limit(child, directory))
+        try:
+            code = await child.wait()
+        finally:
+            watching.cancel()
+            child.kill()
+            await uninterrupted(child.wait())
+        said = os.pread(errors.fileno(), _MAX_MESSAGE_LENGTH, 0).decode(errors="replace").strip()
     if watching.done() and not watching.cancelled():
         raise watching.result()
-    if child.returncode == -signal.SIGXCPU:
+    if code == -signal.SIGXCPU:
         raise LimitError(
             f"{_BUILDER_PACKAGE} used more than {MAX_BUILD_CPU_SECONDS} seconds of CPU time, or than "
             "`ulimit -t` allows; install a wheel that was built on another machine",
@@ -462,12 +448,11 @@ async def _run_builder(directory: Path, output: Path) -> None:
             used=MAX_BUILD_CPU_SECONDS,
             allowed=MAX_BUILD_CPU_SECONDS,
         )
-    if child.returncode:
-        text = said.decode(errors="replace").strip()[:_MAX_MESSAGE_LENGTH]
-        raise BrokenError(f"{_BUILDER_PACKAGE} failed with exit code {child.returncode}: {text}")
+    if code:
+        raise BrokenError(f"{_BUILDER_PACKAGE} failed with exit code {code}: {said}")
 
 
-async def _enforce_build_disk_limit(child: asyncio.subprocess.Process, directory: Path) -> LimitError:
+async def _enforce_build_disk_limit(child: Helper, directory: Path) -> LimitError:
     """Kill the builder process once it exceeds `MAX_BUILD_DISK_BYTES`, and return a `LimitError`."""
     while (used := await asyncio.to_thread(_directory_size, directory)) <= MAX_BUILD_DISK_BYTES:  # noqa: ASYNC110 - as above
         await asyncio.sleep(_SIZE_POLL_SECONDS)
@@ -488,9 +473,3 @@ def _directory_size(directory: Path) -> int:
             with contextlib.suppress(OSError):
                 size += Path(folder, name).lstat().st_size
     return size
-
-
-async def _kill_and_wait(child: asyncio.subprocess.Process) -> None:
-    with contextlib.suppress(ProcessLookupError):
-        child.kill()
-    await uninterrupted(child.communicate())  # also waits until the pipe is closed

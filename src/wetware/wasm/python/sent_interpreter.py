@@ -15,20 +15,19 @@ from __future__ import annotations
 import asyncio
 import mmap
 import os
-from dataclasses import fields
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LocalError
 from wetware.wasm.component.linkage import check_component
-from wetware.wasm.component.reader import read_component
+from wetware.wasm.component.reader import ComponentInfo, read_component
 from wetware.wasm.engine import InvalidModuleError
 from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.types import PAGE_SIZE, MemoryType
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.memory.memory_image import MemoryImage
-from wetware.wasm.python.interpreter_addresses import find_interpreter_addresses
+from wetware.wasm.python.interpreter_addresses import InterpreterAddresses, find_interpreter_addresses
 from wetware.wasm.python.interpreter_files import InterpreterParts
 from wetware.wasm.python.runner import Runner, load_or_compile
 
@@ -54,10 +53,11 @@ async def make_runner(
         LimitError: Compiling it exceeds the caller's limits.
     """
     name = await asyncio.to_thread(_name_of, component, image)
-    paths = (f"/proc/{os.getpid()}/fd/{file.descriptor}" for file in (component, image))
+    # Opened again, they are read-only, and have their own positions.
+    files = [OwnedFile(f"/proc/self/fd/{file.descriptor}") for file in (component, image)]
     try:
-        units, make_parts = await compiler.call(partial(_parse_interpreter_files, *paths), cache_as=name)
-        parts = make_parts(image=MemoryImage(image), source=component)
+        parsed = await compiler.call(partial(_parse_interpreter, *files), cache_as=name)
+        units, parts = parsed[0], await asyncio.to_thread(_parts_of, *parsed, component, image)
         return await load_or_compile(compiler, linkage, name, parts, units)
     except InvalidModuleError as error:
         raise InvalidInterpreterError(f"the session's interpreter cannot be compiled: {error}") from None
@@ -75,18 +75,11 @@ def _name_of(*files: OwnedFile) -> Cid:
     return Cid.of(b"".join(hashes))
 
 
-def _parse_interpreter_files(
-    component: str, image: str
-) -> tuple[CompilationUnits, partial[InterpreterParts]]:
-    """Like `_parse_interpreter`, but leave out the open files, which cannot leave the compiler process."""
-    units, parts = _parse_interpreter(OwnedFile(component), OwnedFile(image))
-    names = {each.name for each in fields(parts)} - {"image", "source"}
-    return units, partial(InterpreterParts, **{name: getattr(parts, name) for name in names})
-
-
-def _parse_interpreter(component: OwnedFile, image: OwnedFile) -> tuple[CompilationUnits, InterpreterParts]:
-    """Return the units to compile, and the interpreter's parts."""
-    source = os.pread(component.descriptor, os.fstat(component.descriptor).st_size, 0)
+def _parse_interpreter(
+    component: OwnedFile, image: OwnedFile
+) -> tuple[CompilationUnits, ComponentInfo, InterpreterAddresses]:
+    """Return the units to compile, the component's declarations, and the addresses in the image."""
+    source = component.read()
     size = os.fstat(image.descriptor).st_size
     if not size or size % PAGE_SIZE:
         raise InvalidInterpreterError(
@@ -104,11 +97,21 @@ def _parse_interpreter(component: OwnedFile, image: OwnedFile) -> tuple[Compilat
         raise InvalidInterpreterError(f"the session has no interpreter that can run here: {error}") from None
     if landmarks is None or not info.memories or size < info.memories[0].minimum_bytes:
         raise InvalidInterpreterError("the session has an interpreter of an unknown kind")
+    return units, info, landmarks
+
+
+def _parts_of(
+    units: CompilationUnits,
+    info: ComponentInfo,
+    landmarks: InterpreterAddresses,
+    component: OwnedFile,
+    image: OwnedFile,
+) -> InterpreterParts:
     made = MemoryImage(image)
     # Native modules are placed after the interpreter's own memory.
-    memories = [MemoryType(size // PAGE_SIZE, None), *info.memories[1:]]
+    memories = [MemoryType(made.size // PAGE_SIZE, None), *info.memories[1:]]
     modules = {name: Cid.of(module) for name, module in units.modules.items()}
     code = Cid.of(units.component)
-    return units, InterpreterParts(
+    return InterpreterParts(
         code, memories, info.tables, made, landmarks, component, modules, info.instance_bytes
     )

@@ -1,0 +1,44 @@
+"""The script with which every helper process starts (`helper_process.py`).
+
+It runs before wetware can be imported, so it uses only the standard library until it has set up imports.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from importlib import import_module
+from importlib.machinery import ModuleSpec, PathFinder
+
+SETTINGS_VARIABLE = "WW_HELPER"
+
+
+class _PackageFinder:
+    """Finds single packages in folders that must not be on `sys.path`, since they may have other files."""
+
+    def __init__(self, folders: dict[str, list[str]]) -> None:
+        self._folders = folders
+
+    def find_spec(self, name: str, _path: object = None, _target: object = None) -> ModuleSpec | None:
+        return PathFinder.find_spec(name, self._folders[name]) if name in self._folders else None
+
+
+def _main() -> None:
+    # Without `site`, the prefix would not be that of a virtual environment, where pip looks for `pip.conf`.
+    node, sys.prefix, site_folders, packages = json.loads(os.environ.pop(SETTINGS_VARIABLE))
+    sys.path += site_folders
+    sys.meta_path.insert(0, _PackageFinder(packages))
+    module, _, function = sys.argv.pop(1).partition(":")
+    try:
+        from wetware.base.linux import die_with_parent
+
+        if sys.platform == "linux":
+            die_with_parent(node)
+        getattr(import_module(module), function)()
+    except ModuleNotFoundError as error:
+        sys.exit(f"{error} in wetware's installation: install wetware again, with its dependencies")
+
+
+if __name__ == "__main__":
+    _main()
