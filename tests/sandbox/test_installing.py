@@ -1,12 +1,14 @@
 """`pip install` in a session. The index is a local folder."""
 
 import asyncio
+import io
 import os
 import re
 import socket
 import subprocess
 import sys
 import threading
+import zipfile
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -18,6 +20,7 @@ from wetware.errors import BrokenError, LocalError
 from wetware.guest import pip_command
 from wetware.sandbox import installer
 from wetware.sandbox.installer import Installer
+from wetware.wasm.python.index_wheels import fetch_index_wheels
 from wetware.wasm.python.wheels import Wheel, read_wheel
 
 pytestmark = PYTHON_GUESTS
@@ -412,3 +415,17 @@ asyncio.run(main())"""
                     assert request.read().startswith(b"GET")  # this returns when pip has ended
             finally:
                 program.kill()
+
+
+@pytest.mark.slow
+async def test_session_gets_the_pure_form_of_a_package_that_has_a_webassembly_wheel(index):
+    tag, library = "cp314-cp314-pyemscripten_2026_0_wasm32", "_fast.cpython-314-wasm32-emscripten.so"
+    for name in ("leaf", "msgpack"):  # only the first also has a pure wheel
+        make_wheel(index, name, files={f"{name}/{library}": b"\0asm\1\0\0\0"}, tag=tag)
+    session = Installer(["*"])
+    size = await session.fetch_wheels(["tree", "msgpack"], [], [])
+    content = b"".join(map(session.read, range(0, size, installer.CHUNK_BYTES)))
+    names = [f"{each}-py3-none-any.whl" for each in ("leaf-1.0", "msgpack-1.0", "tree-2.0")]
+    assert sorted(zipfile.ZipFile(io.BytesIO(content)).namelist()) == names
+    (granted,) = await asyncio.to_thread(fetch_index_wheels, ["leaf"])
+    assert granted.file_name == f"leaf-1.0-{tag}.whl"

@@ -258,7 +258,12 @@ def _archive_or_refusal(request: _Request) -> _Archive | str:
     requirements, constraints, present, as_wheels, pre = request
     try:
         fetched = fetch_index_wheels(
-            requirements, constraints=constraints, pre=pre, max_bytes=MAX_INSTALL_BYTES, warn=_log.warning
+            requirements,
+            constraints=constraints,
+            pre=pre,
+            prefer_pure=True,
+            max_bytes=MAX_INSTALL_BYTES,
+            warn=_log.warning,
         )
         wheels = [wheel for wheel in fetched if normalize_package_name(wheel.name) not in present]
         if as_wheels:

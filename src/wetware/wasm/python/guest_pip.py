@@ -29,6 +29,8 @@ from wetware.base.text import decode_text
 
 INDEX_ONLY_OPTION: Final = "--index-only"
 """The argument that rejects all requirements given as URLs, even wheels."""
+PREFER_PURE_OPTION: Final = "--prefer-pure"
+"""The argument that prefers a pure-Python wheel to a WebAssembly wheel of the same version."""
 LOCAL_PROJECTS_OPTION: Final = "--local-projects="
 """The prefix of an argument that lists packages which are not looked up in the index."""
 BOUNDS_OPTION: Final = "--bounds="
@@ -66,7 +68,9 @@ def run() -> None:
     for word in sys.argv:
         if word.startswith(BOUNDS_OPTION):
             _enforce_bounds(**json.loads(word.removeprefix(BOUNDS_OPTION)))
-    own = INDEX_ONLY_OPTION, LOCAL_PROJECTS_OPTION, BOUNDS_OPTION
+    if PREFER_PURE_OPTION in sys.argv:
+        _prefer_pure_wheels()
+    own = INDEX_ONLY_OPTION, PREFER_PURE_OPTION, LOCAL_PROJECTS_OPTION, BOUNDS_OPTION
     sys.argv = [word for word in sys.argv if not word.startswith(own)]
     with contextlib.suppress(ImportError):
         markers: Any = importlib.import_module("pip._vendor.packaging.markers")
@@ -129,6 +133,15 @@ def _reject_source_archives(*, index_only: bool) -> None:
         return prepare(self, wanted, *more, **named)
 
     preparer.prepare_linked_requirement = prepare_wheel
+
+
+def _prefer_pure_wheels() -> None:
+    """Put the tags of pure-Python wheels first. pip ranks the wheels of one version by that order."""
+    target = importlib.import_module("pip._internal.models.target_python")
+    supported = target.get_supported
+    vars(target)["get_supported"] = lambda **wanted: sorted(
+        supported(**wanted), key=lambda tag: tag.platform != "any"
+    )
 
 
 def _skip_index_for(names: set[str]) -> None:

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.package_extras import COMPRESSION
 from wetware.base.private_paths import scratch_folder
 from wetware.wasm.python import guest_pip
+from wetware.wasm.python.accelerated import PACKAGES_WITH_PURE_FALLBACK, without_native_code
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, BundleError
 from wetware.wasm.python.data_package import package_name_of
 from wetware.wasm.python.declared import DeclaredDependencies, is_index_requirement
@@ -58,6 +59,7 @@ def fetch_index_wheels(
     *,
     constraints: Sequence[str] = (),
     pre: bool = False,
+    prefer_pure: bool = False,
     allowed: Collection[str] | None = None,
     max_bytes: int = MAX_BUNDLE_BYTES,
     warn: Callable[[str], object] | None = None,
@@ -68,6 +70,7 @@ def fetch_index_wheels(
         requirements: Names with optional versions, such as "jinja2>=3".
         constraints: Versions for packages that are fetched only if they are dependencies.
         pre: Whether pre-releases count like other versions, also for dependencies.
+        prefer_pure: Whether to avoid native modules, because the receiver cannot load them.
         allowed: The normalized names of the packages that may be used, including dependencies; None for all.
         max_bytes: The maximum size of the downloads.
         warn: Called for each package of which an older version had to be chosen.
@@ -89,7 +92,7 @@ def fetch_index_wheels(
         "deadline": time.monotonic() + MAX_FETCH_SECONDS,
     }
     options = [guest_pip.INDEX_ONLY_OPTION, "--no-cache-dir", guest_pip.BOUNDS_OPTION + json.dumps(bounds)]
-    options += ["--pre"] * pre
+    options += ["--pre"] * pre + [guest_pip.PREFER_PURE_OPTION] * prefer_pure
     wheels, size = [], 0
     with scratch_folder() as empty, scratch_folder() as downloads:
         if constraints:
@@ -98,8 +101,16 @@ def fetch_index_wheels(
         # In any other working directory, pip might find a file with a requirement's name.
         needed = DeclaredDependencies(None, Path(empty), tuple(requirements), (), pip_options=tuple(options))
         for path in fetch(needed, Path(downloads), links=(), say=lambda _line: None, warn=warn):
-            wheels.append(wheel := read_wheel(path))
+            wheel = read_wheel(path)
+            if prefer_pure and _has_optional_native_code(wheel):
+                wheel = read_wheel(without_native_code(path, Path(empty)))
+            wheels.append(wheel)
             check_allowed([wheel.name], allowed)  # the extras' wheels are found without pip
             if (size := size + sum(map(len, wheel.files.values()))) > MAX_BUNDLE_BYTES:
                 raise BundleError(f"the packages unpack to more than {MAX_BUNDLE_BYTES} bytes: use fewer")
     return wheels
+
+
+def _has_optional_native_code(wheel: Wheel) -> bool:
+    is_pure = wheel.file_name.endswith("-any.whl")
+    return not is_pure and package_name_of(wheel.name) in PACKAGES_WITH_PURE_FALLBACK
