@@ -15,6 +15,7 @@ import pytest
 from helper_modules import install_for_helpers
 from tiny_wheels import make_wheel
 
+from wetware import Dir, Node
 from wetware.base.linux import pidfd_open
 from wetware.wasm.helper_process import start_helper
 from wetware.wasm.python.declared import read_dependencies
@@ -64,6 +65,18 @@ def test_helper_imports_only_from_the_installation(probe, tmp_path, monkeypatch,
     app, *origins = evaluate(probe, "find_spec('app'), find_spec('pip').origin, find_spec('blake3').origin")
     assert app is None
     assert [Path(each).is_relative_to(project) for each in origins] == [has_dependencies] * 2
+
+
+async def test_writable_grant_from_which_the_program_imports_warns_once(tmp_path, monkeypatch, caplog):
+    (project := tmp_path / "project").mkdir()
+    (project / "data").mkdir()
+    monkeypatch.syspath_prepend(project)
+    module, warnings = b'(module (memory (export "memory") 1) (func (export "_start")))', []
+    async with Node() as node:
+        for folder, writable in (project / "data", True), (project, False), (project, True), (project, True):
+            await (await node.spawn(module, dirs={"/work": Dir(folder, writable=writable)})).wait()
+            warnings.append(caplog.text.count(f"may write to {project}"))
+    assert warnings == [0, 0, 1, 1]
 
 
 def test_helper_gets_only_listed_variables(probe, monkeypatch):

@@ -17,7 +17,7 @@ from wetware.services.host_spec import HostSpec
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
 from wetware.spawn.lineage import Lineage, current_lineage
 from wetware.spawn.spec import SpawnSpec
-from wetware.wasm.wasi.setup import normalize_granted_directories
+from wetware.wasm.wasi.setup import normalize_granted_directories, warn_if_importable
 
 if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
@@ -131,6 +131,9 @@ def build_spawn_plan(
     if dirs := normalize_granted_directories(spec.get("dirs")):
         plan["dirs"] = dirs
         check_grantable(directory.host for directory in dirs)
+        for directory in dirs:
+            if directory.writable:
+                warn_if_importable(directory.host)
     capabilities = plan["capabilities"] = with_network_capabilities(
         spec.get("capabilities"), spec.get("http"), spec.get("tcp")
     )

@@ -23,7 +23,6 @@ import sys
 import threading
 from concurrent.futures import Future
 from fnmatch import fnmatchcase
-from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Final
@@ -72,8 +71,7 @@ def start_helper(
     check_installation_unchanged()
     settings = {helper_main.SETTINGS_VARIABLE: json.dumps([os.getpid(), sys.prefix, *_installation()])}
     return Helper(
-        partial(
-            subprocess.Popen[bytes],
+        lambda: subprocess.Popen(  # noqa: S603 - this interpreter
             [_python(), *GIL_OPTIONS, "-P", "-S", helper_main.__file__, function, *arguments],
             env={**inherited(_COMMON_VARIABLES), **(variables or {}), **settings},
             pass_fds=descriptors,
@@ -125,7 +123,7 @@ class Helper:
         except RuntimeError as error:  # the system has refused the thread
             raise OSError(errno.EAGAIN, str(error)) from None
         except BaseException:  # after Ctrl-C, no other code knows of the process
-            started.add_done_callback(lambda done: done.exception() or _kill_group(done.result()))
+            started.add_done_callback(lambda done: None if done.exception() else _kill_group(done.result()))
             raise
 
     def _run(

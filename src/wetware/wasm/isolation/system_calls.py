@@ -85,8 +85,9 @@ _BASE_SYSCALLS: Final = {
     "rseq": (334, 293),
     "membarrier": (324, 283),
 }
+_OPENAT_SYSCALL: Final = (257, 56)
 _FILE_SYSCALLS: Final = {
-    "openat": (257, 56),
+    "openat": _OPENAT_SYSCALL,
     "openat2": (437, 437),
     "newfstatat": (262, 79),
     "statx": (332, 291),
@@ -223,7 +224,7 @@ def _compiler_rules(column: int) -> list[_Instruction]:
     no_new_limit = *_refuse_bits(2, -1), _argument(2, upper=True), *_if_any([0], _ALLOW), _REFUSE
     return [
         *_if_any([number for each in calls if (number := each[column]) is not None], _ALLOW),
-        *_if_any([_FILE_SYSCALLS["openat"][column]], *_refuse_bits(2, ~reading), _ALLOW),
+        *_if_any([_OPENAT_SYSCALL[column]], *_refuse_bits(2, ~reading), _ALLOW),
         *_if_any([_CLONE_SYSCALL[column]], *_only_threads()),
         *_if_any([_PRLIMIT_SYSCALL[column]], *_refuse_bits(0, -1), *no_new_limit),
     ]

@@ -136,9 +136,7 @@ def _build_error(classes: list[object], message: str, limit: list[object]) -> We
         if narrower[0].__init__ not in (WetwareError.__init__, LimitError.__init__):
             break  # it needs further arguments
         kind = narrower[0]
-    match limit:
-        case [str(name), int() | float() | None as used, int() | float() | None as allowed] if issubclass(
-            kind, LimitError
-        ):
-            return kind(message, limit=name, used=used, allowed=allowed)
-    return kind(message)
+    match error := kind(message), *limit:
+        case LimitError(), str(name), int() | float() | None as used, int() | float() | None as allowed:
+            vars(error).update(limit=name, used=used, allowed=allowed)
+    return error

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import logging
 import os
+import sys
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -139,6 +142,18 @@ def normalize_granted_directories(
                 "Path for read-only access"
             )
     return found
+
+
+@lru_cache(maxsize=256)  # once for each directory
+def warn_if_importable(writable: Path) -> None:
+    """Warn if this process can import what a program writes into a directory."""
+    real = os.path.realpath(writable)
+    if exposed := [each for each in map(os.path.realpath, sys.path) if Path(each).is_relative_to(real)]:
+        logging.getLogger(__name__).warning(
+            "a sandbox may write to %s, from which this program imports modules, so its code could run "
+            "outside the sandbox; grant another directory, or a copy",
+            exposed[0],
+        )
 
 
 _STRING_OVERHEAD_BYTES = 49
