@@ -15,6 +15,7 @@ from compile_bombs import loops_over_many_variables
 from node_fleet import until
 from ww_process import NOTE, START, environment
 
+from wetware.bench.measuring import children
 from wetware.cli.exit_codes import ExitCode
 
 pytestmark = pytest.mark.slow
@@ -315,17 +316,12 @@ def test_ctrl_c_during_compilation_stops_the_compiler(tmp_path):
     )
     with process:
         assert process.stderr.readline().startswith(b"ww: compiling bomb.wasm")
-        compiler = until(lambda: below(process.pid))  # the note is printed by a timer
+        compiler = until(lambda: children(process.pid))  # the note is printed by a timer
         assert len(compiler) == 1
         process.send_signal(signal.SIGINT)
         assert process.wait(CAP) == ExitCode.INTERRUPTED
         assert b"interrupted" in process.stderr.read()
     assert not Path(f"/proc/{compiler[0]}").exists()
-
-
-def below(pid):
-    """Return the children of a process."""
-    return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
 
 def test_guest_notices_when_the_reader_of_its_stdout_closes_the_pipe(start, wat_program):

@@ -28,7 +28,7 @@ async def node():
 
 
 def server_pid(node):
-    return node._parts[2].workers._server._process.pid
+    return node._parts[2].workers._server._helper.process.pid
 
 
 def interpreter_files(pid):
@@ -119,7 +119,7 @@ async def test_often_used_interpreter_has_its_own_fork_server_until_it_is_idle(n
     memory.on_shortage()
     await until(lambda: not memory.idle)
     await use_up_early_workers(node)
-    server = pool._server._process
+    server = pool._server._helper.process
     assert interpreter_files(server.pid)
     assert not interpreter_files(server_pid(node))
     other = await node.spawn(SLEEPING, isolation="process")

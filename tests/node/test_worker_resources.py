@@ -47,7 +47,7 @@ async def test_shortage_of_workers_ends_only_new_processes(node, short, monkeypa
 
     bystander = await node.spawn(SLEEPING)
     assert await run() == Exited(0)
-    server = bystander.executor.workers._server._process.pid
+    server = bystander.executor.workers._server._helper.process.pid
     usual = resource.prlimit(server, resource.RLIMIT_NOFILE)
     with monkeypatch.context() as patch:
         if short == "node":

@@ -86,7 +86,7 @@ async def test_process_in_a_hung_worker_ends_when_it_is_killed_or_reaches_its_de
 
 async def test_fork_server_is_restarted_after_it_dies(node):
     process = await running(node, SLEEPING)
-    os.kill(workers_of(node)._server._process.pid, signal.SIGKILL)
+    os.kill(workers_of(node)._server._helper.process.pid, signal.SIGKILL)
     reason = await process.monitor()
     assert isinstance(reason, Trapped)
     assert "its worker was" in reason.message
@@ -100,7 +100,7 @@ async def test_guests_that_are_killed_before_they_start_leave_no_extra_workers(n
     for process in processes:
         process.kill()
     await until(lambda: not node.is_forking)
-    await until(lambda: len(children_of(workers_of(node)._server._process.pid)) == SPARE_WORKERS)
+    await until(lambda: len(children_of(workers_of(node)._server._helper.process.pid)) == SPARE_WORKERS)
 
 
 async def test_cpu_time_is_reported_if_the_worker_exits_before_the_node_reads_its_clock(node, monkeypatch):
@@ -113,7 +113,7 @@ async def test_cpu_time_is_reported_if_the_worker_exits_before_the_node_reads_it
 async def test_closed_node_leaves_no_worker_processes():
     async with IsolatedNode(runners=1) as node:
         await running(node, SPIN)
-        server = workers_of(node)._server._process.pid
+        server = workers_of(node)._server._helper.process.pid
         assert children_of(server)
     with pytest.raises(ProcessLookupError):
         os.kill(server, 0)
@@ -123,7 +123,7 @@ async def test_closed_node_leaves_no_worker_processes():
 async def test_1000_spawns_do_not_leak(node):
     program = await node.load(exiting(7))
     assert await (await node.spawn(program)).wait() == 7
-    server = workers_of(node)._server._process.pid
+    server = workers_of(node)._server._helper.process.pid
     before = descriptors_of("self"), descriptors_of(server)
     for _ in range(50):
         crowd = [await node.spawn(program) for _ in range(20)]

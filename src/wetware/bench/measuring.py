@@ -101,7 +101,11 @@ def _set_affinity(pids: Sequence[int], chosen: set[int]) -> None:
 
 def children(pid: int) -> list[int]:
     """Return the running children of a process."""
-    return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+    found: list[int] = []
+    for thread in Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has already exited
+            found += map(int, (thread / "children").read_text().split())
+    return found
 
 
 def cpu_time(pids: Iterable[int]) -> float:

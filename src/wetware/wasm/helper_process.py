@@ -116,7 +116,9 @@ class Helper:
         started: Future[subprocess.Popen[bytes]] = Future()
         self._ended: Future[int] = Future()
         self._ended.set_running_or_notify_cancel()  # so that a cancelled `wait` does not cancel it
-        self._thread = threading.Thread(target=self._run, args=(start, started), name="helper", daemon=True)
+        self._thread = threading.Thread(
+            target=self._run, args=(start, started), name="ww-helper", daemon=True
+        )
         try:
             self._thread.start()
             self.process = started.result()
