@@ -7,6 +7,7 @@ import pickle
 import random
 import struct
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
@@ -21,6 +22,7 @@ from wetware.wasm.loading.module import ModuleTooLargeError
 from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.session_format import PackList, SessionDescription
+from wetware.wasm.python.unpacking import unpack
 from wetware.wasm.wasi2.file_nodes import SavedFile
 
 DESCRIPTION = SessionDescription(
@@ -61,7 +63,9 @@ async def test_compiler_reaches_no_file_network_or_process(compiler, tmp_path):
         "open(secret.with_name('new'), 'w')",
         "os.chmod(secret, 0o777)",
         "os.unlink(secret)",
-        "open(os.__file__, 'a')",
+        "open(sys.modules['wetware'].__file__, 'a')",
+        "os.execv(sys.executable, ['python', '-V'])",
+        "__import__('mmap').mmap(-1, 1)",
         "open('/proc/self/fd/2', 'a')",  # a file in memory, to which Landlock does not apply
         "open(f'/proc/{node}/environ')",
         "socket.socket()",
@@ -95,19 +99,27 @@ async def test_oversized_reply_is_refused_before_it_is_read(compiler, code, erro
         await compiler.call(statement("os.write(int(sys.argv[1]), header)", header=header))
 
 
+async def test_forged_index_cannot_multiply_an_archive():
+    async def call(*_call, **_options):
+        return {str(number): slice(1, 1 << 30) for number in range(50)}
+
+    with pytest.raises(LocalError, match="unpacks to more than"):
+        await unpack(SimpleNamespace(call=call), None, bytes(5 << 20))
+
+
 def test_results_keep_their_values_and_types():
     assert repr(decode(encode_result(VALUES[:2]))) == repr(VALUES[:2])
     assert decode(encode_result(VALUES)) == VALUES
-    errors = [ModuleTooLargeError("big", limit="size", used=2, allowed=1), OSError(errno.ENOENT, "gone")]
+    errors = [ModuleTooLargeError("big", limit="size", used=2, allowed=1), OSError(errno.ENOENT, "gone", "a")]
     large, missing = decode(encode_result(errors))
     assert (repr(large), large.limit, large.used, large.allowed) == (repr(errors[0]), "size", 2, 1)
-    assert repr(missing) == repr(errors[1])
+    assert (type(missing), str(missing)) == (FileNotFoundError, str(errors[1]))
 
 
 @pytest.mark.parametrize(
     "content",
     [
-        pickle.dumps(partial(os.getpid)),
+        forged(pickle.dumps(partial(os.getpid), protocol=0).decode()),
         b"",
         b"\xff\xff\xff\xff",
         forged("[" * 100_000),

@@ -82,8 +82,10 @@ async def test_writable_grant_from_which_the_program_imports_warns_once(tmp_path
 def test_helper_gets_only_listed_variables(probe, monkeypatch):
     monkeypatch.setenv("DATABASE_URL", "secret")
     monkeypatch.setenv("LANG", "C.UTF-8")
+    monkeypatch.setenv("LD_LIBRARY_PATH", "lib::/nonexistent:", prepend=":")
     found = evaluate(probe, "dict(os.environ)", variables={"GIVEN": "1"})
     assert (found["GIVEN"], found["LANG"]) == ("1", "C.UTF-8")
+    assert found["LD_LIBRARY_PATH"].startswith("/nonexistent")
     assert not {"DATABASE_URL", "HOME", "PATH"} & found.keys()
 
 
@@ -134,10 +136,11 @@ os.read(0, 1)
 
 @pytest.mark.slow
 def test_node_that_other_processes_cannot_inspect_compiles(tmp_path):
-    """A server that has changed its user is in this state."""
+    """A server that has changed its user is in this state. Its default timeout must not matter either."""
     (tmp_path / "tiny.wat").write_text('(module (memory (export "memory") 1) (func (export "_start")))')
     program = """
-import ctypes, pathlib, wetware
+import ctypes, pathlib, socket, wetware
+socket.setdefaulttimeout(300)
 PR_SET_DUMPABLE, PR_CAPBSET_DROP, CAP_SYS_PTRACE = 4, 24, 19
 for option in (PR_SET_DUMPABLE, 0), (PR_CAPBSET_DROP, CAP_SYS_PTRACE):
     ctypes.CDLL(None).prctl(*option, 0, 0, 0)
@@ -148,7 +151,7 @@ assert wetware.run(pathlib.Path("tiny.wat"), isolation="process").ok
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("place", ["environment", "home", "requirements"])
+@pytest.mark.parametrize("place", ["environment", "home", "requirements", "constraints"])
 def test_pip_keeps_its_configuration(tmp_path, monkeypatch, place):
     wheel = make_wheel(tmp_path / "index", "tiny", files={"tiny.py": ""})
     for name in [name for name in os.environ if name.startswith(("PIP_", "XDG_"))]:
@@ -157,8 +160,9 @@ def test_pip_keeps_its_configuration(tmp_path, monkeypatch, place):
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("OUR_WHEELS", str(wheel.parent))
     monkeypatch.setattr(sys, "prefix", str(tmp_path / "venv"))
-    (tmp_path / "requirements.txt").write_text("tiny\n" + "-f ${OUR_WHEELS}" * (place == "requirements"))
-    if place != "requirements":
+    for name, line in ("requirements", "tiny\n-c constraints.txt\n"), ("constraints", ""):
+        (tmp_path / f"{name}.txt").write_text(line + "-f ${OUR_WHEELS}" * (place == name))
+    if place in ("environment", "home"):
         (folder := tmp_path / ("venv" if place == "environment" else ".config/pip")).mkdir(parents=True)
         (folder / "pip.conf").write_text(f"[global]\nfind-links = {wheel.parent}")
     found = fetch(read_dependencies(tmp_path), tmp_path / "fetched", links=(), say=print)

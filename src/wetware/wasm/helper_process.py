@@ -52,7 +52,10 @@ _DEPENDENCIES: Final = ("blake3", "componentize_py", "pip", "wasmtime")
 def inherited(patterns: Iterable[str]) -> dict[str, str]:
     """Return this process's environment variables whose names match a pattern, such as `PIP_*`."""
     variables = os.environ.copy().items()
-    return {name: value for each in patterns for name, value in variables if fnmatchcase(name, each)}
+    found = {name: value for each in patterns for name, value in variables if fnmatchcase(name, each)}
+    for name in found.keys() & {"PATH", "LD_LIBRARY_PATH"}:  # the current directory may be a user's project
+        found[name] = ":".join(filter(os.path.isabs, found[name].split(":")))
+    return found
 
 
 def start_helper(

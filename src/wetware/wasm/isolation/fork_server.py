@@ -47,6 +47,7 @@ def main() -> None:
     from wetware.wasm.isolation.recipes import Engines
 
     node = socket.socket(fileno=int(sys.argv[1]))
+    node.setblocking(True)  # it is not, if the embedding program has set a default timeout
     engines = Engines(interpreted=sys.argv[2:] == ["interpreted"])
     reads, writes = os.pipe()
     os.set_blocking(writes, False)

@@ -168,6 +168,7 @@ _Instruction = tuple[int, int, int, int]
 """An operation, the instructions to skip if it is true and if it is false, and its operand."""
 
 _PROT_EXEC: Final = 4
+_MAP_SHARED_ANONYMOUS: Final = 0x21
 _PRIVATE_MAP_FLAGS: Final = 0x2 | 0x10 | 0x20 | 0x100 | 0x4000 | 0x8000 | 0x20000
 """PRIVATE, FIXED, ANONYMOUS, GROWSDOWN, NORESERVE, POPULATE and STACK."""
 _CLONE_THREAD_AND_FILES: Final = 0x10400
@@ -218,12 +219,19 @@ def _only_threads() -> list[_Instruction]:
 
 def _compiler_rules(column: int) -> list[_Instruction]:
     """Return the rules that let the compiler import modules, start threads, and map code."""
-    calls = *_COMPILER_SYSCALLS.values(), _MMAP_SYSCALL, _MPROTECT_SYSCALL, _MREMAP_SYSCALL
+    calls = *_COMPILER_SYSCALLS.values(), _MPROTECT_SYSCALL, _MREMAP_SYSCALL
     # Without Landlock, or for a file in memory, only this rule keeps it from writing.
     reading = os.O_CLOEXEC | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_LARGEFILE
+    # The pages of such a mapping would outlast it, beyond the limit on address space.
+    shared_memory = (
+        _argument(3),
+        (_AND, 0, 0, _MAP_SHARED_ANONYMOUS),
+        *_if_any([_MAP_SHARED_ANONYMOUS], _REFUSE),
+    )
     no_new_limit = *_refuse_bits(2, -1), _argument(2, upper=True), *_if_any([0], _ALLOW), _REFUSE
     return [
         *_if_any([number for each in calls if (number := each[column]) is not None], _ALLOW),
+        *_if_any([_MMAP_SYSCALL[column]], *shared_memory, _ALLOW),
         *_if_any([_OPENAT_SYSCALL[column]], *_refuse_bits(2, ~reading), _ALLOW),
         *_if_any([_CLONE_SYSCALL[column]], *_only_threads()),
         *_if_any([_PRLIMIT_SYSCALL[column]], *_refuse_bits(0, -1), *no_new_limit),

@@ -80,7 +80,10 @@ def _to_json(value: object, contents: list[bytes]) -> object:
         case Limits():
             arguments = [value.given]
         case OSError():
-            kind, arguments = "OSError", [value.errno or 0, value.strerror or str(value)]
+            kind, arguments = (
+                "OSError",
+                [value.errno or 0, value.strerror or str(value), value.filename and str(value.filename)],
+            )
         case WetwareError():
             limit = [value.limit, value.used, value.allowed] if isinstance(value, LimitError) else []
             classes = [each.__name__ for each in type(value).__mro__]
@@ -120,8 +123,8 @@ def _build(file: IO[bytes], size: int, pairs: list[tuple[str, list[object]]]) ->
             return slice(start, stop)
         case ["Limits", dict(given)]:
             return Limits.of(given)
-        case ["OSError", int(number), str(message)]:
-            return OSError(number, message)
+        case ["OSError", int(number), str(message), name]:
+            return OSError(number, message, name) if name else OSError(number, message)
         case ["error", list(classes), str(message), str(code), *limit]:
             return _build_error(classes, message, limit).with_code(code)
         case _ if kind in _RECORD_MODULES:

@@ -51,6 +51,7 @@ def main() -> None:
     from wetware.wasm.loading.compiler_confinement import confine_compiler
 
     node = socket.socket(fileno=int(sys.argv[1]))
+    node.setblocking(True)  # it is not, if the embedding program has set a default timeout
     if LOW_PRIORITY_ARGUMENT in sys.argv:
         with contextlib.suppress(OSError):
             os.nice(10)

@@ -32,7 +32,7 @@ __all__ = ["confine_compiler"]
 _PR_SET_NO_NEW_PRIVS: Final = 38
 _READING_CAPABILITIES: Final = 0b110
 """DAC_OVERRIDE and DAC_READ_SEARCH, with which root reads an installation that belongs to another user."""
-_MODULES_WITH_LIBRARIES: Final = ("_bz2", "_lzma", "zlib", "blake3", "wetware.wasm.unsafe.capi")
+_MODULES_WITH_LIBRARIES: Final = ("_bz2", "hashlib", "_lzma", "zlib", "blake3", "wetware.wasm.unsafe.capi")
 _CPU_DESCRIPTIONS: Final = ("/proc/cpuinfo", "/proc/self/cgroup", "/proc/self/mountinfo", "/sys/fs/cgroup")
 """From these, the engine learns the CPU's features, and how many threads a container's quota allows."""
 

@@ -107,7 +107,7 @@ def read_dependencies(path: Path) -> DeclaredDependencies:
             said = _read_requirement_lines(source, set())
             for line in said:
                 _check_is_package(line, source, folder)
-            named = tuple(re.findall(r"\$\{(\w+)\}", "\n".join(said)))
+            named = _named_variables(source, set())
             return DeclaredDependencies(source if said else None, folder, (), wheels, variables=named)
         elif (source := path / _PROJECT_FILE).is_file():
             requirements, ignored = _project_dependencies(parse_toml(_read_text(source)))
@@ -148,6 +148,16 @@ def _read_requirement_lines(path: Path, seen: set[Path]) -> list[str]:
         elif text:
             found.append(text)
     return found
+
+
+def _named_variables(path: Path, seen: set[Path]) -> tuple[str, ...]:
+    """Return each `${NAME}` of a requirements file, and of the local files that it names."""
+    text = "\n".join(_read_requirement_lines(path, seen))
+    found = re.findall(r"\$\{(\w+)\}", text)
+    for name in re.findall(r"(?m)^(?:-c|--constraint)[\s=]*(.+)", text):
+        for other in filter(Path.is_file, {(each.parent / name).resolve() for each in seen}):
+            found += _named_variables(other, seen)
+    return tuple(found)
 
 
 def _check_is_package(requirement: str, source: Path, folder: Path) -> None:

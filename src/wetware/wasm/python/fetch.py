@@ -18,12 +18,14 @@ import contextlib
 import io
 import json
 import re
+import shutil
 import subprocess
 import tempfile
 import threading
 import zipfile
 from collections import deque
 from functools import partial
+from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -75,11 +77,11 @@ _PIP_RETRIES: Final = "2"  # at least one: only retry messages reveal an unreach
 _PIP_LOOKUP_TIMEOUT_SECONDS: Final = 60.0  # for looking up one package, to explain why it was rejected
 _PIP_VARIABLES: Final = (
     *("PIP_*", "HOME", "NETRC", "XDG_*", "*_proxy", "*_PROXY", "SSL_CERT_*", "*_CA_BUNDLE", "OPENSSL_*"),
-    "NIX_SSL_CERT_FILE",
-    # For keyring and its backends.
-    *("PATH", "*KEYRING*", "DBUS_SESSION_BUS_ADDRESS", "GOOGLE_APPLICATION_CREDENTIALS", "VSS_NUGET_*"),
+    *("NIX_SSL_CERT_FILE", "PATH"),
 )
-"""The variables for pip's configuration, proxies, certificates and credentials."""
+"""The variables for pip's configuration, proxies and certificates."""
+_KEYRING_VARIABLES: Final = ("*KEYRING*", "ARTIFACTS_*", "AWS_*", "CLOUDSDK_*", "DBUS_*", "GOOGLE_*", "VSS_*")
+"""The variables with which keyring's backends log in to an index. pip gets them if keyring is installed."""
 
 
 def fetch(
@@ -255,11 +257,12 @@ def _running_pip(
     arguments: Sequence[str], needed: DeclaredDependencies, output: int
 ) -> Iterator[subprocess.Popen[bytes]]:
     """Run pip until the end of a `with` block. `output` is for both of its streams."""
+    keyring = _KEYRING_VARIABLES if find_spec("keyring") or shutil.which("keyring") else ()
     with scratch_folder(ignore_cleanup_errors=True) as scratch:  # a killed pip cannot remove its files
         pip = start_helper(
             f"{guest_pip.__name__}:run",
             *("--disable-pip-version-check", "--no-input", "--no-color", *arguments, *needed.pip_options),
-            variables={**inherited([*_PIP_VARIABLES, *needed.variables]), "TMPDIR": scratch},
+            variables={**inherited([*_PIP_VARIABLES, *keyring, *needed.variables]), "TMPDIR": scratch},
             cwd=needed.folder,
             stdout=output,
             stderr=output,

@@ -14,7 +14,7 @@ import struct
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.python.bundle import MAX_FILES, unbundle
+from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, MAX_FILES, BundleError, unbundle
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -45,6 +45,9 @@ async def unpack(compiler: Compiler, cid: Cid, source: bytes) -> dict[str, bytes
     ):
         return await asyncio.to_thread(unbundle, source)
     index = await compiler.call(partial(_index_archive, source), cache_as=cid)
+    whole = range(len(source))
+    if sum(len(whole[each]) for each in index.values() if isinstance(each, slice)) > MAX_BUNDLE_BYTES:
+        raise BundleError(f"the archive unpacks to more than {MAX_BUNDLE_BYTES} bytes; make it smaller")
     return await asyncio.to_thread(
         lambda: {name: source[each] if isinstance(each, slice) else each for name, each in index.items()}
     )
