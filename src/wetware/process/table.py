@@ -67,7 +67,7 @@ from wetware.process.views import Row, TreeRow, listing, subtree, tree_rows
 from wetware.process.watchers import Watchers
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from wetware.process.budget import Budgets
     from wetware.process.states import Activity
@@ -174,10 +174,6 @@ class ProcessTable:
     def transcript(self) -> str:
         """Return the most recent input events as a transcript that can be replayed (see `recorder.py`)."""
         return self._recorder.transcript()
-
-    def has_link_to(self, peer: Hashable) -> bool:
-        """Return whether any local process is linked to the remote process `peer`."""
-        return peer in self.links.peers
 
     # --- stimuli --------------------------------------------------------------------------------------
 

@@ -32,8 +32,6 @@ if TYPE_CHECKING:
 
 __all__ = ["canonical"]
 
-ZERO_WORD = bytes(WORD_BYTES)
-
 
 def canonical(value: StructReader) -> bytes:
     """Return the canonical form of a struct.

@@ -273,12 +273,6 @@ COMPONENT_TYPE_ITEMS: Final = {
 component_extern_type = _bind_holding_gil("wasmtime_component_extern_type", None, _ptr, _ptr)
 component_extern_delete = _bind_holding_gil("wasmtime_component_extern_delete", None, _ptr)
 component_item_delete = _bind_holding_gil("wasmtime_component_item_delete", None, _ptr)
-component_instance_type_export_count = _bind_holding_gil(
-    "wasmtime_component_instance_type_export_count", _ptr, _ptr, _ptr
-)
-component_instance_type_export_nth = _bind_holding_gil(
-    "wasmtime_component_instance_type_export_nth", ctypes.c_bool, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
-)
 
 # --- linking and calling components ---
 component_linker_new = _bind_holding_gil("wasmtime_component_linker_new", _ptr, _ptr)

@@ -39,7 +39,6 @@ EPIPE: Final = 64
 EROFS: Final = 69
 ESPIPE: Final = 70
 EXDEV: Final = 75
-ENOTCAPABLE: Final = 76
 ERRNO_LISTING_MISSING: Final = 79  # not in WASI: asks the router to read the directory again
 
 # filetype
@@ -63,9 +62,7 @@ RIGHT_POLL_FD_READWRITE: Final = 1 << 27
 RIGHT_SOCK_SHUTDOWN: Final = 1 << 28
 RIGHT_SOCK_ACCEPT: Final = 1 << 29
 
-# sock_recv, sock_send, sock_shutdown
-RIFLAGS_RECV_PEEK: Final = 1
-RIFLAGS_RECV_WAITALL: Final = 2
+# sock_shutdown
 SDFLAGS_RD: Final = 1
 SDFLAGS_WR: Final = 2
 

@@ -16,7 +16,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from wetware.capnp.rpc.core.capability import Answer, BrokenCap, Cap, Path
-from wetware.capnp.rpc.core.promise import PromiseBase, PromiseCap
+from wetware.capnp.rpc.core.promise import PromiseBase
 
 if TYPE_CHECKING:
     from wetware.capnp.hooks import Content
@@ -190,8 +190,3 @@ class PipelinedCap(RemotePromise):
     def resolve(self, target: Cap, *, target_is_local: bool) -> None:
         super().resolve(target, target_is_local=target_is_local)
         self.question = None
-
-
-def is_embargoed(target: Cap) -> bool:
-    """Return whether `target` is embargoed."""
-    return isinstance(target, PromiseCap) and target.is_promise
