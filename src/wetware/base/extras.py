@@ -28,7 +28,7 @@ ALL_EXTRAS: Final = {
     "plots": Extra("matplotlib and pillow in the sandbox"),
     "science": Extra("scipy and scikit-learn in the sandbox"),
     "gateway": Extra(
-        "ww gateway", ("fastapi>=0.168,<1", "mcp>=2.4,<3", "python-multipart>=0.0.22", "uvicorn>=0.58,<1")
+        "ww gateway", ("fastapi>=0.168,<1", "mcp>=2.4,<3", "python-multipart>=0.0.22", "uvicorn>=0.58,<0.59")
     ),
     "mcp": Extra("ww mcp", ("mcp>=2,<3",)),
     "etcd": Extra("a key-value store in etcd", ("aetcd>=1.0,<2",)),
