@@ -307,13 +307,17 @@ def test_label_is_equal_only_for_the_same_grants():
             {},
             {"http": ["a.test"]},
             {"http": {"b.test"}},
+            {"tcp": ["a.test:1"]},
+            {"tcp": ["a.test:2"]},
+            {"cap_store": True},
+            {"view": True},
             {"executor": True},
             {"capabilities": {"b": alice}},
         )
         return [label(**each) for each in (*others, *({"capabilities": {"a": each}} for each in objects))]
 
     assert labels() == labels()
-    assert len({*labels(), False}) == 13
+    assert len({*labels(), False}) == 17
     # Each of these objects is freed at once, so the next one usually has the same address.
     assert len({label(capabilities={"a": Shop()}) for _ in range(9)}) == 9
     assert not label(capabilities={"a": type("Slotted", (), {"__slots__": ()})()})
