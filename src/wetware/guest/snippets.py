@@ -26,7 +26,6 @@ import inspect
 import io
 import linecache
 import os
-import random
 import sys
 import traceback
 from types import ModuleType
@@ -49,6 +48,7 @@ from wetware.guest.runner import command_view, figures, preload, time_zone
 from wetware.guest.runner.ending import end_program, flush_files
 from wetware.guest.runner.output import flush_output, is_closed, open_output
 from wetware.guest.runner.report import is_out_of_memory, report, restore_emergency_memory_reserve
+from wetware.guest.runner.seeding import seed_generators
 from wetware.guest.script import Script
 from wetware.guest.script import input as fast_input
 from wetware.guest.session import granted
@@ -350,7 +350,7 @@ class SnippetRunner:
         self._set_variables(first["environment"], first.get("given_environment", {}))
         self._warn_of_new_packages(first.get("packages", ()))
         if first["renewed"]:
-            random.seed(int.from_bytes(os.urandom(32)))
+            seed_generators()
             preload.reseed()
         for name in first["capabilities"]:
             self.module.__dict__[name] = granted(name)

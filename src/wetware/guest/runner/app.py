@@ -16,7 +16,6 @@ Invariants:
 from __future__ import annotations
 
 import _imp
-import _random
 import gc
 import importlib.abc
 import importlib.machinery
@@ -144,7 +143,7 @@ SNAPSHOT_IMPORTER = _SnapshotImporter()
 sys.meta_path.append(SNAPSHOT_IMPORTER)
 
 # Import commonly used modules at build time, so that processes need not. This pulls in `random`, whose state
-# would be the same in every process, so `_seed_random_module` reseeds it.
+# would be the same in every process, so `seed_generators` reseeds it.
 import asyncio  # noqa: E402, F401
 import collections  # noqa: E402, F401
 import contextlib  # noqa: E402
@@ -193,6 +192,7 @@ from wetware.guest.runner.module_compiler import MAGIC  # noqa: E402
 from wetware.guest.runner.output import flush_output, open_output  # noqa: E402
 from wetware.guest.runner.package_patches import MODULE_PATCHES, STANDARD_LIBRARY_PATCHES  # noqa: E402
 from wetware.guest.runner.report import is_out_of_memory, report, watch_warnings  # noqa: E402
+from wetware.guest.runner.seeding import seed_generators  # noqa: E402
 
 _RUNNER_FILENAME = _compile_directory.__code__.co_filename
 _INTERRUPTED_EXIT_CODE = 130
@@ -383,6 +383,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         if len(loader.files) > 1:  # also lets `importlib.metadata` find the packages
             sys.path.append(loader.root)
         if imports:
+            seed_generators()
             preload.import_all(imports)
             preload.record_packages(own - SNAPSHOT_IMPORTER.modules.keys() - sys.stdlib_module_names)
             plot_settings.read_at_first_import()
@@ -418,7 +419,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         """
         if not _loaded_programs:
             return 1, True
-        _seed_random_module()
+        seed_generators()
         hints.set_hint_audience(reader)
         if serve == RUN_AS_COMMAND:
             return _run_to_outcome(partial(python_command.main, SNAPSHOT_IMPORTER, _loaded_programs[0]))
@@ -540,11 +541,6 @@ loop.prepare_loop()
 # twenty host calls there, so hide it during the build.
 _seed_random = random.seed
 random.seed = int  # type: ignore[assignment]  # until `_finish_building`
-
-
-def _seed_random_module() -> None:
-    """Seed the `random` module for this process."""
-    _random.Random.seed(random._inst, int.from_bytes(os.urandom(32)))  # noqa: SLF001 - without the detour over SHA-512
 
 
 def _finish_building() -> None:

@@ -43,7 +43,7 @@ from wetware.wasm.python.interpreter_addresses import (
 )
 from wetware.wasm.python.loaded_interpreter import InterpreterParts
 from wetware.wasm.python.slot_corrections import correct_type_slots
-from wetware.wasm.python.sqlite_corrections import correct_sqlite_functions, use_posix_locks
+from wetware.wasm.python.sqlite_corrections import correct_sqlite
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -91,10 +91,9 @@ def write_interpreter_files(
     if landmarks is None:
         raise BrokenError("componentize-py has built a Python whose memory is laid out in an unknown way")
     make_immortal(content)
-    use_posix_locks(content)
     shared = LinkAddresses()
     module = CoreModule(merge_core_modules(code, shared, GilLayout(*find_gil(content))))
-    correct_sqlite_functions(module)
+    correct_sqlite(module, content)
     correct_type_slots(module)
     make_stack_growable(module)
     source = rewrite_handles_as_numbers(rewrite_with_fast_calls(module.encode_component()))

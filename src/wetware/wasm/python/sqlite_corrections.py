@@ -1,13 +1,15 @@
-"""Makes the interpreter's SQLite behave as on Linux: POSIX locks, local time, and interruptible waits.
+"""Makes the interpreter's SQLite behave as on Linux: locks, local time, interruptible waits and a seed.
 
 - Built for WASI, SQLite defaults to the VFS "unix-dotfile", whose only lock is a directory: it excludes even
   readers, and survives a crash. The VFS "unix" is compiled in too, and works with the `fcntl` wrapper in
   `component/libc_corrections.py`. The two differ only in `pAppData`, which selects the locking methods.
 - It is built with `SQLITE_OMIT_LOCALTIME`, so the modifiers 'localtime' and 'utc' make a date NULL.
 - Its busy handler counts sleeps instead of reading a clock, and cannot see that the snippet was interrupted.
+- It seeds its random number generator with zeros.
 
 Source: SQLite 3.51, `struct sqlite3_vfs` in `sqlite3.h`, `struct sqlite3_value` in `vdbeInt.h`,
-`sqlite3_os_init` in `os_unix.c`, `isDate` in `date.c` and `sqliteDefaultBusyCallback` in `main.c`.
+`sqlite3_os_init` in `os_unix.c`, `isDate` in `date.c`, `sqliteDefaultBusyCallback` in `main.c`,
+and `random.c`.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from wetware.errors import BrokenError
 if TYPE_CHECKING:
     from wetware.wasm.python.core_module import CoreModule
 
-__all__ = ["correct_sqlite_functions", "use_posix_locks"]
+__all__ = ["correct_sqlite"]
 
 _VFS_PATTERN: Final = re.compile(
     rb"\x03\0\0\0.\0\0\0\0\x02\0\0.{4}(?P<name>.{4})(?P<methods>.{4})", re.DOTALL
@@ -38,6 +40,21 @@ _BUSY_HANDLER_WAT: Final = f"""
     (local.set $began (call {{clock}}))
     (i32.and (call {{original}} (local.get $database) (local.get $count))
       (i64.ge_s (i64.sub (call {{clock}}) (local.get $began)) (i64.const {_MIN_BUSY_SLEEP_NS})))"""
+
+_SEED_MARKER: Final = b"wetware: a flag and SQLite's seed"[::-1]
+"""Marks the buffer of `guest/runner/seeding.py`: a byte that is set for a new seed, and 32 more."""
+# A request for no bytes makes SQLite discard its state, and ask the VFS for 44 bytes: a key and a nonce.
+_RANDOMNESS_WAT: Final = """
+    (param $size i32) (param $bytes i32) (local $flag i32)
+    (if (i32.load8_u (local.tee $flag (i32.load (i32.const {seed_pointer})))) (then
+      (i32.store8 (local.get $flag) (i32.const 0))
+      (call {original} (i32.const 0) (i32.const 0))))
+    (call {original} (local.get $size) (local.get $bytes))"""
+_SEED_WAT: Final = """
+    (param $vfs i32) (param $size i32) (param $bytes i32) (result i32)
+    (call {original} (local.get $vfs) (local.get $size) (local.get $bytes))
+    (memory.copy (local.get $bytes)
+      (i32.add (i32.load (i32.const {seed_pointer})) (i32.const 1)) (i32.const 32))"""
 
 _UTC, _LOCAL = 8, 16
 """The bits `isUtc` and `isLocal` of a `DateTime`."""
@@ -164,22 +181,31 @@ _PARSE_DATE_WAT: Final = f"""
     (local.get $failed)"""
 
 
-def correct_sqlite_functions(module: CoreModule) -> None:
-    """Wrap SQLite's busy handler and its date parser. Raises `BrokenError`."""
-    indices = module.function_indices()
+def correct_sqlite(module: CoreModule, image: bytearray) -> None:
+    """Correct SQLite in the interpreter's code and memory image. Raises `BrokenError`."""
+    if image.count(_SEED_MARKER) != 1:
+        raise BrokenError("componentize-py has built a Python without exactly one buffer for SQLite's seed")
+    # The buffer's address differs between builds, and the code must not. So a static word points to it.
+    seed_pointer = _use_posix_locks(image)
+    struct.pack_into("<I", image, seed_pointer, image.find(_SEED_MARKER))
+    indices = module.function_indices() | {"seed_pointer": seed_pointer}
     try:
         module.wrap_function(indices["sqliteDefaultBusyCallback"], _BUSY_HANDLER_WAT, indices)
+        module.wrap_function(indices["sqlite3_randomness"], _RANDOMNESS_WAT, indices)
+        module.wrap_function(indices["unixRandomness"], _SEED_WAT, indices)
         module.wrap_function(indices["isDate"], _PARSE_DATE_WAT, indices)
     except KeyError as error:
         raise BrokenError(f"componentize-py has built a Python without the function {error}") from None
 
 
-def use_posix_locks(image: bytearray) -> None:
-    """Change SQLite's default VFS in the interpreter's memory image. Raises `BrokenError`."""
+def _use_posix_locks(image: bytearray) -> int:
+    """Change SQLite's default VFS. Return its former `pAppData`: the address of a word that is now unused."""
     found = {}
     for match in _VFS_PATTERN.finditer(image, 0, _STATIC_DATA_BYTES):
         (name,) = struct.unpack("<I", match["name"])
         found[bytes(image[name : name + 32]).partition(b"\0")[0]] = slice(*match.span("methods"))
     if not found.keys() >= {b"unix", b"unix-dotfile"}:
         raise BrokenError("componentize-py has built a Python whose SQLite has no POSIX locks")
+    unused = int.from_bytes(image[found[b"unix-dotfile"]], "little")
     image[found[b"unix-dotfile"]] = image[found[b"unix"]]
+    return unused
