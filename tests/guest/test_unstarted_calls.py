@@ -149,6 +149,65 @@ async def test_work_stops_before_it_acts_on_the_truth_of_a_call(node):
     assert (job.stdout, job.ok) == ("", False)
 
 
+TASK_TESTS = """
+done, loop, queue = [], asyncio.get_running_loop(), asyncio.Queue()
+async def note(): await pay(); await asyncio.sleep(0); print(end=''); done.append(1); queue.put_nowait(1)
+assert asyncio.create_task(note())
+assert loop.create_task(note()) and asyncio.ensure_future(note())
+if not asyncio.shield(note()) or not asyncio.gather(note(), note()): raise ValueError
+assert asyncio.run_coroutine_threadsafe(note(), loop)
+async with asyncio.TaskGroup() as group: assert group.create_task(note())
+for _ in range(8): await queue.get()
+if not done: await approve('ada', 'not in those tasks')
+return len(done)"""
+
+
+async def test_new_task_that_asks_nobody_is_true_and_runs(node):
+    for result in await run_as_function_and_job(node, TASK_TESTS):
+        assert (result.ok, result.value, result.stderr) == (True, 8, "")
+
+
+async def test_tested_task_that_returns_false_causes_a_warning(node):
+    source = "import asyncio\nif asyncio.create_task(asyncio.sleep(0, False)):\n"
+    result = await node.run(f"{source} for _ in range(5): await asyncio.sleep(0)", env={JOB_VARIABLE: "1"})
+    assert result.ok
+    assert "returned False: add `await` in line 2 " in result.stderr
+
+
+async def test_new_task_that_can_ask_is_never_true(node):
+    body = """
+import functools
+global decide
+async def decide(): return await approve('ada', '?')
+async def outer(): return await decide()
+async def call(function): return await function()
+async def imports(): from wetware.guest.functions import ask as other; return await other('ada', '?')
+class Order:
+    async def check(self): return await self.confirm()
+    async def confirm(self): return await outer()
+loop, refused = asyncio.get_running_loop(), []
+async with asyncio.TaskGroup() as group:
+    for wrap in (asyncio.create_task, loop.create_task, group.create_task, asyncio.ensure_future,
+            asyncio.shield, asyncio.gather, functools.partial(asyncio.run_coroutine_threadsafe, loop=loop)):
+        for make in (outer, imports, Order().check, lambda: call(functools.partial(approve, 'ada', '?')),
+                lambda: asyncio.wait_for(asyncio.shield(decide()), 9)):
+            try: assert wrap(make())
+            except Exception as error: refused.append('not awaited' in str(error))
+    print(sum(refused))"""
+    printed, _ = await run_function(node, body)
+    assert printed == "35\n"
+
+
+async def test_function_fails_if_a_tested_task_turns_out_to_be_an_approval(node):
+    body = """
+async def hidden(): return await globals()['approve']('ada', '?')
+if asyncio.create_task(hidden()): await expect()
+for _ in range(9): await asyncio.sleep(0)"""
+    _, result = await run_function(node, body, {"1": False, "2": False})
+    assert not result.ok
+    assert "instead of its answer: add `await` in line 5 of work" in result.stderr
+
+
 async def test_job_fails_if_a_thread_says_so(node):
     source = "from wetware.guest import job\nimport threading\nthreading.Thread(target=job.fail).start()"
     info = '{"queue": "q", "key": "k", "attempt": 1, "max_attempts": 2}'

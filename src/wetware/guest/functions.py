@@ -348,7 +348,7 @@ async def begin(
         return None
 
     mine.task = loop.create_task(call(), name="function")
-    unstarted.watch(mine.task)
+    unstarted.watch(mine.task, (approve, _PendingApproval, Approval, ask, expect, Reply))
     return await mine.run_until_blocked({}, patience)
 
 

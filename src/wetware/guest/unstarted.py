@@ -4,6 +4,7 @@ Python only warns about the former, and nobody reads the warnings of work that c
 for the program's author, and no security check.
 
 A truth test raises only if it also discards the call. A call that is stored anywhere may still be awaited.
+A task runs without `await`, so testing it raises only if it can wait for an answer, such as an approval.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from types import AsyncGeneratorType, CellType, CodeType, CoroutineType, Generat
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
+from wetware.guest.reachability import can_reach
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Reversible
@@ -47,6 +49,8 @@ _FUTURE_MAKERS: Final = (
     asyncio.BaseEventLoop.create_task,
 )
 """The functions that wrap a call in a task or a future."""
+_WRAPPED_PARAMETERS: Final = ("arg", "coro", "coro_or_future", "coros_or_futures")
+"""Their names for that call."""
 _CREATE_TASK_IN_SNIPPETS: Final = "SnippetRunner.create_task"
 """The function that replaces `asyncio.create_task` (`snippets.py`)."""
 _MAX_CACHE_BYTES: Final = 32
@@ -63,14 +67,18 @@ class _Watch:
     is_active = False
     problem: str | int = ""
     main_task: object = None
+    questions: tuple[object, ...] = ()
 
 
 _watch: Final = _Watch()
 
 
-def watch(main_task: object = None) -> None:
-    """Start recording calls that are dropped before they have started."""
-    _watch.main_task = main_task
+def watch(main_task: object = None, questions: tuple[object, ...] = ()) -> None:
+    """Start recording calls that are dropped before they have started.
+
+    `questions` has the functions and classes through which the program gets answers.
+    """
+    _watch.main_task, _watch.questions = main_task, questions
     if _watch.is_active:
         return
     _watch.is_active = True
@@ -105,11 +113,27 @@ def watch(main_task: object = None) -> None:
 
 def _on_new_future(_code: CodeType, _offset: int, future: asyncio.Future[object]) -> None:
     """Refuse `if asyncio.shield(approve(…)):` and the like. A future is always true."""
-    caller = sys._getframe(1).f_back  # noqa: SLF001 - as `inspect` does
+    maker = sys._getframe(1)  # noqa: SLF001 - as `inspect` does
+    caller = maker.f_back
     if caller is not None and caller.f_code.co_qualname == _CREATE_TASK_IN_SNIPPETS:
         caller = caller.f_back
-    if caller is not None:
-        refuse_as_condition(caller, [future])
+    if caller is None or not _tests_result(caller):
+        return
+    # The future itself can lead to unrelated tasks, such as those of its group.
+    if can_reach(map(maker.f_locals.get, _WRAPPED_PARAMETERS), _watch.questions):
+        future.cancel()
+        raise _tested_without_await(caller)
+    place = _describe_line(caller.f_code.co_filename, caller.f_lineno, caller.f_code.co_name)
+    future.add_done_callback(lambda _: _check_tested_task(future, place))
+
+
+def _check_tested_task(future: asyncio.Future[object], place: str) -> None:
+    # `result()` would keep asyncio from logging the task's exception.
+    result = getattr(future, "_result", None)
+    if type(result) in _watch.questions:  # by a route that `can_reach` has missed
+        _watch.problem = _watch.problem or f"a task was tested instead of its answer: add `await` in {place}"
+    elif result is False:
+        sys.stderr.write(f"warning: a task counted as true, but returned False: add `await` in {place}\n")
 
 
 def _tested_without_await(frame: FrameType) -> LocalError:
@@ -137,13 +161,15 @@ def _raise_at_next_instruction(frame: FrameType) -> None:
         monitoring.set_local_events(_MONITORING_TOOL, code, monitoring.events.INSTRUCTION)
 
 
-def refuse_as_condition(caller: FrameType, tasks: Iterable[asyncio.Future[object]] = ()) -> None:
-    """Cancel `tasks` and raise if a frame will test the result of its current call, without keeping it."""
+def _tests_result(caller: FrameType) -> bool:
     # The instruction's inline cache consists of zeros.
     following = caller.f_code.co_code[caller.f_lasti + 2 : caller.f_lasti + 4 + _MAX_CACHE_BYTES]
-    if next(filter(None, following), 0) == _TRUTH_TEST:
-        for each in tasks:
-            each.cancel()
+    return next(filter(None, following), 0) == _TRUTH_TEST
+
+
+def refuse_as_condition(caller: FrameType) -> None:
+    """Raise if a frame will test the result of its current call, without keeping it."""
+    if _tests_result(caller):
         raise _tested_without_await(caller)
 
 
@@ -207,7 +233,6 @@ def _watch_gather() -> None:
         new = [each for each in tasks if not getattr(each.get_coro(), "cr_suspended", False)]
         if new and (caller := asyncio.current_task(loop)):
             frame = sys._getframe(2)  # noqa: SLF001 - as `inspect` does
-            refuse_as_condition(frame, new)
             origin = frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name
             loop.call_soon(_check_gather, caller, new, origin)
 

@@ -1,0 +1,43 @@
+"""Estimates which objects a call can use, from its references and the names in the program's code."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import sys
+from types import CodeType, FunctionType, ModuleType
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+__all__ = ["can_reach"]
+
+
+def can_reach(roots: Iterable[object], targets: Iterable[object]) -> bool:
+    """Return whether `roots` lead to a target. Computed names and modules not yet imported are missed."""
+    pending, wanted, seen, names = [*roots], {*map(id, targets)}, set[int](), set[str]()
+    namespaces: dict[int, dict[str, object]] = {0: dict(sys.modules)}  # for imports inside functions
+    while pending and wanted:
+        while pending:
+            if id(value := pending.pop()) in seen:
+                continue
+            if id(value) in wanted:
+                return True
+            seen.add(id(value))
+            if type(value) is CodeType:
+                names.update(value.co_names)
+                pending += value.co_consts
+            elif type(value) is FunctionType:
+                pending += value.__closure__, value.__defaults__, value.__kwdefaults__
+                package = str(value.__globals__.get("__name__")).partition(".")[0]
+                if package != "wetware" and package not in sys.stdlib_module_names:
+                    namespaces[id(value.__globals__)] = value.__globals__
+                    pending.append(value.__code__)
+            elif issubclass(type(value), ModuleType):
+                namespaces[id(value)] = object.__getattribute__(value, "__dict__")
+            elif not issubclass(type(value), asyncio.AbstractEventLoop):  # a loop leads to every task
+                pending += filter(gc.is_tracked, gc.get_referents(value))
+        named = (each[name] for each in namespaces.values() for name in names & each.keys())
+        pending = [each for each in named if id(each) not in seen]
+    return False
