@@ -181,9 +181,15 @@ async def test_only_a_well_known_missing_command_gets_a_hint(session):
 
 
 @pytest.mark.slow
-async def test_busybox_has_exactly_the_commands_that_are_installed_for_it(session):
+async def test_busybox_has_its_commands_and_those_that_gnu_has_replaced(session):
     listed = {name for name, module in shell_commands().items() if module.stem == "busybox"}
-    assert {"busybox", *(await session.commands.run("busybox --list")).stdout.split()} == listed
+    assert {"busybox", *(await session.commands.run("busybox --list")).stdout.split()} == listed | {
+        "expr",
+        "tar",
+    }
+    script = "cd $(mktemp -d); busybox expr 6 '*' 7 >a; busybox tar czf t a; rm a; busybox tar xf t; cat a"
+    result = await session.commands.run(script)
+    assert (result.stdout, result.stderr) == ("42\n", "")
 
 
 @pytest.mark.slow

@@ -6,6 +6,8 @@ import subprocess
 import tomllib
 from pathlib import Path
 
+# These commands are GNU's, but scripts that call `busybox tar` must keep working.
+APPLETS_WITHOUT_COMMAND = ("expr", "tar")
 # All other features keep their defaults, which is nearly always "on".
 SETTINGS = """
 NOMMU=y BUSYBOX_EXEC_PATH="/bin/busybox" SH_IS_NONE=y LOCALE_SUPPORT=y UNICODE_USING_LOCALE=y
@@ -53,5 +55,5 @@ def select_sources() -> None:
 
 
 recipe = tomllib.loads(Path(os.environ["WW_RECIPE"], "recipe.toml").read_text(encoding="utf-8"))
-configure(set(recipe["program"][0]["commands"]))
+configure({*recipe["program"][0]["commands"], *APPLETS_WITHOUT_COMMAND})
 select_sources()
