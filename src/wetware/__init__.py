@@ -64,7 +64,7 @@ __all__ = [
     "run",
 ]
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 
 _MODULE_BY_NAME = {
     "Backoff": "pool.supervisor",

@@ -36,7 +36,7 @@ FORMATS = {
     8: "d1ff7626",
     9: "38a13816",
     10: "48373243",
-    11: "77eef98b",
+    11: "cbd02977",
 }
 WORK_FORMATS = [version for version in FORMATS if version >= 4]
 """The formats that have jobs, services, durable functions and secrets."""
