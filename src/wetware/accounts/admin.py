@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.accounts.purges import record_purge, remove_blobs
 from wetware.base.plain_steps import decoding
+from wetware.base.versions import OutdatedNodesError, Version
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.cluster.core.policy import TENANT_PREFIX_ROOT, AccountLimits, tenant_prefix
 from wetware.cluster.keys.identity import PeerId
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import Policy
     from wetware.host.guest_sessions import Guests
     from wetware.kv.cluster_store import ClusterStore
+    from wetware.schema.accounts_capnp import Accounts_VersionRefusalResults_Fields
 
 __all__ = ["ACCOUNTS_GRANT", "AccountsServer"]
 
@@ -95,6 +97,16 @@ class AccountsServer(Accounts_Server):
         if not isinstance(arguments, dict):
             raise LocalError("invalid request: `spec` must be a mapping, encoded as plain data")
         return {"reason": await self._refusal(str(self._account), arguments)}
+
+    async def version_refusal(
+        self, *, major: int, minor: int, feature: str, context: object
+    ) -> Accounts_VersionRefusalResults_Fields:
+        self._policy.decide(self._account)
+        try:
+            await self._store.service.require_version(Version(major, minor), feature[:200])
+        except OutdatedNodesError as error:
+            return {"reason": str(error)}
+        return {"reason": ""}
 
     async def list(self, *, context: Any) -> Any:
         self._require_operator()

@@ -10,6 +10,7 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, WetwareError
 from wetware.kv.client import Store
 from wetware.services.blobs.client import Blobs
+from wetware.work.access import ClientAccess
 from wetware.work_methods import WorkMethods
 
 if TYPE_CHECKING:
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
     from wetware.admin.fleet import UnreachableNode
     from wetware.admin.health import ClusterHealth
     from wetware.admin.nodes import NodeRow
+    from wetware.base.versions import Version
     from wetware.schema.accounts_capnp import Monitor
     from wetware.work.access import Access
 
@@ -61,6 +63,9 @@ class AccountWork(WorkMethods):
             return await call(Blobs((await monitor.work(account=self._account)).blobs))
 
         return await self._health.call_monitor(via_monitor)
+
+    async def require_version(self, needs: Version, feature: str, /) -> None:
+        await ClientAccess(self._health.fleet.client).require_version(needs, feature)
 
     async def refusal_reason(self, _spec: object, /) -> str:
         return ""  # operators declare no work for others

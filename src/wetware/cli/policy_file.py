@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.admin.command_error import CommandError
 from wetware.base.text import decode_text
+from wetware.base.versions import OutdatedNodesError
 from wetware.cluster.core.policy import Policy
 from wetware.errors import LocalError
 from wetware.features import grant_names
-from wetware.host.required_isolation import OutdatedNodesError
 from wetware.leashes.grants import check
 
 if TYPE_CHECKING:

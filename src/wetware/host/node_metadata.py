@@ -10,11 +10,11 @@ import contextlib
 import os
 from typing import TYPE_CHECKING, Final
 
-from wetware import __version__
 from wetware.base.build_info import current_commit
 from wetware.base.cpus import usable_cpus
 from wetware.cluster.core.heartbeat import check_metadata
 from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
+from wetware.cluster.core.versions import VERSION_META_ENTRY
 from wetware.cluster.net.membership import ADDRESS_META_KEY
 from wetware.errors import LocalError, WetwareError
 from wetware.host.extension import log_extension_errors
@@ -67,7 +67,7 @@ class NodeMetadata:
                 extension, and omits that extension's entries.
         """
         entries = [*meta, *(f"{ADDRESS_META_KEY}={address}" for address in addresses)]
-        entries += [f"{PROCESSORS_KEY}={usable_cpus()}", f"ww.version={__version__}", ISOLATION_META_ENTRY]
+        entries += [f"{PROCESSORS_KEY}={usable_cpus()}", VERSION_META_ENTRY, ISOLATION_META_ENTRY]
         with contextlib.suppress(AttributeError, OSError):  # not available on this system
             self._load = coarse_load(os.getloadavg()[0] / (os.cpu_count() or 1), self._load)
             entries.append(f"{LOAD_KEY}={self._load:g}")

@@ -3,8 +3,9 @@
 `ExecutorFacade` applies the requirement to each spawn. Invariants:
 
 1. A node that lacks a kernel layer starts nothing for an account that requires "confined".
-2. A node of an earlier version would run an account's stored work without isolation. While the cluster has
-   such a node, a reload cannot add a requirement, and accounts with a requirement cannot store more work.
+2. A node of format 5 or earlier would run an account's stored work without isolation. This node refuses it,
+   but it can reach the records in etcd, or through a node of 0.2.0. While the cluster has such a node, a
+   reload cannot add a requirement, and accounts with a requirement cannot store more work.
 
 Tests: `tests/accounts/test_required_isolation.py` and `tests/compat/test_mixed_work.py`.
 """
@@ -13,8 +14,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import LocalError, RemoteError
-from wetware.host.cluster_peers import PEERING_GRANT
+from wetware.base.versions import OutdatedNodesError, name_nodes
+from wetware.errors import RemoteError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -24,18 +25,12 @@ if TYPE_CHECKING:
 
 __all__ = [
     "ISOLATION_META_ENTRY",
-    "OutdatedNodesError",
     "check_kernel_provides",
     "check_nodes_enforce_isolation",
 ]
 
 ISOLATION_META_ENTRY: Final = "ww.isolation=1"
 """The heartbeat entry of a node that knows the policy key `isolation`."""
-_MAX_NAMED_NODES: Final = 3
-
-
-class OutdatedNodesError(LocalError):
-    """The cluster has nodes that cannot enforce the policy. The error ends when they are upgraded."""
 
 
 def check_kernel_provides(isolation: Isolation) -> None:
@@ -59,12 +54,10 @@ def check_nodes_enforce_isolation(policy: Policy, members: Iterable[Record]) -> 
         for member in members
         if ISOLATION_META_ENTRY not in member.beat.meta
         # Any holder of the cluster key can send a heartbeat, so a tenant could otherwise block the setting.
-        and PEERING_GRANT in (policy.grant_of(member.beat.peer) or ())
+        and policy.accepts_node(member.beat.peer)
     ]
     if outdated:
-        named = ", ".join(sorted(outdated)[:_MAX_NAMED_NODES])
-        more = f" and {len(outdated) - _MAX_NAMED_NODES} more" if len(outdated) > _MAX_NAMED_NODES else ""
         raise OutdatedNodesError(
             "the policy requires isolation, but these nodes are too old to enforce it, and would run stored "
-            f"work without it: {named}{more}; upgrade or stop them first"
+            f"work without it: {name_nodes(outdated)}; upgrade or stop them first"
         )

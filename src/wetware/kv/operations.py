@@ -7,6 +7,7 @@ import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.rpc.exceptions import UnimplementedError
+from wetware.cluster.core.versions import check_cluster_version
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.core.group import (
     ETCD_STORE_ID,
@@ -20,6 +21,7 @@ from wetware.kv.core.status_notes import REFUSED_PREFIX, TOO_OLD
 from wetware.kv.etcd import EtcdEngine
 
 if TYPE_CHECKING:
+    from wetware.base.versions import Version
     from wetware.kv.cluster_store import ClusterStore
     from wetware.kv.store_neighbours import StoreNeighbours
 
@@ -159,6 +161,11 @@ class Operations:
         ]
         problems += [f"etcd at {each.endpoint}: {error}" for each, error in health.items() if error]
         return {"store": ETCD_STORE_ID, "nodes": rows, "problems": problems}
+
+    async def require_version(self, needs: Version, feature: str) -> None:
+        """See `StoreService.require_version`."""
+        await self._neighbours.wait_for_discovery()  # an older node may not have been heard yet
+        check_cluster_version(self._neighbours.granted_heartbeats(), needs, feature)
 
     def _refuse_if_etcd(self, command: str) -> None:
         if (self._store.replica_state or ReplicaState()).store == ETCD_STORE_ID:

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
     from contextlib import AbstractContextManager
 
+    from wetware.base.versions import Version
     from wetware.cluster.core.policy import Grant
     from wetware.kv.core.transaction import Committed, Event, Item, Transaction
     from wetware.kv.durability import NamedBlobs
@@ -166,6 +167,11 @@ class StoreService(Generic[K]):
         holder = _AccountState(account, quota, limits or {})
         self._holders.add(holder)
         return StoreHandle(self, holder)
+
+    async def require_version(self, needs: Version, feature: str) -> None:
+        """Raise `OutdatedNodesError` unless the cluster has the version that a feature needs."""
+        if self.operations is not None:
+            await self.operations.require_version(needs, feature)
 
     def peer_handle(self) -> StoreHandle:
         """Return a store handle for use by another node. The handle can also access internal records."""

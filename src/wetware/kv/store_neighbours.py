@@ -8,7 +8,7 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.client import hook_of
-from wetware.cluster.core.heartbeat import Reach
+from wetware.cluster.core.heartbeat import Heartbeat, Reach
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core.group import VOTE_META_ENTRIES, ReplicaState, Vote
 from wetware.kv.core.reserve import RESERVE_META_ENTRY, eligible_replicas
@@ -121,6 +121,10 @@ class StoreNeighbours:
             expected is not None
             and (ReplicaState.from_meta(record.beat.meta) or ReplicaState())[:2] == expected
         )
+
+    def granted_heartbeats(self) -> list[Heartbeat]:
+        """Return the heartbeats of the live nodes that have the `peering` grant, even of outdated ones."""
+        return [each.beat for each in self._all_records() if self._has_peering_grant(each)]
 
     def admitted_peers(self) -> set[str]:
         """Return the peer ids of this node and of all live nodes that have the `peering` grant."""

@@ -38,7 +38,7 @@ MethodKey: TypeAlias = tuple[int, int]
 """An interface id and a method's ordinal."""
 
 EFFECTS: Final = {
-    "accounts:Accounts": "whoami list purge secretsNeeding monitor workRefusal",
+    "accounts:Accounts": "whoami list purge secretsNeeding monitor workRefusal versionRefusal",
     "accounts:Monitor": "overview list work clock killSandbox",
     "backup:Backups": "snapshot restore retain",
     "backup:Restore": "write addBlob commit",

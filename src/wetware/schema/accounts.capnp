@@ -2,7 +2,7 @@
 # The accounts of a node: their grants, limits and usage.
 
 interface Accounts {
-  # Every session has one. All methods except `whoami`, `monitor` and `workRefusal` need the grant `accounts`.
+  # Every session has one. `list`, `purge` and `secretsNeeding` need the grant `accounts`.
 
   whoami @0 () -> (account :Account);
 
@@ -22,6 +22,9 @@ interface Accounts {
   workRefusal @5 (spec :Data) -> (reason :Text);
   # Why this node would not start a job, replica or function of the caller's account with these stored arguments (plain
   # data); empty if it would.
+
+  versionRefusal @6 (major :UInt16, minor :UInt16, feature :Text) -> (reason :Text);
+  # Why the cluster is too old for a feature of this release, with the nodes to upgrade; empty if it is not.
 }
 
 interface Monitor {

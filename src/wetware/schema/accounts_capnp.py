@@ -100,8 +100,29 @@ class Accounts_WorkRefusalResults(_rt.StructReader, size=(0, 1), id=0x9a7c280010
 class Accounts_WorkRefusalResults_Builder(Accounts_WorkRefusalResults, _rt.StructBuilder): __slots__ = ()
 class Accounts_WorkRefusalResults_Promise(_rt.PendingCall[Accounts_WorkRefusalResults]): __slots__ = ()
 
+class Accounts_VersionRefusalParams(_rt.StructReader, size=(1, 1), id=0xd74a92b483243a16):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Accounts_VersionRefusalParams_Builder"
+    major: _rt.UInt16 = _rt.at(0)
+    minor: _rt.UInt16 = _rt.at(1)
+    feature: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Accounts_VersionRefusalParams_Fields]) -> Accounts_VersionRefusalParams_Builder:
+        return _rt.new_message(Accounts_VersionRefusalParams_Builder, fields)
+class Accounts_VersionRefusalParams_Builder(Accounts_VersionRefusalParams, _rt.StructBuilder): __slots__ = ()
+
+class Accounts_VersionRefusalResults(_rt.StructReader, size=(0, 1), id=0xce9a1b490f39bcef):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Accounts_VersionRefusalResults_Builder"
+    reason: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Accounts_VersionRefusalResults_Fields]) -> Accounts_VersionRefusalResults_Builder:
+        return _rt.new_message(Accounts_VersionRefusalResults_Builder, fields)
+class Accounts_VersionRefusalResults_Builder(Accounts_VersionRefusalResults, _rt.StructBuilder): __slots__ = ()
+class Accounts_VersionRefusalResults_Promise(_rt.PendingCall[Accounts_VersionRefusalResults]): __slots__ = ()
+
 class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
-    """Every session has one. All methods except `whoami`, `monitor` and `workRefusal` need the grant `accounts`."""
+    """Every session has one. `list`, `purge` and `secretsNeeding` need the grant `accounts`."""
     __slots__ = ()
     WhoamiParams: _rt.TypeAlias = "_rt.Empty"
     WhoamiResults: _rt.TypeAlias = "Accounts_WhoamiResults"
@@ -115,6 +136,8 @@ class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
     MonitorResults: _rt.TypeAlias = "Accounts_MonitorResults"
     WorkRefusalParams: _rt.TypeAlias = "Accounts_WorkRefusalParams"
     WorkRefusalResults: _rt.TypeAlias = "Accounts_WorkRefusalResults"
+    VersionRefusalParams: _rt.TypeAlias = "Accounts_VersionRefusalParams"
+    VersionRefusalResults: _rt.TypeAlias = "Accounts_VersionRefusalResults"
     Server: _rt.TypeAlias = "Accounts_Server"
     @_rt.method(0)
     def whoami(self) -> Accounts_WhoamiResults_Promise: ...
@@ -142,6 +165,10 @@ class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
         data); empty if it would.
         """
         ...
+    @_rt.method(6)
+    def version_refusal(self, **params: _rt.Unpack[Accounts_VersionRefusalParams_Fields]) -> Accounts_VersionRefusalResults_Promise:
+        """Why the cluster is too old for a feature of this release, with the nodes to upgrade; empty if it is not."""
+        ...
 class Accounts_Server(_rt.Server, client=Accounts):
     __slots__ = ()
     @_rt.abstractmethod
@@ -168,6 +195,10 @@ class Accounts_Server(_rt.Server, client=Accounts):
     async def work_refusal(
         self, *, spec: memoryview, context: _rt.CallContext,
     ) -> _rt.Returns[Accounts_WorkRefusalResults, Accounts_WorkRefusalResults_Fields]: ...
+    @_rt.abstractmethod
+    async def version_refusal(
+        self, *, major: int, minor: int, feature: str, context: _rt.CallContext,
+    ) -> _rt.Returns[Accounts_VersionRefusalResults, Accounts_VersionRefusalResults_Fields]: ...
 
 class Monitor_OverviewResults(_rt.StructReader, size=(0, 1), id=0xfd4d6562edb43419):
     __slots__ = ()
@@ -362,6 +393,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "spec": "_rt.Bytes | None",
     }, total=False)
     Accounts_WorkRefusalResults_Fields = _rt.TypedDict("Accounts_WorkRefusalResults_Fields", {
+        "reason": "str",
+    }, total=False)
+    Accounts_VersionRefusalParams_Fields = _rt.TypedDict("Accounts_VersionRefusalParams_Fields", {
+        "major": "int", "minor": "int", "feature": "str | None",
+    }, total=False)
+    Accounts_VersionRefusalResults_Fields = _rt.TypedDict("Accounts_VersionRefusalResults_Fields", {
         "reason": "str",
     }, total=False)
     Monitor_OverviewResults_Fields = _rt.TypedDict("Monitor_OverviewResults_Fields", {

@@ -8,6 +8,7 @@ from dataclasses import asdict
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base import plain_data
+from wetware.base.versions import TooNewError, readable_fields, with_version
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
@@ -48,7 +49,7 @@ class Registry:
     async def find_tokens(self, ids: Sequence[str]) -> list[TokenRecord]:
         """Return the records of those tokens that exist."""
         return [
-            TokenRecord(**plain_data.decode(item.value))
+            _read_token(item.value)
             for first in range(0, len(ids), MAX_TRANSACTION_KEYS)
             for item in await self._records.get_all(
                 _TOKENS + each for each in ids[first : first + MAX_TRANSACTION_KEYS]
@@ -57,7 +58,7 @@ class Registry:
 
     async def tokens(self) -> list[TokenRecord]:
         """Return the records of all tokens."""
-        return [TokenRecord(**plain_data.decode(item.value)) async for item in self._records.items(_TOKENS)]
+        return [_read_token(item.value) async for item in self._records.items(_TOKENS)]
 
     async def remove_token(self, token: str) -> bool:
         """Remove a token by its id, and return whether it existed."""
@@ -66,9 +67,13 @@ class Registry:
     async def set_template(self, name: str, table: Mapping[str, object]) -> None:
         """Create or replace a template. Raises `LocalError` if it is invalid."""
         _check_name(name)
+        template = Template.parse(table)
         # Not in `parse`, which also has to read the templates that are already stored.
-        check_packages_and_imports(cast("Mapping[str, Sequence[str]]", Template.parse(table).run_spec))
-        await self._records.put(_TEMPLATES + name, plain_data.encode(table))
+        check_packages_and_imports(cast("Mapping[str, Sequence[str]]", template.run_spec))
+        # A node that is too old for the template must still retain its blobs, and know who may list it.
+        visible = {key: table[key] for key in ("dirs", "accounts") if key in table}
+        stored = with_version(dict(table), template.needs) | visible
+        await self._records.put(_TEMPLATES + name, plain_data.encode(stored))
         self._templates.clear()
 
     async def remove_template(self, name: str) -> bool:
@@ -86,7 +91,7 @@ class Registry:
     async def templates(self) -> dict[str, Mapping[str, object]]:
         """Return all templates, as the operator wrote them."""
         return {DEFAULT_TEMPLATE: BUILT_IN_TEMPLATE} | {
-            item.key.removeprefix(_TEMPLATES): plain_data.decode(item.value)
+            item.key.removeprefix(_TEMPLATES): _listed_table(plain_data.decode(item.value))
             async for item in self._records.items(_TEMPLATES)
         }
 
@@ -124,13 +129,24 @@ class Registry:
         names = (name, DEFAULT_TEMPLATE) if name in E2B_TEMPLATES else (name,)
         for each in filter(_NAME.fullmatch, names):
             if found := await self._records.get_all([_TEMPLATES + each]):
-                table: dict[str, object] = plain_data.decode(found[0].value)
+                table: dict[str, object] = readable_fields(plain_data.decode(found[0].value))
                 if table.get("idle") is True:  # format 6 read this as one second
                     table["idle"] = 1
                 if isinstance(limits := table.get("limits"), dict):  # likewise, up to format 9
                     table["limits"] = {key: 1 if value is True else value for key, value in limits.items()}
                 return table
         return BUILT_IN_TEMPLATE if DEFAULT_TEMPLATE in names else None
+
+
+def _read_token(content: bytes) -> TokenRecord:
+    return TokenRecord(**readable_fields(plain_data.decode(content)))
+
+
+def _listed_table(stored: Mapping[str, object]) -> Mapping[str, object]:
+    try:
+        return readable_fields(stored)
+    except TooNewError:  # it must not hide the other templates
+        return stored
 
 
 def _check_name(name: str) -> None:

@@ -26,6 +26,7 @@ from wetware.work.stored_spec import stored_spec
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
+    from wetware.base.versions import Version
     from wetware.cluster.core.policy import Policy
 
 __all__ = ["BUILT_IN_TEMPLATE", "DEFAULT_TEMPLATE", "E2B_TEMPLATES", "TEMPLATE_KEYS", "Template"]
@@ -125,6 +126,11 @@ class Template:
             named = [each for each in listed if package_name_of(each) in allowed]
             spec["installable"] = [*named, *sorted(allowed)] if ANY_PACKAGE in listed else named
         return spec
+
+    @property
+    def needs(self) -> Version | None:
+        """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
+        return None
 
     def permits(self, account: str, policy: Policy) -> bool:
         """Return whether an account may use this template."""

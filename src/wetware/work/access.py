@@ -10,11 +10,13 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
 from wetware.base import plain_data
 from wetware.base.limit_table import STORED_ZERO
-from wetware.capnp.rpc.exceptions import CallError
+from wetware.base.versions import PREVIOUS_VERSION, OutdatedNodesError, Version
+from wetware.capnp.rpc.exceptions import CallError, UnimplementedError
 from wetware.errors import LocalError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.services.blobs.client import Blobs, blobs_of
+from wetware.spawn.node_support import check_node_provides
 from wetware.work.core.health import READINESS_OPTIONS
 from wetware.work.core.records import WORK_PREFIX
 from wetware.work.core.replicas import RUN_PREFIX, SERVICE_KEY
@@ -34,6 +36,7 @@ __all__ = [
     "ClientAccess",
     "NodeAccess",
     "list_queues_and_services",
+    "require_version",
 ]
 
 T = TypeVar("T")
@@ -72,6 +75,26 @@ class Access(Protocol):
     async def refusal_reason(self, spec: Mapping[str, Any], /) -> str:
         """Return why the connected node would refuse work with these arguments, or "" if it would not."""
 
+    async def require_version(self, needs: Version, feature: str, /) -> None:
+        """Raise `OutdatedNodesError` unless the cluster has the version that a feature needs."""
+
+
+async def require_version(node: NodeSession, needs: Version, feature: str) -> None:
+    """Call `StoreService.require_version` through a session."""
+    from wetware.schema.accounts_capnp import Accounts
+
+    if needs <= PREVIOUS_VERSION:
+        return
+    check_node_provides(node.session, "accounts")
+    accounts = node.session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability
+    call = accounts.version_refusal(major=needs.major, minor=needs.minor, feature=feature)
+    try:
+        reason = (await node.ask(call)).reason
+    except UnimplementedError:  # a node of 0.2.0
+        reason = f"{feature} needs wetware {needs} on all nodes: upgrade {node.session.local.peer} first"
+    if reason:
+        raise OutdatedNodesError(reason)
+
 
 class ClientAccess:
     """An `Access` through a client, which fails over to another node."""
@@ -108,6 +131,9 @@ class ClientAccess:
         except CallError:  # the check is only advice: the write that follows reports real failures
             return ""
 
+    async def require_version(self, needs: Version, feature: str, /) -> None:
+        await self._client.repeat(lambda node: require_version(node, needs, feature))
+
 
 class NodeAccess:
     """An `Access` for a node's own account. Raises `LocalError` if the node is not in a cluster."""
@@ -123,6 +149,7 @@ class NodeAccess:
         self._work = Store(service.internal_handle(f"{WORK_PREFIX}{self.account}/", amend=amend))
         self._blobs = blobs
         self._check = check
+        self._service = service
 
     async def call_with_record_store(self, request: Callable[[Store], Awaitable[T]], /) -> T:
         return await request(self._work)
@@ -132,6 +159,9 @@ class NodeAccess:
 
     async def refusal_reason(self, spec: Mapping[str, Any], /) -> str:
         return "" if self._check is None else await self._check(self.account, spec)
+
+    async def require_version(self, needs: Version, feature: str, /) -> None:
+        await self._service.require_version(needs, feature)
 
 
 async def list_queues_and_services(work: Store) -> tuple[list[str], list[str]]:

@@ -17,6 +17,7 @@ from wetware.services.blobs.local_files import scan
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Mapping
 
+    from wetware.base.versions import Version
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.work.access import Access
 
@@ -43,6 +44,9 @@ class DryRunAccess:
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
         return await self._access.blobs(lambda blobs: request(_DryRunBlobs(blobs.capability)))
+
+    async def require_version(self, needs: Version, feature: str, /) -> None:
+        await self._access.require_version(needs, feature)
 
     async def refusal_reason(self, spec: Mapping[str, object], /) -> str:
         return await self._access.refusal_reason(spec)

@@ -10,6 +10,7 @@ from wetware.kv.client import Store
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Mapping
 
+    from wetware.base.versions import Version
     from wetware.kv.client import HeldLease
     from wetware.kv.core.transaction import Committed
     from wetware.services.blobs.client import Blobs
@@ -34,6 +35,9 @@ class JointWriteAccess:
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
         return await self.access.blobs(request)
+
+    async def require_version(self, needs: Version, feature: str, /) -> None:
+        await self.access.require_version(needs, feature)
 
     async def refusal_reason(self, spec: Mapping[str, object], /) -> str:
         return await self.access.refusal_reason(spec)

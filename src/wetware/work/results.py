@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from wetware.base import plain_data
 from wetware.base.plain_steps import encoding
 from wetware.base.steps import in_steps
+from wetware.base.versions import readable_fields
 from wetware.capnp.wire.framing import frame
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Exited, Limit
@@ -184,7 +185,7 @@ def unpack(content: bytes) -> dict[str, Any]:
 
     Raises `LocalError` if the result has a newer format.
     """
-    found: dict[str, Any] = plain_data.decode(content)
+    found: dict[str, Any] = readable_fields(plain_data.decode(content))
     if found.pop("form", None) not in {RECORD_FORMAT, _FORMAT_WITH_DISPLAY, _FORMAT_WITH_BLOBS}:
         raise LocalError("the result was written by a later version of wetware: upgrade to read it")
     if large_item := found.pop("large_item", ""):

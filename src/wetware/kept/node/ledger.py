@@ -30,6 +30,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final, NamedTuple, Self
 from weakref import WeakValueDictionary
 
+from wetware.base.versions import TooNewError, Version, readable_fields, with_version
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
 from wetware.kept.node.timeouts import Timeouts
 from wetware.kept.records import NoSandboxError, SandboxInfo, SandboxOptions
@@ -161,13 +162,19 @@ class Record(SandboxOptions):
     expires_at_uptime: float = 0.0
     later_fields: Mapping[str, object] = field(default_factory=dict)
 
+    @property
+    def needs(self) -> Version | None:
+        """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
+        return None
+
     def encode(self) -> bytes:
         content = {**self.later_fields, **vars(self)}
         del content["later_fields"]
-        return json.dumps(content, separators=(",", ":")).encode()
+        return json.dumps(with_version(content, self.needs), separators=(",", ":")).encode()
 
     @classmethod
     def _from_fields(cls, found: Mapping[str, object]) -> Self:
+        found = readable_fields(found)
         later = {name: value for name, value in found.items() if name not in cls.__dataclass_fields__}
         record = super()._from_fields({**found, "later_fields": later})
         record._check_values()  # noqa: SLF001 - of this class
@@ -248,12 +255,14 @@ class Entry(NamedTuple):
 
     @classmethod
     def decode(cls, address: Address, content: bytes) -> Entry:
-        """Parse a record. A damaged one gets a substitute, so that it can still be listed and killed."""
+        """Parse a record. An unreadable one gets a substitute, so that it can still be listed and killed."""
         try:
             return cls(address, Record.decode(content))
+        except TooNewError as error:
+            problem = f"cannot use sandbox {address.id} through this node: {error}"
         except LocalError as error:
             problem = f"the record of sandbox {address.id} is damaged ({error}): kill the sandbox"
-            return cls(address, Record(created=0.0, notice=problem), is_damaged=True)
+        return cls(address, Record(created=0.0, notice=problem), is_damaged=True)
 
     @property
     def has_expired(self) -> bool:

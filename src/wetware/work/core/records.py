@@ -14,9 +14,8 @@
 A *task* is a record that one node at a time runs. `schedule.py` chooses tasks by `begun`, `holder`, `due` and
 `priority`. Each kind of task is a subclass of `Task` with its own key prefix. Invariants:
 
-1. Each record states its format. A node leaves a record with a later format or an unknown field to newer
-   nodes. Fields with default values are omitted, so that older nodes can read records that use no new
-   feature.
+1. A node leaves a record that `needs` a later version, or has an unknown field, to newer nodes. Fields with
+   default values are omitted, so that older nodes can read records that use no new feature.
 2. A node reads only the key prefixes that it knows, so an older node never runs a newer kind of task.
 3. An account can write anything into its own records. An unreadable record raises `LocalError`, and affects
    no other work.
@@ -33,6 +32,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
 
 from wetware.base import plain_data
+from wetware.base.versions import Version, readable_fields, with_version
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -81,6 +81,11 @@ class DamagedRecordError(LocalError):
 class Record:
     """A stored record. Each field holds plain data of the same type as its default."""
 
+    @property
+    def needs(self) -> Version | None:
+        """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
+        return None
+
     def content(self) -> bytes:
         """Encode the record."""
         return plain_data.encode(self.to_plain(), large_numbers=True)
@@ -89,13 +94,13 @@ class Record:
         """Return the plain data that `content` encodes."""
         defaults = _field_defaults(type(self))  # type: ignore[arg-type]  # a class is hashable
         changed = {name: value for name in defaults if (value := getattr(self, name)) != defaults[name]}
-        return {"form": RECORD_FORMAT, **changed}
+        return with_version({"form": RECORD_FORMAT, **changed}, self.needs)
 
     @classmethod
     def read(cls, content: bytes) -> Self:
         """Decode a record. Raises `LocalError`."""
         try:
-            found = plain_data.decode(content)
+            found = readable_fields(plain_data.decode(content))
         except (ValueError, RecursionError) as error:
             raise DamagedRecordError(
                 f"a stored job, service or function record is damaged: {error}"

@@ -12,6 +12,7 @@ from wetware.errors import LocalError
 from wetware.sandbox.replies import served_account
 from wetware.services.blobs.client import blobs_of
 from wetware.spawn.host_objects import exported
+from wetware.work.access import require_version
 from wetware.work.core.functions import FUNCTIONS_QUEUE
 from wetware.work.functions import Functions
 from wetware.work.guest_objects import FunctionsObject, QueueObject, StoreObject
@@ -21,6 +22,7 @@ from wetware.work.services import Service
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
+    from wetware.base.versions import Version
     from wetware.capnp.runtime import Server
     from wetware.kv.client import Store
     from wetware.services.blobs.client import Blobs
@@ -45,6 +47,9 @@ class _SessionAccess:
 
     async def blobs(self, question: Callable[[Blobs], Awaitable[T]], /) -> T:
         return await question(blobs_of(self._node.session))
+
+    async def require_version(self, needs: Version, feature: str, /) -> None:
+        await require_version(self._node, needs, feature)
 
     async def refusal_reason(self, spec: Mapping[str, Any], /) -> str:
         return ""  # a guest has no log to which a warning could go
