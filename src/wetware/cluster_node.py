@@ -27,12 +27,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
 from wetware.base.private_paths import keep_private
+from wetware.base.versions import describe_outdated
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.limits import Limits as ConnectionLimits
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
-from wetware.cluster.core.messages import Joined, Left, Superseded
+from wetware.cluster.core.messages import Joined, Left, Superseded, Updated
 from wetware.cluster.core.policy import Policy
 from wetware.cluster.environment import DEFAULT_NAMESPACE, default_namespace
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -272,13 +273,11 @@ class Cluster:
             stack.push_async_callback(handoffs.close)
             listener = Listener(tls, self.server, self._keys.accepted_keys, self.ns, self._admit_connection)
             stack.push_async_callback(listener.close)
-            self._relaying = Relaying(self.key, peers, membership, listener, self.policy.accepts_node)
+            cluster_peers = ClusterPeers(self.me, peers, membership.core.table, self.policy)
+            self._relaying = Relaying(self.key, peers, membership, listener, cluster_peers.is_accepted)
             self._reach_monitor = ReachMonitor(self._relaying, signer)
             self._reach_monitor.start([self.address, *self._endpoint.advertised_addresses()])
             after_connections.push_async_callback(self._relaying.links.close)
-            cluster_peers = ClusterPeers(
-                self.me, peers, lambda: (r.beat.peer for r in membership.core.table), self.policy
-            )
             relays = Relays(self.pubsub, self.key, cluster_peers)
             stack.push_async_callback(relays.close)
             self._parts = _Components(membership, vat, peers, listener, relays, cluster_peers)
@@ -422,7 +421,7 @@ class Cluster:
     def _update_relay(self, peer: PeerId) -> None:
         """Exchange topics with a member only while it is accepted. It could otherwise publish to them."""
         relays = self._running_components.relays
-        if self.policy.accepts_node(peer):
+        if self._running_components.cluster_peers.is_accepted(peer):
             relays.on_peer_joined(peer)
         else:
             relays.on_peer_left(peer)
@@ -554,18 +553,15 @@ class Cluster:
         """Join a pub/sub topic. Raises `LimitError` if there are too many topics."""
         return await join(Router(hook_of(self.pubsub.router(self.me))), name)
 
-    def _warn_unless_node_enforces_isolation(self, peer: PeerId) -> None:
-        member = self.membership.core.table.get(peer)
-        try:
-            check_nodes_enforce_isolation(self.policy, [member] if member else [])
-        except LocalError as error:
-            if self.policy.requires_more_isolation_than(Policy()):
-                log.warning("%s", error)
+    def _disconnect_if_outdated(self, peer: PeerId) -> None:
+        """End the capabilities that an outdated node got before its heartbeat arrived."""
+        if self._running_components.cluster_peers.is_outdated(peer):
+            self.peers.abort_connections(peer, describe_outdated([peer.text]))
 
     def _on_membership_event(self, event: Event) -> None:
-        if isinstance(event, Joined):
+        if isinstance(event, Joined | Updated) and event.peer != self.me:  # a restart can change its version
             self._update_relay(event.peer)
-            self._warn_unless_node_enforces_isolation(event.peer)
+            self._disconnect_if_outdated(event.peer)
         elif isinstance(event, Left):
             self._running_components.relays.on_peer_left(event.peer)
         if isinstance(event, Superseded):

@@ -60,6 +60,7 @@ class NodeRow:
         meta: the `key=value` metadata set by its operator.
         own: the `ww.key=value` metadata that wetware itself publishes.
         path: "direct" if other nodes can dial it, "relayed" if not, or else "unknown".
+        is_outdated: whether it precedes the previous release.
     """
 
     peer: str
@@ -69,11 +70,14 @@ class NodeRow:
     meta: tuple[str, ...] = ()
     own: tuple[str, ...] = ()
     path: str = "unknown"
+    is_outdated: bool = False
 
     @classmethod
     def of(cls, record: View_Record) -> NodeRow:
         """Convert a record of the cluster view."""
+        from wetware.base.versions import PREVIOUS_VERSION
         from wetware.cluster.core.heartbeat import Reach
+        from wetware.cluster.core.versions import version_of
 
         beat = record.heartbeat
         meta = tuple(beat.meta)
@@ -85,6 +89,7 @@ class NodeRow:
             tuple(entry for entry in meta if not entry.startswith(INTERNAL_META_PREFIX)),
             tuple(entry for entry in meta if entry.startswith(INTERNAL_META_PREFIX)),
             {Reach.DIRECT.value: "direct", Reach.RELAYED.value: "relayed"}.get(beat.reach, "unknown"),
+            version_of(meta, beat.reach) < PREVIOUS_VERSION,
         )
 
     @property
@@ -100,7 +105,7 @@ class NodeRow:
 
     @property
     def is_voter(self) -> bool:
-        """Whether the node is a voting member of the store. Earlier versions do not report this."""
+        """Whether the node is a voting member of the store."""
         from wetware.kv.core.group import VOTER_META_ENTRY
 
         return VOTER_META_ENTRY in self.own

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import click
 
 from wetware.admin.nodes import NodeRow, matches_conditions, parse_condition, short_names
+from wetware.base.versions import describe_outdated
 from wetware.cli.app import json_option
 from wetware.cli.connection_options import client_options, cluster_query, where_option
 from wetware.cli.exit_codes import ExitCode
@@ -78,7 +79,8 @@ def ls(
     _warn_if_stores_differ(accepted)
     rows = sorted(accepted + others, key=lambda row: row.peer)
     for row in others:
-        note(f"{row.peer} gets no work, and other commands ignore it: the policy does not grant it 'peering'")
+        why = describe_outdated([row.peer]) if row.is_outdated else "the policy does not grant it 'peering'"
+        note(f"{row.peer} gets no work, and other commands ignore it: {why}")
     shown = [row for row in rows if matches_conditions(row, wanted)]
     return Nodes(shown, short_names(rows), unaccepted={row.peer for row in others})
 

@@ -34,6 +34,7 @@ from wetware.cluster.net.happy_eyeballs import race
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster.net.tls import Tls
 from wetware.errors import BrokenError, WetwareError
+from wetware.spawn.node_support import check_node_version
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -257,6 +258,7 @@ class NodeSearch:
             try:
                 self._check_pins(address, secured.peer.peer)
                 session = await log_in(connection, self.key)
+                check_node_version(session)
             except BaseException:
                 connection.kill()
                 raise

@@ -49,7 +49,7 @@ from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_c
 from wetware.services.reuse_labels import label_with_grants
 from wetware.spawn.approval_waits import approval_notifier_for
 from wetware.spawn.arguments import check_arguments
-from wetware.spawn.node_support import check_node_provides
+from wetware.spawn.node_support import check_node_provides, check_node_version
 from wetware.spawn.process import client_of
 from wetware.spawn.process_info import process_info_from_wire
 from wetware.spawn.spec import SERVE_GRANT, VOLUME_PREFIX, SpawnSpec
@@ -507,6 +507,7 @@ class RemoteNode(RemoteWorkMethods):
         answer = await self.ask(self.executor.dial_peer(peer_id=peer, dial_key=bytes(self.session.dial_key)))
         if answer.self_:
             return None
+        check_node_version(answer.session)
         return RemoteNode(answer.session, timeout=self.timeout, through=self.peer)
 
     @overload

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from wetware.base.versions import describe_outdated
 from wetware.capnp.client import hook_of
+from wetware.cluster.core.versions import is_outdated
 from wetware.errors import RemoteError
 from wetware.schema.peering_capnp import Peering
 from wetware.schema.relay_capnp import Relay
 from wetware.services.pubsub.relay import RELAY_GRANT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
     from wetware.capnp.hooks import Hook
     from wetware.cluster.core.policy import Policy
+    from wetware.cluster.core.routing_table import Table
     from wetware.cluster.keys.identity import PeerId
     from wetware.cluster.net.liveness import Liveness
     from wetware.cluster.net.peers import Peers
@@ -31,13 +32,11 @@ class ClusterPeers:
     Args:
         me: this node.
         peers: this node's connections.
-        members: returns all known nodes.
+        members: all known nodes.
         policy: this node's policy.
     """
 
-    def __init__(
-        self, me: PeerId, peers: Peers, members: Callable[[], Iterable[PeerId]], policy: Policy
-    ) -> None:
+    def __init__(self, me: PeerId, peers: Peers, members: Table, policy: Policy) -> None:
         self.me = me
         self._peers = peers
         self._members = members
@@ -45,10 +44,20 @@ class ClusterPeers:
 
     def is_accepted(self, peer: PeerId) -> bool:
         """Return whether work and requests may go to `peer`. Any holder of the cluster key can join."""
-        return peer == self.me or self._policy.accepts_node(peer)
+        return peer == self.me or (self._policy.accepts_node(peer) and not self.is_outdated(peer))
+
+    def is_outdated(self, peer: PeerId) -> bool:
+        """Return whether `peer` is a member from before the previous release."""
+        return (record := self._members.get(peer)) is not None and is_outdated(record.beat)
+
+    def check_version(self, peer: PeerId) -> None:
+        """Raise `RemoteError` if `peer` is outdated."""
+        if self.is_outdated(peer):
+            raise RemoteError(describe_outdated([peer.text]))
 
     def check_accepted(self, peer: PeerId) -> None:
         """Raise `RemoteError` unless work and requests may go to `peer`."""
+        self.check_version(peer)
         if not self.is_accepted(peer):
             raise RemoteError(
                 f"{peer} is not accepted as a node, because the policy of {self.me} does not grant it "
@@ -74,8 +83,9 @@ class ClusterPeers:
         return await self._peers.dial_problem(peer)
 
     def peer_ids(self) -> list[PeerId]:
-        """Return the ids of the other nodes that the policy accepts."""
-        return [peer for peer in self._members() if peer != self.me and self.is_accepted(peer)]
+        """Return the ids of the other nodes that are accepted."""
+        peers = (record.beat.peer for record in self._members)
+        return [peer for peer in peers if peer != self.me and self.is_accepted(peer)]
 
     async def peering(self, peer: PeerId) -> Peering:
         """Return the node-to-node `Peering` capability that the node `peer` grants to this node.
@@ -94,6 +104,7 @@ class ClusterPeers:
         return Relay(await self._peer_capability(peer, RELAY_GRANT))
 
     async def _peer_capability(self, peer: PeerId, name: str) -> Hook | None:
+        self.check_version(peer)
         session = await self._peers.session(peer)
         for extra in session.extra:
             if extra.name == name:

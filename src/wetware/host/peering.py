@@ -5,6 +5,8 @@ Invariants:
 1. A peering belongs to the node that logged in for it, and accepts claims only about that node's processes.
 2. An account that the other node vouches for gets what the local policy grants to that account, and none of
    that node's own rights.
+3. Each call fails while the other node is outdated. A check at the login would not do: it can precede the
+   node's first heartbeat, after a start as well as after an upgrade.
 
 Tests: `tests/host/test_remote_nodes.py`.
 """
@@ -64,9 +66,15 @@ class PeeringServer(Peering_Server):
         self._peer = peer
         self._session_for = session_for
 
+    def _admit(self) -> Guests:
+        """Return this node's services for a call. Raises `RemoteError` if the caller is outdated."""
+        if (peers := self._guests.remote_nodes.cluster_peers) is not None:
+            peers.check_version(self._peer)
+        return self._guests
+
     def _watch_caller(self) -> None:
         """Prepare to prove the caller's exit, which ends the leases that its accounts hold here."""
-        if (peers := self._guests.remote_nodes.cluster_peers) is not None:
+        if (peers := self._admit().remote_nodes.cluster_peers) is not None:
             peers.liveness.watch(self._peer)
 
     async def session_for(self, *, account: Any, for_program: bool, context: Any) -> Any:
@@ -74,11 +82,11 @@ class PeeringServer(Peering_Server):
         return {"session": self._session_for(PeerId(bytes(account)), for_program)}
 
     async def bytecode(self, *, context: Any) -> Any:
-        return {"cache": BytecodeFacade(self._guests.bytecode)}
+        return {"cache": BytecodeFacade(self._admit().bytecode)}
 
     async def process(self, *, reference: Any, context: Any) -> Any:
         process = self._process_by_reference(reference).process
-        end = LinkEndServer(self._guests.remote_nodes.links, process, self._peer)
+        end = LinkEndServer(self._admit().remote_nodes.links, process, self._peer)
         return {"id": process.id, "pid": process.pid, "end": end}
 
     async def decide(
@@ -91,7 +99,7 @@ class PeeringServer(Peering_Server):
         end: LinkEnd,
         context: Any,
     ) -> Any:
-        links = self._guests.remote_nodes.links
+        links = self._admit().remote_nodes.links
         if not links.is_coordinator_for(self._peer):
             raise FailedError(
                 "protocol error: the caller, not the called node, coordinates the links between the two nodes"
@@ -102,15 +110,16 @@ class PeeringServer(Peering_Server):
         )
 
     async def offered(self, *, reference: Any, context: Any) -> Any:
-        return {"capability": await self._guests.remote_nodes.offered(bytes(reference))}
+        return {"capability": await self._admit().remote_nodes.offered(bytes(reference))}
 
     async def resume(self, *, connection: Any, held: Sequence[int], context: Any) -> Any:
         self._watch_caller()
-        resumption = self._guests.remote_nodes.resumption
+        resumption = self._admit().remote_nodes.resumption
         return {"found": resumption.resume_exports(self._peer, bytes(connection), held)}
 
     async def blobs(self, *, context: Any) -> Any:
-        return {"source": NodeSource(self._guests.blobs, self._guests.bytecode)}
+        guests = self._admit()
+        return {"source": NodeSource(guests.blobs, guests.bytecode)}
 
     async def store(self, *, context: Any) -> Any:
         return {"member": self._extension_capability("store", self._peer)}
@@ -127,18 +136,19 @@ class PeeringServer(Peering_Server):
         return await server.saving(context=context)
 
     async def relay_link(self, *, caller: RelayLink, context: object) -> Peering_RelayLinkResults_Fields:
+        self._admit()
         if self._links is None:
             raise FailedError("this node is not a relay")
         return {"callee": self._links.accept(self._peer, caller)}
 
     def _extension_capability(self, method: str, account: PeerId) -> Server:
-        for extension in self._guests.extensions:
+        for extension in self._admit().extensions:
             if (found := extension.peer_capability(method, account)) is not None:
                 return found
         raise FailedError(f"this node runs without the feature {method!r}")
 
     def _process_by_reference(self, reference: Any) -> ProcessFacade:
-        found = self._guests.remote_nodes.find_by_reference(bytes(reference))
+        found = self._admit().remote_nodes.find_by_reference(bytes(reference))
         if found is None:
             raise FailedError("no such process on this node, or all references to it were released")
         return found

@@ -18,6 +18,7 @@ import logging
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from wetware.base.versions import describe_outdated
 from wetware.errors import (
     BrokenError,
     ClosedError,
@@ -377,7 +378,8 @@ class ClusterStore:
                 route = choose_route(neighbours.me, copies, neighbours.votes())
                 self.own.record_cluster_store_id(copies)
             except BrokenError as error:
-                if discovery_settled and (ignored := neighbours.unadmitted_peers()):
+                ignored = neighbours.unadmitted_peers() - neighbours.outdated_replicas().keys()
+                if discovery_settled and ignored:
                     raise BrokenError(
                         f"this node's policy does not grant 'peering' to {min(ignored)}, so {error}"
                     ) from None
@@ -485,9 +487,11 @@ class ClusterStore:
         status, copies = engine.node.status(), self._neighbours.replicas().values()
         living = sum(copy.member in status.voters for copy in copies)
         if status.voters and living <= len(status.voters) // 2:
+            outdated = self._neighbours.outdated_replicas()
+            advice = describe_outdated(outdated) if outdated else "restart the others, or check the network"
             raise NoMajorityError(
                 f"the store has lost its majority: {living} of the {len(status.voters)} nodes that vote "
-                "can be reached, which is not a quorum; restart the others, or check the network"
+                f"can be reached, which is not a quorum; {advice}"
             )
 
     async def voters(self) -> list[str | None]:

@@ -19,9 +19,10 @@ import logging
 import time
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.versions import describe_outdated
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.kv.copy_fence import CopyFence, FencedClientServer
-from wetware.kv.core.group import ReplicaState, must_drop_replica
+from wetware.kv.core.group import ETCD_STORE_ID, ReplicaState, must_drop_replica
 from wetware.kv.core.keyspace import State
 from wetware.kv.core.pre_upgrade_voters import (
     MAX_UPTIME_TO_RECORD_VOTERS_SECONDS,
@@ -222,8 +223,23 @@ class LocalReplica:
             if self._directory is not None:
                 self._directory.save_store_id(self.known_store_id)
 
+    def _record_store_of_outdated_nodes(self) -> None:
+        """Remember their store, so that this node creates none while they are stopped for their upgrade."""
+        has_data = self.state is not None and not self.state.empty
+        if self._neighbours is not None and not self.known_store_id and not has_data:
+            copies = self._neighbours.outdated_replicas().items()
+            self.record_cluster_store_id({peer: copy for peer, copy in copies if copy.store != ETCD_STORE_ID})
+
+    def _check_no_replica_is_outdated(self) -> None:
+        """Raise `BrokenError` if a new store could compete with one that outdated nodes have, or create."""
+        if self._neighbours is not None and (outdated := self._neighbours.outdated_replicas()):
+            self._record_store_of_outdated_nodes()
+            raise BrokenError(describe_outdated(outdated))
+
     def check_known_store_is_reachable(self, copies: Mapping[str, ReplicaState]) -> None:
-        """Raise `BrokenError` if this node has used a store, and `copies` has no replica to use instead."""
+        """Raise `BrokenError` if the cluster has or may have a store, and `copies` has no replica of it."""
+        if all(copy.empty for copy in copies.values()):
+            self._check_no_replica_is_outdated()
         known = self.known_store_id
         # Empty replicas count too: after a start, a replica reports data until it has applied its log.
         if known and all(copy.empty and copy.store != known for copy in copies.values()):
@@ -335,6 +351,7 @@ class LocalReplica:
         Raises:
             LocalError: this node has no replica, and other nodes may have one.
         """
+        self._check_no_replica_is_outdated()
         async with self._opening():
             engine, old = self.engine, self._identity
             if self._directory is None or (old is None and not self.known_store_id):
@@ -384,6 +401,7 @@ class LocalReplica:
 
     async def check(self) -> None:
         """Move this replica to a backup directory if another store or replica takes precedence over it."""
+        self._record_store_of_outdated_nodes()
         mine, neighbours, guard = self.state, self._neighbours, self.guard
         if mine is None or guard is None or neighbours is None:
             return

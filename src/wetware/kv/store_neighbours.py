@@ -7,8 +7,10 @@ import contextlib
 import logging
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.versions import describe_outdated
 from wetware.capnp.client import hook_of
 from wetware.cluster.core.heartbeat import Heartbeat, Reach
+from wetware.cluster.core.versions import is_outdated
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core.group import VOTE_META_ENTRIES, ReplicaState, Vote
 from wetware.kv.core.reserve import RESERVE_META_ENTRY, eligible_replicas
@@ -109,8 +111,17 @@ class StoreNeighbours:
         return [
             each
             for each in self._all_records()
-            if self._has_peering_grant(each) or self._is_pre_upgrade_voter(each)
+            if (self._has_peering_grant(each) or self._is_pre_upgrade_voter(each))
+            and not is_outdated(each.beat)
         ]
+
+    def outdated_replicas(self) -> dict[str, ReplicaState]:
+        """Return the replicas that `replicas` omits only because their nodes are outdated, by peer id."""
+        return {
+            beat.peer.text: copy
+            for beat in filter(is_outdated, self.granted_heartbeats())
+            if (copy := ReplicaState.from_meta(beat.meta)) is not None
+        }
 
     def _has_peering_grant(self, record: Record) -> bool:
         return record.beat.peer == self._peers.me or self._admits(record.beat.peer)
@@ -127,8 +138,8 @@ class StoreNeighbours:
         return [each.beat for each in self._all_records() if self._has_peering_grant(each)]
 
     def admitted_peers(self) -> set[str]:
-        """Return the peer ids of this node and of all live nodes that have the `peering` grant."""
-        return {each.beat.peer.text for each in self._all_records() if self._has_peering_grant(each)}
+        """Return this node and all live nodes that have the `peering` grant and are not outdated."""
+        return {beat.peer.text for beat in self.granted_heartbeats() if not is_outdated(beat)}
 
     def claimed_member_ids(self, store: str) -> dict[str, int]:
         """Return the member id that each live node claims in a store, whether or not it is admitted."""
@@ -141,7 +152,7 @@ class StoreNeighbours:
         return asyncio.get_running_loop().time() - self._joined
 
     def unadmitted_peers(self) -> set[str]:
-        """Return the nodes that advertise a replica but lack the `peering` grant."""
+        """Return the nodes that advertise a replica, but lack the `peering` grant or are outdated."""
         offers = {
             each.beat.peer.text
             for each in self._all_records()
@@ -150,9 +161,10 @@ class StoreNeighbours:
         return offers - {each.beat.peer.text for each in self._records()}
 
     def policy_problems(self) -> list[str]:
-        """Return a warning, with the remedy, for each live node that lacks the `peering` grant."""
+        """Return a warning, with the remedy, for each live node that lacks `peering` or is outdated."""
         missing = [each for each in self._all_records() if not self._has_peering_grant(each)]
-        problems = []
+        outdated = [beat.peer.text for beat in self.granted_heartbeats() if is_outdated(beat)]
+        problems = [describe_outdated(outdated)] if outdated else []
         for record in sorted(missing, key=lambda each: not self._is_pre_upgrade_voter(each))[
             :MAX_POLICY_PROBLEMS
         ]:

@@ -8,7 +8,9 @@ from collections import defaultdict
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.admin.nodes import NodeRow
 from wetware.base.build_info import describe_build
+from wetware.base.versions import describe_outdated
 from wetware.errors import BrokenError, LocalError, WetwareError
 
 if TYPE_CHECKING:
@@ -97,18 +99,16 @@ async def _check_clocks(health: ClusterHealth) -> Outcome:
 
 async def _check_versions(health: ClusterHealth) -> Outcome:
     _require_view_grant(health)
+    members = [*health.fleet.rows, *map(NodeRow.of, await health.fleet.client.unaccepted_members())]
+    if outdated := [row.peer for row in members if row.is_outdated]:
+        return "missing", "some nodes are refused, and may have security holes", describe_outdated(outdated)
     nodes = defaultdict(list)
     for row in health.fleet.rows:
-        nodes[describe_build(row.version, row.commit) or "an older version"].append(
-            health.node_name(row.peer)
-        )
-    # Builds with and without the holes in the changelog's security notice all report 0.1.0.
-    unsafe = any(row.version in {"", "0.1.0"} for row in health.fleet.rows)
-    if len(nodes) == 1 and not unsafe:
+        nodes[describe_build(row.version, row.commit)].append(health.node_name(row.peer))
+    if len(nodes) == 1:
         return "ok", f"all nodes run {next(iter(nodes))}", ""
     found = "; ".join(f"{version} on {', '.join(names)}" for version, names in nodes.items())
-    reason = "; 0.1.0 and older may let programs reach the node's memory" if unsafe else ""
-    return "missing", found, f"upgrade the older nodes{reason}"
+    return "missing", found, "upgrade the older nodes"
 
 
 async def _check_for_stuck_work(health: ClusterHealth) -> Outcome:
