@@ -36,7 +36,7 @@ from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
 from wetware.client.frozen_nodes import KEEP_ALIVE_SECONDS, disconnect_frozen_nodes
 from wetware.client.node_search import MAX_MEMBERS, NodeSearch
-from wetware.client.node_trust import NodeTrust, lists_only_accepted_nodes, warn_if_members_are_unchecked
+from wetware.client.node_trust import NodeTrust
 from wetware.cluster.environment import (
     DEFAULT_TIMEOUT,
     default_namespace,
@@ -48,7 +48,7 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.addresses import Address, addresses_of
 from wetware.cluster.net.dial_pacer import DialPacer
 from wetware.cluster.net.dialer import UnreachableError
-from wetware.errors import BrokenError, ClosedError, NodeLostError, RemoteError, WetwareError
+from wetware.errors import BrokenError, ClosedError, NodeLostError, WetwareError
 from wetware.schema.cluster_capnp import View_Handler_Server
 from wetware.work_methods import RemoteWorkMethods
 
@@ -145,22 +145,18 @@ class ClusterClient(RemoteWorkMethods):
             handler=collected, selector=query.get("selector"), constraints=query.get("constraints", ())
         )
         records = collected.records
-        if not lists_only_accepted_nodes(session):
-            warn_if_members_are_unchecked(session, len(records), restricted=trust.is_restricted)
-            records = [record for record in records if trust.allows(record.peer)]
-        elif not query:
+        if not query:
             trust.record_accepted((record.peer for record in records), only=listed.restricts_nodes)
         if self._search is not None and not query:
             self._search.update_members(records, address)
         return records
 
     async def unaccepted_members(self) -> list[View_Record]:
-        """Return the members that get no work, because the connected node's policy does not accept them."""
+        """Return the members that get no work, because they lack `peering` or are too old."""
 
         async def ask() -> list[View_Record]:
             collected = _RecordCollector()
-            if lists_only_accepted_nodes(self.session):
-                await self.session.view.unaccepted().view.iter(handler=collected)
+            await self.session.view.unaccepted().view.iter(handler=collected)
             return collected.records
 
         return await self._query(ask)
@@ -205,11 +201,6 @@ class ClusterClient(RemoteWorkMethods):
         peer = PeerId.parse(str(peer))
         if not self._trust.allows(peer):
             self._others.pop(peer, None)  # it may have been accepted when this connection was made
-            if not lists_only_accepted_nodes(here.session):
-                raise RemoteError(
-                    f"{here.name} is too old to say whether it accepts {peer} as a node: "
-                    "upgrade it, or add that id to WW_TRUSTED_NODES or trusted_nodes"
-                )
         return await self._connect_directly(peer) or await here.dial(peer) or here
 
     async def _connect_directly(self, peer: PeerId) -> RemoteNode | None:

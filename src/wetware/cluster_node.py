@@ -278,7 +278,7 @@ class Cluster:
             self._reach_monitor = ReachMonitor(self._relaying, signer)
             self._reach_monitor.start([self.address, *self._endpoint.advertised_addresses()])
             after_connections.push_async_callback(self._relaying.links.close)
-            relays = Relays(self.pubsub, self.key, cluster_peers)
+            relays = Relays(self.pubsub, cluster_peers)
             stack.push_async_callback(relays.close)
             self._parts = _Components(membership, vat, peers, listener, relays, cluster_peers)
             stack.callback(self._clear_components)

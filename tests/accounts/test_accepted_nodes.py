@@ -12,12 +12,12 @@ from wetware import Node, connect
 from wetware.admin.command_error import CommandError
 from wetware.admin.fleet import Fleet
 from wetware.admin.nodes import NodeRow
+from wetware.base.versions import OutdatedNodesError
 from wetware.cli.cluster.node_selection import choose_nodes
 from wetware.client.failover import ClientClusterView, FailoverSpawner, RemoteCluster
 from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.dialer import UnreachableError
-from wetware.cluster.net.view import ViewServer
 from wetware.errors import LocalError, RemoteError
 from wetware.pool.core.placement import NoNodeError
 
@@ -178,17 +178,16 @@ async def test_client_without_a_policy_fails_over_to_a_node_that_it_never_saw(tm
             assert (await client.reached()).peer == second.me.text
 
 
-async def test_old_node_causes_one_warning_and_cannot_extend_the_pins(world, monkeypatch, caplog):
-    monkeypatch.setattr("wetware.host.account_sessions.PROTOCOL_REVISION", 4)
-    monkeypatch.setattr(ViewServer, "_is_visible", lambda *_: True)
-    monkeypatch.setattr(Policy, "restricts_nodes", False)
-    client = await world.login(world.first.address)
-    assert len(await client.nodes()) == len(await client.nodes()) == 3
-    assert caplog.text.count("too old to say which nodes") == 1
-    pinned = await world.login(trusted_nodes=[world.first.me, world.second.me])
-    assert peers_of(await pinned.nodes()) == {world.first.me.text, world.second.me.text}
-    with pytest.raises(RemoteError, match="too old"):
-        await pinned.at(world.stranger.me)
+@pytest.mark.slow
+async def test_client_refuses_a_node_that_is_too_old_to_say_whom_it_accepts(tmp_path, monkeypatch):
+    async with tenant_cluster(tmp_path, 2, ada=TENANT) as cluster:
+        node = (await cluster.login("ada")).node
+        [other] = {each.me.text for each in cluster.clusters} - {node.peer}
+        monkeypatch.setattr("wetware.host.account_sessions.PROTOCOL_REVISION", 4)
+        with pytest.raises(OutdatedNodesError, match="or stop all nodes"):
+            await cluster.login("ada")
+        with pytest.raises(OutdatedNodesError, match=other):
+            await node.dial(other)
 
 
 async def test_topics_are_announced_to_a_member_only_while_it_is_accepted(world):

@@ -47,7 +47,7 @@ async def test_purge_needs_confirmation_and_reaches_every_node(tmp_path, ww):
             0,
             (
                 f"purged {entry['id']} on 2 nodes\n"
-                "nodes that are stopped now finish the purge when they return, if all nodes are upgraded\n"
+                "nodes that are stopped now finish the purge when they return\n"
             ),
         )
         assert not any(store.cids() for store in stores)

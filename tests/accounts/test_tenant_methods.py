@@ -262,6 +262,7 @@ def probes(bob, ada):
         lambda: bob.questions.answer(id=ada.question, content=ada.yes),
     )
     add("Accounts.whoami", lambda r: r.account.name == "bob", bob.accounts.whoami)
+    add("Accounts.version_refusal", lambda r: not r.reason, bob.accounts.version_refusal)
     add("Accounts.work_refusal", lambda r: not r.reason, lambda: bob.accounts.work_refusal(spec=b"{}"))
     add("Accounts.list", REFUSED, bob.accounts.list)
     add("Accounts.purge", REFUSED, lambda: bob.accounts.purge(id=ada.id))

@@ -90,9 +90,9 @@ def test_details_cannot_change_the_kind():
     assert type(call_error(2, "", "wetware|not-runnable")) is DisconnectedError
 
 
-async def test_message_is_matched_only_if_the_peer_sends_no_details():
+async def test_message_never_decides_the_code():
     message = str(NoSandboxError.of("a"))
-    assert (await received(call_error(0, message, ""))).error_code == NoSandboxError.error_code
+    assert (await received(call_error(0, message, ""))).error_code != NoSandboxError.error_code
     assert (await received(LocalError(message))).error_code == "invalid-request"
 
 

@@ -11,7 +11,7 @@ import wetware
 from wetware.admin.command_error import CommandError
 from wetware.cli.apply.application_file import ApplicationFile
 from wetware.cli.apply.deployment import Deployment
-from wetware.cli.apply.verdict import has_unwatched_children, process_age
+from wetware.cli.apply.verdict import process_age
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(8 * WAIT_SECONDS)]
@@ -134,10 +134,6 @@ async def test_broken_release_fails_and_leaves_the_old_one_or_is_reported(fleet,
         cells = (check_cell(client, tmp_path, *cell) for cell in CELLS)
         others = check_repeated_release(client, tmp_path), check_wrong_secret(client, tmp_path)
         unreported = set(filter(None, await asyncio.gather(*cells, *others)))
-        state = await (await client.service("key")).state()
-        assert not await has_unwatched_children(client, state)
-        monkeypatch.setattr("wetware.cli.apply.verdict.TREE_STATUS_REVISION", 1000)
-        assert await has_unwatched_children(client, state)
     for _ in range(30):
         report = (await asyncio.to_thread(fleet.ww, "doctor", "--json")).stdout.decode()
         if not (unreported := {each for each in unreported if each not in report}):

@@ -9,7 +9,6 @@ import socket
 import subprocess
 import sys
 from pathlib import Path
-from unittest.mock import AsyncMock
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -25,7 +24,6 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import RemoteError
 from wetware.kv.client import Store
 from wetware.work.access import ClientAccess
-from wetware.work.secrets import Secrets
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.timeout(8 * WAIT_SECONDS)]
 
@@ -348,7 +346,7 @@ SERVICE = EMPTY + "[service.web]\nprogram = 'web.py'\nserve = '127.0.0.1:0'\n"
 
 
 @pytest.mark.slow
-async def test_only_a_new_value_of_a_secret_replaces_replicas(client, apply, tmp_path, monkeypatch):
+async def test_only_a_new_value_of_a_secret_replaces_replicas(client, apply, tmp_path):
     (tmp_path / "shop/web.py").write_text(f"import os\nassert os.environ['KEY'] != 'bad'\n{WEB}")
     (tmp_path / "shop/send.py").write_text("import os\nos.environ['KEY']")
     text = SERVICE + "secrets.KEY = 'key'\nmax_surge = 1\n[queue.q]\nprogram = 'send.py'\nsecrets.KEY = 'key'"
@@ -365,10 +363,6 @@ async def test_only_a_new_value_of_a_secret_replaces_replicas(client, apply, tmp
     assert await deploy("first") == (["unchanged"], 1)
     assert await deploy("second") == (["update", "secret key changed"], 2)
     assert await deploy("second") == (["unchanged"], 2)
-    with monkeypatch.context() as patch:
-        patch.setattr(Secrets, "revisions", AsyncMock(return_value={"key": 0}))  # as from an older node
-        (action, reason), version = await deploy("third")
-        assert (action, "too old" in reason, version) == ("update", True, 3)
     for _ in range(2):  # the replica that survives the rollback still has the old value
         with pytest.raises(CommandError, match=r"rolled back.*AssertionError"):
             await deploy("bad")

@@ -1,4 +1,4 @@
-"""The checks of `ww doctor` on a cluster, and the messages about nodes that are too old."""
+"""The checks of `ww doctor` on a cluster."""
 
 import contextlib
 import itertools
@@ -16,8 +16,8 @@ from wetware.admin.kv_status import Status
 from wetware.admin.nodes import NodeRow
 from wetware.capnp.wire.framing import frame
 from wetware.cli.cluster.checks import CLUSTER_CHECKS, ClusterCheckRunner
-from wetware.cli.ls import Nodes
 from wetware.cluster.core.heartbeat import Reach
+from wetware.cluster.core.versions import VERSION_META_ENTRY
 from wetware.cluster.net.dialer import UnreachableError
 from wetware.errors import BrokenError, LocalError
 from wetware.kv.metrics import store_metrics
@@ -158,7 +158,6 @@ async def test_store_with_a_failed_replica_reports_no_leader_and_does_not_sugges
     [
         ([("0.2.0", "aa"), ("0.2.0", "aa")], "ok", "all nodes run 0.2.0 (commit aa)"),
         ([("0.2.0", "aa"), ("0.2.0", "bb")], "missing", "0.2.0 (commit bb) on "),
-        ([("0.1.0", "")], "missing", "reach the node's memory"),
     ],
 )
 async def test_builds_of_nodes_are_told_apart(health, builds, state, words):
@@ -170,22 +169,11 @@ async def test_builds_of_nodes_are_told_apart(health, builds, state, words):
     assert (outcome[0], words in " ".join(outcome)) == (state, True)
 
 
-async def test_node_without_a_version_is_shown_as_older(health):
-    health.fleet.rows.append(NodeRow("12D3KooWelderly", 1, "host"))
-    state, found, _ = await CLUSTER_CHECKS["node versions"](health)
-    assert (state, found.endswith("an older version on elderl")) == ("missing", True)
-    nodes = Nodes(health.fleet.rows, {row.peer: "" for row in health.fleet.rows})
-    assert [row[-2] for row in nodes.output_blocks()[0].rows] == [health.fleet.rows[0].version, "older"]
-
-
 @pytest.mark.parametrize("name", ["store", "work"])
-@pytest.mark.parametrize(("revision", "message"), [(0, "too old"), (1, "grant")])
-async def test_missing_capability_error_says_whether_the_version_or_the_policy_is_the_cause(
-    name, revision, message
-):
+async def test_missing_capability_error_names_the_grant(name):
     session = Session.new()
-    session.local.peer, session.local.revision = "anna", revision
-    with pytest.raises(LocalError, match=message):
+    session.local.peer = "anna"
+    with pytest.raises(LocalError, match="grant"):
         getattr(RemoteNode(Session.read(bytes(frame(session)))), name)
 
 
@@ -195,7 +183,7 @@ async def test_quorum_ignores_a_replica_that_an_unaccepted_member_claims(tmp_pat
         store = cluster.nodes[0].features.kv.store
         raft, quorum = store.own.engine.node, {}
         status = Mock(id=raft.status().id, voters=[raft.status().id, 7])
-        meta = [f"ww.store={store.replica_state._replace(member=7)}"]
+        meta = [VERSION_META_ENTRY, f"ww.store={store.replica_state._replace(member=7)}"]
         for name, key in cluster.keys.items():
             with monkeypatch.context() as patch:
                 patch.setattr(type(raft), "status", Mock(return_value=status))

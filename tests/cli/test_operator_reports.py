@@ -7,7 +7,6 @@ import pytest
 
 from wetware.admin.kv_status import read_status
 from wetware.admin.nodes import NodeRow
-from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.cli.account import Report
 from wetware.cli.cluster.checks import CLUSTER_CHECKS
 from wetware.cli.kv.members import StatusResult
@@ -37,12 +36,6 @@ async def test_member_that_refuses_is_not_called_a_spare():
     cells, [warning] = await shown(AsyncMock(side_effect=RemoteError("not listed")))
     assert cells[:2] == ("unknown", "refused")
     assert 'grant = "all"' in warning
-
-
-async def test_old_member_is_not_shown_as_empty_and_causes_no_warning():
-    member = Mock(report=AsyncMock(side_effect=UnimplementedError("report")))
-    cells, warnings = await shown(AsyncMock(return_value=member), role="voter")
-    assert (cells, warnings) == (("voter", "yes", "0", "-", "-", "too old to report"), [])
 
 
 @pytest.mark.parametrize(("reachable", "state"), [(1, "wrong"), (2, "ok")])

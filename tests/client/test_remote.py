@@ -9,7 +9,7 @@ from memory_cluster import EXIT_7, KILLED, LOST, SLEEP, WAIT_SECONDS, Cluster, k
 from virtual_time import skip_ahead
 
 from wetware import Limits
-from wetware.capnp.rpc.exceptions import CallError, UnimplementedError
+from wetware.capnp.rpc.exceptions import CallError
 from wetware.cluster.core.policy import AccountLimits
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.host import executor_capability
@@ -103,32 +103,6 @@ async def test_remote_process_can_be_isolated(there, here):
     assert not here.find((await there.spawn(SLEEP)).pid).isolated
     with pytest.raises(LocalError, match="invalid isolation"):
         await there.spawn(SLEEP, isolation="yes")
-
-
-async def test_spawning_an_isolated_process_fails_if_the_node_is_too_old_to_isolate_it(
-    there, here, monkeypatch
-):
-    """An older node does not understand the isolation request."""
-    spawn = ExecutorFacade.spawn
-
-    async def older(self, *, request, context):
-        return {"process": (await spawn(self, request=request, context=context))["process"]}
-
-    monkeypatch.setattr(ExecutorFacade, "spawn", older)
-    with pytest.raises(LocalError, match="too old to isolate"):
-        await there.spawn(SLEEP, isolation="process")
-    await until(lambda: not here.ps())
-
-
-async def test_spawn_is_refused_if_the_node_is_too_old_to_enforce_a_requested_limit(there, here, monkeypatch):
-    async def unknown(self, *, context):
-        raise UnimplementedError("ended")
-
-    monkeypatch.setattr(ExecutorFacade, "ended", unknown)
-    with pytest.raises(LocalError, match="too old to enforce total_cpu"):
-        await there.spawn(SLEEP, limits=Limits(total_cpu=9))
-    assert here.ps() == []
-    await there.spawn(SLEEP, limits=Limits(cpu=9))
 
 
 async def test_total_limits_apply_to_a_subtree(there):

@@ -3,7 +3,6 @@
 import pytest
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
-from wetware.host.executor_capability import ExecutorFacade
 from wetware.host.process_capability import ProcessFacade
 from wetware.process.reasons import Killed
 
@@ -25,23 +24,13 @@ def calls(monkeypatch):
     return names
 
 
-@pytest.mark.parametrize(("old_node", "expected"), [(False, ["reason"]), (True, ["info", "reason"])])
-async def test_pid_is_requested_separately_only_if_an_old_node_omits_it_from_the_spawn_response(
-    tmp_path, monkeypatch, calls, old_node, expected
-):
-    spawn = ExecutorFacade.spawn
-
-    async def without_started(self, **arguments):
-        return {"process": (await spawn(self, **arguments))["process"]}
-
-    if old_node:
-        monkeypatch.setattr(ExecutorFacade, "spawn", without_started)
+async def test_pid_comes_with_the_spawn_response(tmp_path, calls):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         process = await (await cluster.login("ada")).node.spawn(SLEEPER)
         info = cluster.nodes[0].find(process.pid).info()
         assert (process.cid, process.created) == (info.cid, pytest.approx(info.created, abs=0.001))
         await process.kill()
-        assert (await process.monitor(), calls) == (Killed(), expected)
+        assert (await process.monitor(), calls) == (Killed(), ["reason"])
 
 
 async def test_monitoring_makes_no_rpc_call_if_the_process_exited_before_the_spawn_response(

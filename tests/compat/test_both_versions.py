@@ -1,4 +1,4 @@
-"""Old and current nodes form one cluster for old and current clients, and one Raft group.
+"""Clients of every version use a cluster of the previous and the current release; Raft members mix freely.
 
 The fixture `trees` provides each version in `versions.FORMATS`.
 """
@@ -8,27 +8,26 @@ import contextlib
 import json
 import subprocess
 import sys
-from functools import partial
 from pathlib import Path
 
 import pytest
-from node_fleet import SLEEP, until
+from node_fleet import SLEEP
 from store_voters import until_three_vote
 from versions import (
     LATEST_FIRST,
+    PREVIOUS_RELEASE,
     ROOT,
     TIMEOUT_SECONDS,
     NodeProcess,
     checkout_or_skip,
     environment,
-    formats,
+    python_path,
     ww,
 )
 
-from wetware import RemoteNode, connect
+from wetware import connect
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.errors import LocalError
 from wetware.kv import store_of
 from wetware.raft.node import RaftClient
 from wetware.schema.raft_capnp import Raft, Role
@@ -46,7 +45,7 @@ def trees(request):
 
 @pytest.fixture(scope="module")
 def cluster(trees, tmp_path_factory):
-    """Provide a user environment and a node for each version. The nodes see each other."""
+    """Provide a user environment for each version, and a cluster of the previous and the current release."""
     key = tmp_path_factory.mktemp("key") / "cluster.key"
     users = {
         name: environment(tree, tmp_path_factory.mktemp(name), WW_CLUSTER_KEY=str(key))
@@ -56,7 +55,8 @@ def cluster(trees, tmp_path_factory):
     alone = ["--listen", "127.0.0.1:0", "--no-multicast"]
     with contextlib.ExitStack() as stack:
         nodes = {}
-        for name, env in users.items():
+        for name, tree in (("before", checkout_or_skip(PREVIOUS_RELEASE)), ("today", ROOT)):
+            env = users[name] | {"PYTHONPATH": python_path(tree)}
             known = [word for node in nodes.values() for word in ("--peer", node.address)]
             nodes[name] = stack.enter_context(NodeProcess(env, *alone, "--meta", f"name={name}", *known))
         nodes["before"].event("joined", peer=nodes["today"].peer)
@@ -144,9 +144,8 @@ def test_process_links_and_pubsub_topics_work_between_old_and_new_nodes(trees, c
     ]
 
 
-def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path):
-    if not (trees["before"] / "src/wetware/schema/store.capnp").exists():
-        pytest.skip("the earlier version has no store")
+def test_store_survives_restarting_nodes_with_the_other_version(tmp_path):
+    trees = {"before": checkout_or_skip(PREVIOUS_RELEASE), "today": ROOT}
     env = {name: environment(tree, tmp_path) for name, tree in trees.items()}
     versions = dict(enumerate(("before", "today", "before")))
     with contextlib.ExitStack() as stack:
@@ -175,54 +174,6 @@ def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path)
                     f"{number}/{name}" for number in versions for name in ("before", "today")
                 ]
                 assert sorted(item["version"] for item in items) == list(range(1, 7))
-
-
-@pytest.mark.parametrize("version", formats(first=10, last=10))
-def test_moved_replica_skips_revisions_only_after_the_old_member_is_upgraded(version, tmp_path):
-    old, new = (environment(tree, tmp_path) for tree in (checkout_or_skip(version), ROOT))
-    with contextlib.ExitStack() as stack:
-
-        def start(env, name):
-            words = ["--data", tmp_path / name, "--listen", "127.0.0.1:0", "--no-multicast"]
-            return stack.enter_context(NodeProcess(env, *words))
-
-        def put(key, writer, reader):
-            ww(new, "kv", "put", key, "", "--peer", writer.address)
-            asyncio.run(all_vote(tmp_path, writer.address))
-            items = json.loads(ww(new, "kv", "ls", "--json", "--peer", reader.address))["items"]
-            return {item["key"]: item["version"] for item in items}
-
-        def warns():
-            return "fencing tokens repeat" in ww(new, "kv", "status", "--json", "--peer", moved.address)
-
-        older, moved, _ = start(old, "older"), start(new, "unmoved"), start(new, "third")
-        put("first", moved, older)
-        assert moved.stop() == 0
-        (tmp_path / "unmoved").rename(tmp_path / "moved")
-        moved = start(new, "moved")
-        moved.event("joined", peer=older.peer)
-        assert put("mixed", moved, older) == {"first": 1, "mixed": 2}
-        assert warns()
-        assert older.stop() == 0
-        upgraded = start(new, "older")
-        asyncio.run(all_vote(tmp_path, upgraded.address))
-        until(lambda: not warns())
-        versions = put("upgraded", moved, upgraded)
-        assert versions.pop("upgraded") > 10**9
-        assert versions == {"first": 1, "mixed": 2}
-
-
-@pytest.mark.parametrize("version", formats(last=5))
-async def test_old_node_refuses_commands_and_files_with_a_remedy(version, tmp_path):
-    env = environment(checkout_or_skip(version), tmp_path)
-    with NodeProcess(env, "--listen", "127.0.0.1:0", "--no-multicast") as old:
-        async with connect([old.address], runtime=RuntimeDirectory(tmp_path / "run")) as client:
-            there = RemoteNode(client.session)
-            async with there.interpreter() as session:
-                for call in (session.commands.run, session.files.read, partial(there.run, shell=True)):
-                    with pytest.raises(LocalError, match=r"too old to run commands.*upgrade it"):
-                        await call("true")
-                assert (await session.run("1 + 1")).value == 2
 
 
 async def all_vote(folder, address):

@@ -3,7 +3,7 @@
 import contextlib
 
 import pytest
-from versions import LATEST_FIRST, ROOT, NodeProcess, checkout_or_skip, environment, ww
+from versions import PREVIOUS_RELEASE, ROOT, NodeProcess, checkout_or_skip, environment, ww
 
 from wetware import connect
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -15,12 +15,11 @@ from wetware.services.channels.channel import Channel
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("version", LATEST_FIRST)
-async def test_channel_can_be_passed_between_old_and_new_nodes_in_both_directions(version, tmp_path):
+async def test_channel_can_be_passed_between_old_and_new_nodes_in_both_directions(tmp_path):
     key = tmp_path / "cluster.key"
     users = [
         environment(tree, tmp_path / tree.name, WW_CLUSTER_KEY=str(key))
-        for tree in (checkout_or_skip(version), ROOT)
+        for tree in (checkout_or_skip(PREVIOUS_RELEASE), ROOT)
     ]
     ww(users[1], "cluster", "key", "create")
     options = {"ring": load_ring(key), "key": ephemeral_key(), "runtime": RuntimeDirectory(tmp_path / "run")}

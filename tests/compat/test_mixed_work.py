@@ -10,8 +10,8 @@ import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from memory_cluster import SLEEP
 from versions import (
-    LATEST_WORK_FIRST,
     LOOPBACK,
+    PREVIOUS_RELEASE,
     ROOT,
     NodeProcess,
     checkout_or_skip,
@@ -23,12 +23,8 @@ from versions import (
 )
 
 from wetware.errors import WetwareError
-from wetware.work.core.functions import FUNCTION_PREFIX, RUNTIME_VERSION, Function
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
-
-RUNTIMES = {4: 0, 5: 3, 6: 4, 7: 4, 8: 4, 9: 4, 10: 4, 11: 4}
-"""The highest `RUNTIME_VERSION` that the nodes of each format can resume."""
 
 
 @contextlib.contextmanager
@@ -57,11 +53,13 @@ def name_server(name, arrivals):
             server.shutdown()
 
 
-@pytest.mark.parametrize("version", [*formats(first=6), *formats(first=4, last=5)])
 @pytest.mark.parametrize(("entry", "keeper"), [("old", "new"), ("new", "old")])
-async def test_old_and_new_nodes_share_jobs_and_suspended_functions(version, entry, keeper, tmp_path):
-    """Work is submitted through `entry`; `keeper` holds the store, and finishes what it can resume."""
-    envs = {"old": environment(checkout_or_skip(version), tmp_path), "new": environment(ROOT, tmp_path)}
+async def test_old_and_new_nodes_share_jobs_and_suspended_functions(entry, keeper, tmp_path):
+    """Work is submitted through `entry`; `keeper` holds the store, and finishes the functions."""
+    envs = {
+        "old": environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path),
+        "new": environment(ROOT, tmp_path),
+    }
     arrivals = {path: {name: threading.Event() for name in envs} for path in ("/jobs", "/functions")}
     # An old node that builds its interpreter on a busy machine can stall until it is declared dead.
     (tmp_path / "empty.py").write_text("pass\n")
@@ -78,7 +76,6 @@ async def test_old_and_new_nodes_share_jobs_and_suspended_functions(version, ent
         leaving.event("joined", peer=staying.peer)
         output = await asyncio.to_thread(run_program, envs[entry], "mixed_work.py", leaving.address)
         assert {tuple(value) for value in json.loads(output)} == {("old", "sesame"), ("new", "sesame")}
-        # Old clients show every marked function as running, so the current client waits for the suspension.
         async with client_of(staying, tmp_path) as client:
             while any([each.state == "running" async for each in client.functions.states()]):  # noqa: ASYNC110
                 await asyncio.sleep(0.1)
@@ -87,32 +84,22 @@ async def test_old_and_new_nodes_share_jobs_and_suspended_functions(version, ent
         async with client_of(staying, tmp_path) as client:
             functions = client.functions
             states = [state async for state in functions.states()]
-            # An old node skips what a current node has started, instead of failing it.
-            skips = keeper == "old" and RUNTIMES[version] < RUNTIME_VERSION
-            skipped = [
-                record.key.removeprefix(FUNCTION_PREFIX)
-                for record in await functions._list_records(FUNCTION_PREFIX)
-                if skips and Function.read(record.value).runtime == RUNTIME_VERSION
-            ]
             for state in states:
                 await functions.answer(f"{state.name}/1", "go")
-            results = [await functions.wait(each.name) for each in states if each.name not in skipped]
-            if skipped:
-                assert [await functions.result(name) for name in skipped] == [None] * len(skipped)
-                await asyncio.to_thread(start, "new", "--blobs", tmp_path / "later")
-                results += [await functions.wait(name) for name in skipped]
+            results = [await functions.wait(each.name) for each in states]
         assert all(result.ok for result in results), results
         assert {tuple(result.value) for result in results} == {
             ("old", "go", keeper),
-            ("new", "go", "new" if skips else keeper),
+            ("new", "go", keeper),
         }
 
 
-@pytest.mark.parametrize("version", LATEST_WORK_FIRST)
 @pytest.mark.parametrize("client", ["old", "new"])
-def test_service_moves_between_old_and_new_nodes(version, client, tmp_path):
-    """Only current nodes record the runs of replicas. Old nodes and clients must ignore those records."""
-    envs = {"old": environment(checkout_or_skip(version), tmp_path), "new": environment(ROOT, tmp_path)}
+def test_service_moves_between_old_and_new_nodes(client, tmp_path):
+    envs = {
+        "old": environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path),
+        "new": environment(ROOT, tmp_path),
+    }
     program = tmp_path / "sleep.wat"
     program.write_bytes(SLEEP)
 
@@ -145,8 +132,8 @@ async def test_isolation_cannot_be_required_while_an_old_node_could_claim_the_wo
         with NodeProcess(old_env, *LOOPBACK, "--blobs", tmp_path / "blobs") as old:
             new.event("joined", peer=old.peer)
             policy.write_text(f'{open_to_all}isolation = "process"\n')
-            warning = new.event("warning")["message"]
-            assert "keeping the previous policy" in warning
+            while "keeping the previous policy" not in (warning := new.event("warning")["message"]):
+                new.events.remove(new.event("warning"))
             assert old.peer in warning
             assert old.stop() == 0
         new.event("policy")  # without another change of the file

@@ -1,4 +1,4 @@
-"""Services that use no new option work with a node and a client of format 5."""
+"""Services that use no new option work with a client of format 5."""
 
 import contextlib
 import json
@@ -7,7 +7,6 @@ import urllib.request
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
-from memory_cluster import SLEEP
 from versions import LOOPBACK, ROOT, NodeProcess, checkout_or_skip, client_of, environment, ww
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
@@ -16,16 +15,6 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 def listed(env):
     services = json.loads(ww(env, "service", "ls", "--json"))["services"]
     return [(each["name"], each["version"], each["ready"]) for each in services]
-
-
-async def test_old_node_runs_and_updates_a_service_of_a_current_client(tmp_path):
-    old, new = environment(checkout_or_skip(5), tmp_path), environment(ROOT, tmp_path)
-    (program := tmp_path / "sleep.wat").write_bytes(SLEEP)
-    with NodeProcess(old, *LOOPBACK, "--data", tmp_path / "data") as node:
-        ww(new, "service", "run", "plain", program)
-        ww(new, "service", "update", "plain", program)
-        assert listed(old) == [("plain", 2, 1)]
-        assert "unknown format" not in node.errors()
 
 
 @NEEDS_PYTHON_GUESTS

@@ -30,7 +30,7 @@ from versions import (
 )
 
 from wetware import Node
-from wetware.errors import LimitError, WetwareError
+from wetware.errors import LimitError
 from wetware.kept.client import RelayedSandbox
 from wetware.kv.core import entries, keyspace
 from wetware.kv.core.transaction import Space, Transaction
@@ -175,11 +175,6 @@ async def test_kept_sandboxes_wake_with_their_variables_and_files(version, tmp_p
     with NodeProcess(old, *words) as node:
         ww(old, "template", "set", "small", PROGRAMS / "small.toml")
         written = json.loads(await asyncio.to_thread(run_program, old, "write_sandboxes.py"))
-        async with client_of(node, tmp_path) as client:
-            sandboxes = (await client.reached()).sandboxes
-            sandbox = sandboxes[(await sandboxes.create("small")).id]
-            await check_e2b_code(sandbox)
-            await sandbox.kill()
         assert node.stop() == 0
 
     source = "[next(visits), open('link').read(), os.environ['COLOUR'], os.environ['PLAN']]"
@@ -203,9 +198,3 @@ async def test_kept_sandboxes_wake_with_their_variables_and_files(version, tmp_p
                     await sandbox.save()
                 assert (await sandboxes[written["paused"]["id"]].fork(key="copy")).id == written["fork"]["id"]
             assert node.stop() == 0
-        if visit == 1 and version <= 7:  # these cannot read packs, and must leave the sandbox as it is
-            with NodeProcess(old, *words) as node:
-                async with client_of(node, tmp_path) as client:
-                    with pytest.raises(WetwareError, match="a later version of wetware saved this session"):
-                        await (await client.reached()).sandboxes[written["paused"]["id"]].run("1")
-                assert node.stop() == 0

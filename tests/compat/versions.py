@@ -38,6 +38,8 @@ FORMATS = {
     10: "48373243",
     11: "cbd02977",
 }
+PREVIOUS_RELEASE = 11
+"""The only format whose nodes can run in a cluster with current ones."""
 WORK_FORMATS = [version for version in FORMATS if version >= 4]
 """The formats that have jobs, services, durable functions and secrets."""
 GATEWAY_FORMATS = [version for version in FORMATS if version >= 6]

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import errno
 import gzip
 import itertools
 import json
@@ -15,7 +14,6 @@ from wetware.errors import BrokenError
 from wetware.gateway import server
 from wetware.gateway.e2b import uploads
 from wetware.gateway.e2b.connect import frame
-from wetware.sandbox.connection import os_error
 from wetware.sandbox.files import Files
 
 FILES = """
@@ -100,8 +98,6 @@ async def test_no_file_is_partly_written_whenever_the_node_or_the_space_is_lost(
         nonlocal calls_left
         if mishap == "lost node" and (calls_left := calls_left - 1) < 0:
             raise BrokenError("lost")
-        if operation == "replace" and mishap == "old node":
-            raise os_error(errno.EINVAL)
         if operation == "replace" and mishap == "other writer":
             await self.write("/home/user/other", bytes(1 << 20))
         return await call(self, operation, *args, **options)
@@ -124,7 +120,7 @@ async def test_no_file_is_partly_written_whenever_the_node_or_the_space_is_lost(
 
         for mishap, status, content in (
             ("other writer", 507, "'1' * 300_000"),
-            ("old node", 200, "'2' * 1_500_000"),
+            ("none", 200, "'2' * 1_500_000"),
         ):
             await box.value(reset)
             assert (await box.upload({"old": b"2" * 1_500_000})).status_code == status, mishap
@@ -134,16 +130,15 @@ async def test_no_file_is_partly_written_whenever_the_node_or_the_space_is_lost(
 @pytest.mark.slow
 async def test_interrupted_overwrite_in_chunks_mixes_no_file_and_is_reported(gateway, monkeypatch):
     call, calls_left = Files._call, 0
+    monkeypatch.setattr("wetware.gateway.e2b.whole_writes.MAX_REPLACEMENT_BYTES", 0)
 
-    async def call_of_an_old_node(self, operation, *args, **options):
+    async def unreliable_call(self, operation, *args, **options):
         nonlocal calls_left
         if (calls_left := calls_left - 1) < 0:
             raise BrokenError("lost")
-        if operation == "replace":
-            raise os_error(errno.EINVAL)
         return await call(self, operation, *args, **options)
 
-    monkeypatch.setattr(Files, "_call", call_of_an_old_node)
+    monkeypatch.setattr(Files, "_call", unreliable_call)
     async with gateway.client() as http:
         box = Box(http, await http.post("/sandboxes"))
         reset = "import os; [*map(os.remove, os.listdir())]; open('f', 'w').write('1' * 300_000); None"
@@ -161,33 +156,6 @@ async def test_interrupted_overwrite_in_chunks_mixes_no_file_and_is_reported(gat
                 assert "may have been written" in response.text
                 assert "'/home/user/f' may be missing" in response.text
         assert states == {"(300000, '1')", "False", "(299000, '2')"}
-
-
-@pytest.mark.slow
-async def test_move_keeps_the_mode_on_an_old_node_or_warns(gateway, monkeypatch, caplog):
-    call, is_old = Files._call, True
-
-    async def call_without_chmod(self, operation, path, *args, **options):
-        if operation == "chmod" and (is_old or path):
-            raise os_error(errno.EINVAL)
-        return await call(self, operation, path, *args, **options)
-
-    async def moved_mode(box):
-        await box.value("import os; open('/tmp/f', 'w').close(); os.chmod('/tmp/f', 0o750)")
-        body = json.dumps({"source": "/tmp/f", "destination": "f"})
-        moved = await box.post("/filesystem.Filesystem/Move", body, content_type="application/json")
-        return moved.json()["entry"]["mode"] if moved.is_success else moved.json()["code"]
-
-    monkeypatch.setattr(Files, "_call", call_without_chmod)
-    async with gateway.client() as http:
-        assert await moved_mode(Box(http, await http.post("/sandboxes"))) == 0o750
-        assert "lost its mode" not in caplog.text
-        await gateway.admin.set_template("default", {"accounts": "all", "limits": {"subprocesses": 0}})
-        box = Box(http, await http.post("/sandboxes"))
-        assert await moved_mode(box) == 0o644
-        assert "lost its mode 750" in caplog.text
-        is_old = False  # then the error comes from the file system
-        assert await moved_mode(box) == "invalid_argument"
 
 
 @pytest.mark.slow

@@ -9,7 +9,6 @@ import pytest
 from gateways import running_gateway
 
 from wetware.cluster.core.policy import AccountLimits, Grant, Policy
-from wetware.tokens.session import TokenSession
 
 ISOLATED = "/templates/isolated/run_code"
 PATHS = ["/run_code", pytest.param(ISOLATED, marks=pytest.mark.slow)]
@@ -252,15 +251,3 @@ async def test_only_input_and_files_may_exceed_the_limit_on_bodies(tmp_path):
             answer = await http.post("/run_code", json={"code": "", "language": "python", **fields})
             assert answer.status_code == status, answer.text
         assert (await http.post("/v1/functions/run_code", json=[0] * 600)).status_code == 413
-
-
-async def test_older_node_runs_the_code_and_the_message_says_how(gateway, monkeypatch):
-    current = TokenSession.run
-
-    async def run(self, source: str, *, template: str, stdin: str, files: dict, fetch: list, seconds: float):
-        return await current(self, source, stdin=stdin)
-
-    monkeypatch.setattr(TokenSession, "run", run)
-    async with gateway.client() as http:
-        answer = await run_code(http, "print(input())", stdin="a", memory_limit_MB=100)
-    assert (answer["stdout"], "upgrade" in answer["message"].lower()) == ("a\n", True), answer

@@ -2,14 +2,16 @@
 
 import asyncio
 import random
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from memory_cluster import EXIT_7, WAIT_SECONDS, Cluster, until
 
-from wetware.capnp.rpc.exceptions import CallError, UnimplementedError
+from wetware.capnp.rpc.exceptions import CallError
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import ClosedError, LimitError, RemoteError
 from wetware.host.program_fetch import Fetcher, NotFoundAnywhereError
+from wetware.schema.blobs_capnp import BlobSource
 from wetware.schema.core_capnp import Session
 from wetware.schema.process_capnp import BytecodeCache, BytecodeCache_Server
 from wetware.services.blobs.core.manifest import PIECE_BYTES
@@ -73,20 +75,7 @@ class Others:
         if cache is None:
             raise RemoteError("it is asleep")
 
-        class Peer:
-            @staticmethod
-            async def bytecode():
-                class Answer:
-                    cache = BytecodeCache(None)
-
-                Answer.cache = client(self.caches[peer])
-                return Answer
-
-            @staticmethod
-            async def blobs():
-                raise UnimplementedError("it is of the first version")
-
-        return Peer
+        return Mock(blobs=AsyncMock(return_value=Mock(source=client(cache)._as(BlobSource))))
 
 
 def client(server):
@@ -107,7 +96,7 @@ async def _bounded():
         vats.clear()
 
 
-async def test_program_is_fetched_from_a_node_with_protocol_version_1():
+async def test_program_is_fetched_from_a_client_with_protocol_version_1():
     kept = Kept()
     assert await Fetcher().fetch(NAME, client(kept)) == CONTENT
     assert kept.bytes == len(CONTENT)

@@ -151,13 +151,6 @@ async def test_leash_on_the_executor_also_holds_for_other_nodes(cluster):
         await spawn(cluster, root, executor=True)
 
 
-async def test_node_that_is_too_old_refuses_so_that_the_caller_fails_over(cluster, monkeypatch):
-    root = await start_root(cluster)
-    monkeypatch.setattr("wetware.host.account_sessions.PROTOCOL_REVISION", 2)
-    with pytest.raises(BrokenError, match="too old"):
-        await spawn(cluster, root)
-
-
 @pytest.mark.parametrize("cause", ["kill", "revoke", "link"])
 async def test_descendants_end_with_the_root_although_they_are_still_held(cluster, cause):
     root = await start_root(cluster)

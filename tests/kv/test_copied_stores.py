@@ -1,6 +1,5 @@
 """Fencing tokens keep increasing if nodes start from old copies of their data directories."""
 
-import asyncio
 import shutil
 
 import pytest
@@ -71,44 +70,11 @@ def test_first_write_after_all_replicas_went_back_exceeds_the_lost_ones(monkeypa
     simulated(monkeypatch, 1, 3, run)
 
 
-def test_skip_waits_until_a_running_member_with_an_earlier_version_is_upgraded(monkeypatch):
-    async def run(world):
-        await three_voters(world)
-        moved, _, older = world.hosts
-        older.can_skip = False
-        await go_back([moved], [moved.disk.backup()])
-        await moved.start()
-        await asyncio.sleep(3)
-        assert await put(moved) < 100
-        assert "fencing tokens repeat" in moved.store.own.problems()[0]
-        older.can_skip = True
-        await world.until(lambda: not moved.store.own.problems(), 30)
-        assert await put(moved) > 10**9
-        assert not moved.disk.must_skip_revisions
-
-    simulated(monkeypatch, 1, 3, run)
-
-
 def test_store_overtakes_an_abandoned_history_that_has_skipped(monkeypatch):
     async def run(world):
         await three_voters(world)
         await advance_revision_to(world.hosts[0].store, 10**15)
         assert await put(world.hosts[1]) > 10**15
-
-    simulated(monkeypatch, 1, 3, run)
-
-
-def test_overtaking_waits_to_hear_from_a_member_with_an_earlier_version(monkeypatch, caplog):
-    async def run(world):
-        await three_voters(world)
-        host, _, older = world.hosts
-        older.can_skip, older.frozen = False, True  # only its heartbeats stop
-        await world.until(lambda: older.me not in host.known, 30)
-        monkeypatch.setattr(host.store.neighbours, "discovery_settled", lambda: older.me in host.known)
-        asyncio.get_running_loop().call_later(5, setattr, older, "frozen", False)
-        await advance_revision_to(host.store, 10**15)
-        assert await put(host) < 100
-        assert "may be issued again" in caplog.text
 
     simulated(monkeypatch, 1, 3, run)
 

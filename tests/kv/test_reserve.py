@@ -12,9 +12,8 @@ from wetware.errors import LimitError, LocalError
 from wetware.kv import store_neighbours
 from wetware.kv.backup.targets import EmbeddedRestore
 from wetware.kv.core import entries, keyspace
-from wetware.kv.core.group import ReplicaState
 from wetware.kv.core.keyspace import Keyspace, size_limit
-from wetware.kv.core.reserve import ReserveSupport, eligible_replicas, space_problems
+from wetware.kv.core.reserve import needs_reserve
 from wetware.kv.core.transaction import Item, Space, Transaction
 from wetware.kv.etcd import EtcdAddress, EtcdEngine
 
@@ -83,21 +82,13 @@ def test_replica_that_restarts_from_snapshots_decides_like_one_that_replays_the_
         assert steady.size == restarting.size <= (LIMIT if step < 100 else size_limit(Space.FINISH))
 
 
-def test_reserve_opens_in_a_nearly_full_store_once_all_members_support_it():
-    state, support = Keyspace(), ReserveSupport()
-    both = {"anna": ReplicaState("s", 1), "bert": ReplicaState("s", 2)}
-    support.observe({1, 2}, both, both)
-    assert (support.should_open(state, {1, 2}), space_problems(state)) == (False, [])
+def test_reserve_is_needed_once_the_store_is_nearly_full():
+    state = Keyspace()
+    assert not needs_reserve(state)
     write(state, "a", LIMIT)
-    support.observe({1, 2}, {"anna": both["anna"]}, {"anna"})  # bert is down
-    assert support.should_open(state, {1, 2})
-    assert not support.should_open(state, {1, 2, 3})
-    support.observe({1, 2}, both, {"anna"})  # bert returns with an earlier version
-    assert not support.should_open(state, {1, 2})
-    assert "upgrade the older members" in space_problems(state)[1]
-    assert eligible_replicas(state, both, {"anna"}) == both
+    assert needs_reserve(state)
     state.has_reserve = True
-    assert list(eligible_replicas(state, both, {"anna"})) == ["anna"]
+    assert not needs_reserve(state)
 
 
 async def test_leader_opens_the_reserve_for_all_nodes_and_warns(tmp_path, monkeypatch):

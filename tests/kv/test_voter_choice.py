@@ -18,9 +18,7 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.kv import cluster_store, leader, store_neighbours
 from wetware.kv.core.transaction import Transaction
-from wetware.kv.member_server import MemberServer
 from wetware.kv.replica_guard import RetirementDecision
-from wetware.schema.store_capnp import Member_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 WRITE = Transaction(puts={"k": b"v"})
@@ -174,15 +172,6 @@ def test_broken_pair_is_reported_and_votes_once_it_is_repaired(simulate, caplog)
         world.undialable = set()
         await form(world, a, b, c)
         assert not a.store.own.problems()
-
-
-def test_nodes_that_are_too_old_to_test_paths_become_voters(simulate, monkeypatch):
-    monkeypatch.setattr(MemberServer, "dial", Member_Server.dial)
-
-    @simulate
-    async def _(world, a, b, c):
-        a.reach, b.reach, c.reach = Reach.CHECKING, Reach.UNKNOWN, Reach.UNKNOWN
-        await form(world, a, b, c)
 
 
 @pytest.mark.parametrize("hidden", list(itertools.combinations(range(3), 2)))

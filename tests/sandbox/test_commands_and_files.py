@@ -338,16 +338,6 @@ async def test_only_the_spawning_account_gets_a_sandbox():
                 await session.files.list()
 
 
-async def test_old_node_is_named_as_the_reason(monkeypatch):
-    monkeypatch.setattr("memory_cluster.PROTOCOL_REVISION", 1)
-    monkeypatch.setattr("wetware.host.executor_capability.ExecutorFacade._sandbox_of", lambda *_: None)
-    async with Cluster() as cluster, (remote := (await cluster.client()).node).interpreter() as session:
-        for call in (session.files.list(), session.commands.run("true"), remote.run("true", shell=True)):
-            with pytest.raises(LocalError, match="too old"):
-                await call
-        assert (await session.run("1")).value == 1
-
-
 @needs_bash
 async def test_single_run_executes_a_shell_command(anywhere):
     command = "cat - <(echo $A) in > out; shopt -qo posix || echo '{bash}'; yes | head -0; exit 3"

@@ -9,7 +9,6 @@ from memory_cluster import Cluster
 from test_installing import fetched, index  # noqa: F401 - fixtures
 from tiny_wheels import make_wheel
 
-from wetware.sandbox import installer
 from wetware.wasm.python.command_files import shell_commands
 
 needs_shell = pytest.mark.skipif(not shell_commands(), reason="the shell package is not installed")
@@ -142,13 +141,6 @@ async def test_snippet_passes_the_rest_to_the_real_pip(node):
         assert "Successfully uninstalled leaf-1.0" in (await python.run("%pip uninstall -y leaf")).stdout
         assert "not found" in await sh(python, "leaf", ok=False)
         assert await sh(python, "pip install -q tree && leaf") == "leaf 1.0\n"
-
-
-@pytest.mark.usefixtures("leaf", "fetched")
-async def test_older_host_still_serves_a_subprocess(node, monkeypatch):
-    monkeypatch.delattr(installer.Installer, "fetch_wheels")
-    async with node.interpreter(installable=["tree"]) as python:
-        assert (await sh(python, "pip install -q tree && leaf")).endswith("leaf 1.0\n")
 
 
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.nightly)])

@@ -9,8 +9,6 @@ from memory_cluster import EXIT_7, SLEEP, Cluster, until
 from web_server import WebServer
 
 from wetware import Serve, Usage
-from wetware.errors import LocalError
-from wetware.schema.core_capnp import Session
 from wetware.spawn.usage import RemoteUsage, UsageTotals
 
 APP = """
@@ -86,17 +84,6 @@ async def test_usage_includes_the_cpu_time_of_descendants_whether_they_exit_firs
     assert other.info().usage.cpu == pytest.approx(other.fiber.cpu_ns / 1e9, abs=1)
     other.kill()
     await other.monitor()
-
-
-async def test_spawn_error_says_that_the_node_is_too_old_if_it_cannot_report_usage_or_pass_functions():
-    async with Cluster() as cluster:
-        there = (await cluster.client()).node
-        there.session = Session.new(exec=there.executor)
-        with pytest.raises(LocalError, match="too old to report usage"):
-            await there.spawn(EXIT_7, usage=Usage())
-        with pytest.raises(LocalError, match="too old to pass 'price' to a program"):
-            await there.spawn(EXIT_7, capabilities={"price": price})
-        assert await (await there.spawn(EXIT_7)).wait() == 7
 
 
 class TestInside:

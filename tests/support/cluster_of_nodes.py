@@ -36,6 +36,7 @@ class RemoteNodes:
     """A stand-in that never contacts other nodes."""
 
     resumption = SimpleNamespace(watch=lambda *_: None)
+    cluster_peers = None
 
     def dial_key(self, _account):
         return b""

@@ -97,6 +97,8 @@ class Member:
     def check_accepted(self, peer):
         """Accept every member."""
 
+    check_version = check_accepted
+
     async def peering(self, peer):
         if peer in self.unreachable or peer not in self.peer_ids():
             raise UnreachableError(f"cannot reach {peer}: no address of it is known")

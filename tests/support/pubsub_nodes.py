@@ -30,7 +30,7 @@ class PubSubNode:
         self.net, self.key = net, key_of(number)
         self.me = self.key.peer
         self.pubsub = PubSub(self.me)
-        self.relays = Relays(self.pubsub, self.key, self)
+        self.relays = Relays(self.pubsub, self)
         self.deaf = set()
         self.connections = {}
         self.vat = Vat()

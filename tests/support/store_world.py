@@ -15,11 +15,11 @@ import virtual_time
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.heartbeat import Reach
+from wetware.cluster.core.versions import VERSION_META_ENTRY
 from wetware.errors import BrokenError, OutcomeUnknownError, WetwareError
 from wetware.kv import local_replica, replica_directory
 from wetware.kv.cluster_store import ClusterStore
 from wetware.kv.core.group import REPLICA_META_KEY, VOTE_META_ENTRIES
-from wetware.kv.core.revision_skips import SKIP_META_ENTRY
 from wetware.kv.core.transaction import Lease, Transaction
 from wetware.raft.node import running
 from wetware.raft.node.store import MemoryLog
@@ -153,7 +153,7 @@ class Host:
         self.known = {}  # peer -> time and content of its last heartbeat
         self.links = {}
         self.vote, self.reach, self.silent_seeds = None, Reach.DIRECT, []
-        self.frozen, self.can_skip = False, True
+        self.frozen, self.version = False, VERSION_META_ENTRY
 
     @property
     def up(self):
@@ -162,8 +162,7 @@ class Host:
     def said(self):
         copy = self.store.replica_state
         vote = () if self.vote is None else (VOTE_META_ENTRIES[self.vote],)
-        skip = (SKIP_META_ENTRY,) if self.can_skip else ()
-        return () if copy is None else (f"{REPLICA_META_KEY}={copy}", *vote, *skip)
+        return (self.version,) if copy is None else (self.version, f"{REPLICA_META_KEY}={copy}", *vote)
 
     def records(self):
         return [

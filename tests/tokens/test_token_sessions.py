@@ -327,11 +327,6 @@ def test_invalid_templates_are_refused():
             Template.parse(table)
 
 
-def test_older_node_is_not_mistaken_for_a_missing_grant():
-    with pytest.raises(LocalError, match="too old"):
-        TokenAdmin(SimpleNamespace(name="node", session=SimpleNamespace(local=SimpleNamespace(revision=1))))
-
-
 async def test_templates_that_format_6_accepted_still_open(world):
     store = world.node.features.kv.store
     brief = {"idle": True, "limits": {"cpu": True}}

@@ -347,7 +347,7 @@ async def test_keys_are_stable_if_saving_failed_during_a_sleep_and_the_node_is_l
         return await save(session, *arguments)
 
     monkeypatch.setattr(Session, "save_provisionally", fail_in_first_attempt)
-    monkeypatch.setattr("wetware.work.node.accounts.CARRIED_KEYS_META_ENTRY", "ww.keys=2")  # a mixed cluster
+    monkeypatch.setattr("wetware.work.core.call_keys.MAX_CARRIED_CALLS", 0)
     await node.cap_store.set("cluster/shop", wetware.exported(shop))
     await node.functions.start(pay_after_sleeping, name="f", capabilities={"shop": "cluster/shop"})
     await _state(node.functions, "f", lambda state: "receipt" in str(state.asks))
@@ -381,13 +381,11 @@ async def pay():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("obstacle", ["", "older node", "too many calls"])
+@pytest.mark.parametrize("obstacle", ["", "too many calls"])
 async def test_keys_and_clock_continue_if_only_the_repeated_turn_is_suspended_for_a_timer(
     node, monkeypatch, obstacle
 ):
-    if obstacle == "older node":  # it would run the next turn with other keys than a current node
-        monkeypatch.setattr("wetware.work.node.accounts.CARRIED_KEYS_META_ENTRY", "ww.keys=2")
-    elif obstacle:
+    if obstacle:
         monkeypatch.setattr("wetware.work.core.call_keys.MAX_CARRIED_CALLS", 1)
 
     class SlowOnce(Shop):

@@ -17,7 +17,7 @@ from wetware.sandbox.result import Result
 from wetware.work.core.job_logs import MAX_LOG_BYTES, JobOutput, encode_logs, read_logs
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import QueueConfig
-from wetware.work.core.retries import MAX_DELAY_SECONDS, mentions_job_api, retry_delay
+from wetware.work.core.retries import MAX_DELAY_SECONDS, retry_delay
 from wetware.work.core.stalls import CAPACITY_DEADLOCK, LIMIT_DEADLOCK
 from wetware.work.core.waiting import StartError, classify_start_error
 from wetware.work.node import job_runner
@@ -87,12 +87,6 @@ def test_program_decides_about_a_retry_only_with_both_exit_code_and_line(code, s
 @pytest.mark.parametrize("stored", ["x", float("nan"), -1, [1]])
 def test_invalid_stored_backoff_is_ignored(stored):
     assert retry_delay(QueueConfig(tries=9, backoff=stored, max_backoff=stored), 3, Exited(1), b"") == 4
-
-
-def test_imports_of_the_job_module_are_recognised():
-    for rest in (" import job", ".job import fail", " import connect, job", " import (\n a,\n job)"):
-        assert mentions_job_api(f"from wetware.guest{rest}")
-    assert not mentions_job_api("from wetware.guest import connect\njob = 1")
 
 
 def test_start_waits_only_if_the_error_can_pass():

@@ -96,16 +96,12 @@ async def test_warning_is_not_stored_where_older_nodes_read_it_as_a_problem(tmp_
         assert [item.key async for item in node.work.items("tree/worker_health/")] == []
 
 
-async def test_readiness_setting_is_stored_only_if_set_and_warns_of_an_old_node(
-    tmp_path, monkeypatch, caplog
-):
-    monkeypatch.setattr("wetware.host.account_sessions.PROTOCOL_REVISION", 5)
+async def test_readiness_setting_is_stored_only_if_set(tmp_path):
     async with tenant_cluster(tmp_path, 1, ada=TENANT) as cluster:
         node = (await cluster.login("ada")).node
         for name, value in (("plain", None), ("patient", 9)):
             await (await node.service(name)).run(SLEEPER, replicas=0, ready_after=value)
             assert (b"ready_after" in (await node.work.get(f"{name}/version/1")).value) == bool(value)
-            assert ("too old for ready_after" in caplog.text) == bool(value)
 
 
 async def test_report_of_a_guest_is_bounded_and_affects_only_its_own_tree(tmp_path):

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 from wetware.admin.kv_status import read_status
 from wetware.admin.nodes import PEER_ID_PREFIX, replace_peer_ids
-from wetware.capnp.rpc.exceptions import UnimplementedError
-from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.errors import BrokenError, WetwareError
 from wetware.schema.accounts_capnp import Accounts
+from wetware.spawn.node_support import check_node_provides
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
@@ -41,18 +41,12 @@ def problem_report(kind: str, title: str, detail: str, *target: str) -> dict[str
 
 
 async def _call_monitor(call: Callable[[Monitor], Awaitable[T]], node: RemoteNode) -> T:
-    if not node.session.accounts:
-        raise UnimplementedError("the node does not support account administration")
+    check_node_provides(node.session, "accounts")
     return await call((await node.session.accounts._as(Accounts).monitor()).monitor)  # noqa: SLF001 - a cast
 
 
 async def _read_account_report(kind: str, account: str, monitor: Monitor) -> list[dict[str, Any]]:
-    try:
-        return list(json.loads((await monitor.list(kind=kind, account=account)).json)["rows"])
-    except WetwareError as error:
-        if error.error_code == "unknown-report":
-            raise UnimplementedError("the node is too old to report on accounts: upgrade it") from None
-        raise
+    return list(json.loads((await monitor.list(kind=kind, account=account)).json)["rows"])
 
 
 class ClusterHealth:
@@ -92,24 +86,11 @@ class ClusterHealth:
     # --- work
     async def call_monitor(self, call: Callable[[Monitor], Awaitable[T]]) -> T:
         """Make an idempotent call to a node's `Monitor`."""
-        return await self._call_with_node_fallback(partial(_call_monitor, call))
+        return await self._repeat(partial(_call_monitor, call))
 
-    async def _call_with_node_fallback(self, call: Callable[[RemoteNode], Awaitable[T]]) -> T:
-        """Make an idempotent call to the connected node. If that node is too old, use a newer node."""
-        client = self.fleet.client
-
-        async def attempt(node: RemoteNode) -> T:
-            recent = [row.peer for row in self.fleet.rows if row.version]
-            if recent and node.peer not in recent:
-                node = await client.at(recent[0])
-            try:
-                return await call(node)
-            except UnimplementedError:
-                raise LocalError(
-                    f"node {self.node_name(node.peer)} is too old to report this: upgrade it"
-                ) from None
-
-        return await self._within_timeout(client.repeat(attempt))
+    async def _repeat(self, call: Callable[[RemoteNode], Awaitable[T]]) -> T:
+        """Make an idempotent call to the connected node."""
+        return await self._within_timeout(self.fleet.client.repeat(call))
 
     async def _within_timeout(self, call: Awaitable[T]) -> T:
         try:
@@ -160,8 +141,7 @@ class ClusterHealth:
         """Return the tenants for which a node would fetch any package. Needs the grant `accounts`."""
 
         async def ask(node: RemoteNode) -> list[str]:
-            if not node.session.accounts:
-                raise UnimplementedError("the node does not support account administration")
+            check_node_provides(node.session, "accounts")
             listed = (await node.session.accounts._as(Accounts).list()).accounts  # noqa: SLF001 - a cast
             return [
                 each.name or each.id
@@ -169,12 +149,12 @@ class ClusterHealth:
                 if "tenant" in list(each.grants) and not each.packages_listed
             ]
 
-        return await self._call_with_node_fallback(ask)
+        return await self._repeat(ask)
 
     # --- the key-value store
     async def kv_store_status(self) -> Status:
         """Return the status of the key-value store. Raises `WetwareError` if the account may not see it."""
-        status = await self._call_with_node_fallback(lambda node: read_status(node.store))
+        status = await self._repeat(lambda node: read_status(node.store))
         for row in status.nodes:
             if row["peer"] and row["name"]:
                 self._names.setdefault(row["peer"], row["name"])
@@ -209,7 +189,7 @@ class ClusterHealth:
     async def clock_offsets(self) -> dict[str, tuple[float, float]]:
         """Return each node's clock offset from this machine as (lower bound, upper bound), keyed by peer id.
 
-        The two bounds differ by the round-trip time. Nodes that are too old or unreachable are omitted.
+        The two bounds differ by the round-trip time. Nodes that are unreachable are omitted.
         """
 
         async def measure(monitor: Monitor) -> tuple[float, float]:
@@ -230,7 +210,7 @@ class ClusterHealth:
         return (await self.fleet.query_nodes_concurrently(rows, partial(_call_monitor, ask)))[0]
 
     async def bucket_reports(self) -> tuple[dict[str, BucketReport], list[UnreachableNode]]:
-        """Return each node's report on its blob store, and the nodes that are too old or unreachable."""
+        """Return each node's report on its blob store, and the nodes that are unreachable."""
 
         async def ask(monitor: Monitor) -> BucketReport:
             return cast("BucketReport", (await _read_account_report("bucket", "", monitor))[0])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NotRequired, TypedDict
 
-from wetware.kv.core.status_notes import REFUSED_PREFIX, TOO_OLD
+from wetware.kv.core.status_notes import REFUSED_PREFIX
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -18,7 +18,7 @@ __all__ = ["MemberStatus", "Status", "read_status"]
 class MemberStatus(TypedDict):
     """A node or a missing member of the store. `member` is its Raft id in hexadecimal, or empty.
 
-    `refused` is set if the node rejects the one that asked, and `too_old` if it cannot report its size.
+    `refused` is set if the node rejects the one that asked.
     `vote` is `yes` or `no` if the operator has decided that, and else `undialable` if that applies.
     """
 
@@ -32,7 +32,6 @@ class MemberStatus(TypedDict):
     bytes: int
     member: str
     refused: NotRequired[bool]
-    too_old: NotRequired[bool]
     vote: NotRequired[str]
 
 
@@ -75,9 +74,6 @@ async def read_status(store: Store) -> Status:
         if node.vote:
             row["vote"] = node.vote
         for problem in node.problems:
-            if problem == TOO_OLD:  # normal during an upgrade
-                row["too_old"] = True
-                continue
             if problem.startswith(REFUSED_PREFIX):
                 row["refused"] = True
             local.append(f"{node.name or node.peer}: {problem}")

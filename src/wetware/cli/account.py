@@ -31,7 +31,7 @@ __all__ = ["account", "ls", "purge", "require_accounts_capability", "whoami"]
 
 _RESOURCES = ("processes", "blobs", "store", "jobs", "secrets", "sandboxes")
 _BYTE_RESOURCES = {"blobs", "store", "jobs"}
-_RECORDED_PURGE = "nodes that are stopped now finish the purge when they return, if all nodes are upgraded"
+_RECORDED_PURGE = "nodes that are stopped now finish the purge when they return"
 _UNRECORDED_PURGE = "nodes that are stopped now may keep its blobs: run the command again once they are back"
 
 
@@ -40,9 +40,7 @@ def require_accounts_capability(session: Session) -> Accounts:
     from wetware.schema.accounts_capnp import Accounts
     from wetware.spawn.node_support import check_node_provides
 
-    if not session.accounts:
-        check_node_provides(session, "accounts")
-        raise LocalError(f"the node {session.local.peer} runs an earlier version of wetware: upgrade it")
+    check_node_provides(session, "accounts")
     return session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability
 
 
@@ -59,8 +57,6 @@ def _account_fields(entry: Account) -> dict[str, Any]:
 
 
 def _usage_text(entry: Mapping[str, Any], resource: str) -> str:
-    if resource not in entry["usage"]:  # the node has an earlier version
-        return ""
     usage, show = entry["usage"][resource], format_size if resource in _BYTE_RESOURCES else str
     return show(usage["used"]) + ("" if usage["limit"] is None else f" of {show(usage['limit'])}")
 

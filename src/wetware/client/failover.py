@@ -7,7 +7,6 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.client.node_trust import warn_if_members_are_unchecked
 from wetware.client.remote import RemoteNode
 from wetware.errors import BrokenError, RemoteError, WetwareError
 from wetware.pool.core.placement import Candidate, NoNodeError, here
@@ -41,9 +40,7 @@ class RemoteCluster(ClusterView["RemoteProcess"]):
 
     async def nodes(self) -> list[Candidate]:
         """Return the nodes that this node's policy accepts."""
-        found = await self._node.ask(list_nodes(self._node.session.view))
-        warn_if_members_are_unchecked(self._node.session, len(found))
-        return found
+        return await self._node.ask(list_nodes(self._node.session.view))
 
     async def at(self, peer: str) -> RemoteNode:
         """Return a node of the cluster, connecting to it on first use and after a lost connection.

@@ -8,7 +8,6 @@ import logging
 from typing import TYPE_CHECKING, cast
 
 from wetware.capnp.client import release
-from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import BrokenError, WetwareError
 from wetware.kept.client import wire_timeout
 from wetware.kept.records import check_key
@@ -50,19 +49,18 @@ class RemoteNamedInterpreter(NamedInterpreter):
     async def _confirm(self) -> None:
         """Show the node the current process, and wait while that is frozen. Raises if the name was lost."""
         files, has_warned = cast("RemoteFiles | None", self._current_files), False
-        with contextlib.suppress(UnimplementedError):  # an older node
-            while self._held is not None:
-                confirming = self._held.confirm(
-                    process=self._process.capability,
-                    files=None if files is None else files.state,
-                    timeout=self._timeout,
-                )
-                if not (await self._node.await_slow_request(confirming)).frozen:
-                    self._is_confirmed = True
-                    return
-                if not has_warned:
-                    _log.warning("session %r is frozen until its node reaches the store again", self._name)
-                has_warned = True
+        while self._held is not None:
+            confirming = self._held.confirm(
+                process=self._process.capability,
+                files=None if files is None else files.state,
+                timeout=self._timeout,
+            )
+            if not (await self._node.await_slow_request(confirming)).frozen:
+                self._is_confirmed = True
+                return
+            if not has_warned:
+                _log.warning("session %r is frozen until its node reaches the store again", self._name)
+            has_warned = True
 
     async def _start_process(self) -> None:
         await super()._start_process()

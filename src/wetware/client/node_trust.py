@@ -5,16 +5,13 @@ Invariants:
 1. If the user has pinned nodes, the first node is one of them, however it was found.
 2. After that, a node must be pinned, or accepted by the node that the client last used. Without pins, an
    address that the user gave is also allowed.
-3. A node that is too old to say whom it accepts adds only itself to the allowed nodes.
 
 Tests: `tests/accounts/test_accepted_nodes.py`.
 """
 
 from __future__ import annotations
 
-import functools
-import logging
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, WetwareError
@@ -24,11 +21,7 @@ if TYPE_CHECKING:
 
     from wetware.schema.core_capnp import Session
 
-__all__ = ["NodeTrust", "lists_only_accepted_nodes", "warn_if_members_are_unchecked"]
-
-ACCEPTED_NODES_REVISION: Final = 5
-
-_log: Final = logging.getLogger("wetware.client")
+__all__ = ["NodeTrust"]
 
 
 class NodeTrust:
@@ -66,22 +59,3 @@ def _parse_pin(text: str) -> str:
             f"invalid trusted node {text[:80]!r}: WW_TRUSTED_NODES and trusted_nodes take full peer ids, "
             "as `ww whoami --data DIR` prints them"
         ) from None
-
-
-def lists_only_accepted_nodes(session: Session) -> bool:
-    """Return whether a node's view omits the members that its policy does not accept."""
-    return session.local.revision >= ACCEPTED_NODES_REVISION
-
-
-def warn_if_members_are_unchecked(session: Session, members: int, *, restricted: bool = False) -> None:
-    """Warn, once for each node, if it has listed other members without saying whether it accepts them."""
-    if members > 1 and not lists_only_accepted_nodes(session):
-        effect = "only nodes that are already trusted are used" if restricted else "work can go to any member"
-        _warn_once(session.local.peer, effect)
-
-
-@functools.lru_cache(maxsize=256)
-def _warn_once(peer: str, effect: str) -> None:
-    _log.warning(
-        "the node %r is too old to say which nodes its policy accepts, so %s: upgrade it", peer, effect
-    )

@@ -31,8 +31,7 @@ from typing import TYPE_CHECKING, Literal, TypeAlias, TypeVar, Unpack, cast, ove
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client, unbatched
 from wetware.capnp.pending import await_or_undo
-from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, DisconnectedError, UnimplementedError
-from wetware.client.old_nodes import COMMANDS_REVISION, check_protocol_revision, check_total_limits_supported
+from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, DisconnectedError
 from wetware.client.remote_process import RemoteProcess, SpawnResponse
 from wetware.client.remote_site import RemoteSite
 from wetware.client.slow_requests import wait_while_alive
@@ -142,7 +141,7 @@ class RemoteNode(RemoteWorkMethods):
 
     @property
     def max_limits(self) -> Mapping[str, float | None] | None:
-        """The policy's `memory`, `descriptors` and `files`; None if the node is too old to report them."""
+        """The policy's `memory`, `descriptors` and `files`; None if the session does not state them."""
         return decode_limits(self.session.local.max_limits) or None
 
     @property
@@ -266,13 +265,6 @@ class RemoteNode(RemoteWorkMethods):
         """Start a Python process like `spawn`, with access to its files and commands."""
         return cast("RemoteProcess", await self._spawn_checked(program, spec, soon=False, sandbox=True))
 
-    def check_runs_commands(self) -> None:
-        """Raise `LocalError` if the node is too old for the commands and files of a sandbox."""
-        if self.session.local.revision < COMMANDS_REVISION:
-            raise LocalError(
-                f"{self.name} is too old to run commands or to access a session's files: upgrade it"
-            )
-
     async def package_program(self, _requirements: list[str], _imports: bytes, /) -> tuple[Path, bool] | None:
         """Return None: a client builds its programs itself (see `Spawner`)."""
         return None
@@ -308,7 +300,6 @@ class RemoteNode(RemoteWorkMethods):
             from wetware.client.sent_directories import with_sent_directories
 
             spec["dirs"] = await with_sent_directories(spec["dirs"], self)
-        check_protocol_revision(self, spec)
         capabilities = with_network_capabilities(
             spec.get("capabilities"), spec.pop("http", None), spec.pop("tcp", None)
         )
@@ -327,8 +318,6 @@ class RemoteNode(RemoteWorkMethods):
             request.program.cid = cid.binary
             if source is not None:
                 request.source = source
-        if limits is not None:
-            await check_total_limits_supported(self, spec["limits"])
         soon = soon and spec.get("usage") is None  # `Usage` needs the process's capability
         request.soon = soon
         if sandbox:
@@ -341,18 +330,13 @@ class RemoteNode(RemoteWorkMethods):
 
         try:
             begun = await self.await_slow_request(await_or_undo(answer, kill))
-            if request.isolated and not begun.isolated:
-                raise LocalError(f"{self.name} is too old to isolate programs in operating-system processes")
             if soon and begun.end.info.cid:
                 from wetware.sandbox.running import EndedRun  # imports the engine
 
                 return EndedRun(
                     process_info_from_wire(begun.end.info), bytes(begun.end.stdout), bytes(begun.end.stderr)
                 )
-            if begun.has_started:
-                spawned = RemoteProcess(self, begun.process, SpawnResponse.read(begun.started, self.peer))
-            else:  # an older node
-                spawned = await self._wrap_process_capability(begun.process)
+            spawned = RemoteProcess(self, begun.process, SpawnResponse.read(begun.started, self.peer))
             if sandbox:
                 spawned.sandbox_capability = begun.sandbox
             if (usage := spec.get("usage")) is not None:
@@ -483,12 +467,12 @@ class RemoteNode(RemoteWorkMethods):
         """Return the live processes that the session can see, ordered by pid."""
         return [process_info_from_wire(info) for info in (await self.ask(self.executor.ps())).procs]
 
+    def check_runs_commands(self) -> None:
+        """See `Spawner`."""
+
     async def ended(self) -> list[ProcessInfo]:
-        """Return recently exited processes, ordered by pid. Older nodes report none."""
-        try:
-            return [process_info_from_wire(info) for info in (await self.ask(self.executor.ended())).procs]
-        except UnimplementedError:
-            return []
+        """Return recently exited processes, ordered by pid."""
+        return [process_info_from_wire(info) for info in (await self.ask(self.executor.ended())).procs]
 
     async def dial(self, peer: PeerId | bytes | str) -> RemoteNode | None:
         """Connect to another node through this one, as the same account. Return None if `peer` is this node.

@@ -92,7 +92,6 @@ class RemoteProcess(ProcessHandle):
     def sandbox(self) -> Client:
         """Return the capability for its files and commands. Raises `LocalError` if the node gave none."""
         if not self.sandbox_capability:
-            self.node.check_runs_commands()
             raise LocalError(
                 "programs cannot use a session's files and commands: only a logged-in account can"
             )

@@ -5,10 +5,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Any, cast
 
-from wetware.base.limit_table import DEFAULTS
 from wetware.capnp.client import hook_of
-from wetware.capnp.rpc.exceptions import UnimplementedError
-from wetware.errors import LocalError
 from wetware.sandbox.snapshots.saved import SavedSession
 from wetware.schema.sandbox_capnp import Sandbox
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -16,7 +13,7 @@ from wetware.spawn.wire_limits import decode_limits, encode_limits
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Coroutine
+    from collections.abc import Coroutine
 
     from wetware.client.remote import RemoteNode
     from wetware.client.remote_process import RemoteProcess
@@ -75,11 +72,9 @@ class RemoteSessions:
         if isinstance(start, RemoteSession) and start.node is self._node:
             return start
         cid = BlobCid.parse(str(start))
-        state = (await self._call_without_timeout(self._node.executor.saved(cid=cid.binary))).state
-        info = await self._call_without_timeout(state.info())
-        # An older node sends a limit of 0 as "not given", but it gives every limit that has a default.
-        limits = {name: 0 for name, default in DEFAULTS.items() if default} | decode_limits(info.limits)
-        found = RemoteSession(self._node, state, Limits.of(limits), info.memory, cid)
+        state = (await self._node.await_slow_request(self._node.executor.saved(cid=cid.binary))).state
+        info = await self._node.await_slow_request(state.info())
+        found = RemoteSession(self._node, state, Limits.of(decode_limits(info.limits)), info.memory, cid)
         found.files_are_newer = info.files_are_newer
         found.step_limits = decode_limits(info.limits.step) or None
         return found
@@ -101,17 +96,17 @@ class RemoteSessions:
         try:
             encoded = {} if limits is None else _encode_client_limits(limits)
             resting = self._node.executor.rest(process=process.capability, limits=encoded)
-            state: State = (await self._call_without_timeout(resting)).state
+            state: State = (await self._node.await_slow_request(resting)).state
         except BaseException:
             request_snapshot.close()
             raise
         await request_snapshot
-        await self._call_without_timeout(state.info())  # it raises if the node has refused the snapshot
+        await self._node.await_slow_request(state.info())  # it raises if the node has refused the snapshot
         return state
 
     async def snapshot_from_capture(self, capture: State, limits: SessionLimits) -> RemoteSession:
         """Wrap the state of a suspended process as a session. See `Sessions.snapshot_from_capture`."""
-        info = await self._call_without_timeout(capture.info())
+        info = await self._node.await_slow_request(capture.info())
         saved = RemoteSession(self._node, capture, limits.whole, info.memory)
         saved.step_limits = limits.step or decode_limits(info.limits.step) or None
         return saved
@@ -124,7 +119,7 @@ class RemoteSessions:
             start=None if start is None else cast("RemoteSession", start).state,
             limits=_encode_client_limits(limits),
         )
-        return RemoteFiles(self, (await self._call_without_timeout(keeping)).state, limits)
+        return RemoteFiles(self, (await self._node.await_slow_request(keeping)).state, limits)
 
     async def keep(
         self, saved: SavedSession, _name: str = "", *, copies: int = 1, expires: float = 0.0
@@ -134,7 +129,7 @@ class RemoteSessions:
         Remote sessions have no names, so `_name` is ignored.
         """
         assert isinstance(saved, RemoteSession)  # it was taken there
-        answer = await self._call_without_timeout(
+        answer = await self._node.await_slow_request(
             saved.state.keep(copies=copies, until=int(expires), now=int(time.time()))
         )
         kept = RemoteSession(self._node, saved.state, saved.limits, saved.size, BlobCid(bytes(answer.cid)))
@@ -148,11 +143,4 @@ class RemoteSessions:
         """
         found = await self.find(session)
         assert isinstance(found, RemoteSession)  # of this node
-        await self._call_without_timeout(found.state.forget())
-
-    async def _call_without_timeout(self, question: Awaitable[Any]) -> Any:
-        """Wait for a response with no timeout, since the node may first have to fetch the saved session."""
-        try:
-            return await self._node.await_slow_request(question)
-        except UnimplementedError:
-            raise LocalError(f"{self._node.name} is too old to save sessions for remote clients") from None
+        await self._node.await_slow_request(found.state.forget())

@@ -5,8 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from wetware.capnp.client import release
-from wetware.capnp.rpc.exceptions import UnimplementedError
-from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -51,14 +49,8 @@ class RemoteSite:
 
         Raises:
             BrokenError: the site or its node is gone.
-            LocalError: the node's version does not support relayed connections.
         """
-        try:
-            return SiteStream((await self._ask(self._capability.connect())).connection)
-        except UnimplementedError:
-            raise LocalError(
-                "the node is too old to forward requests to a web application: upgrade it"
-            ) from None
+        return SiteStream((await self._ask(self._capability.connect())).connection)
 
 
 class SiteStream:

@@ -16,11 +16,9 @@ from pydantic import Field, TypeAdapter, ValidationError
 from pydantic.dataclasses import dataclass
 from starlette.responses import JSONResponse, Response, StreamingResponse
 
-from wetware.errors import LocalError
 from wetware.gateway.caller import caller_of
 from wetware.gateway.errors import HttpError
 from wetware.gateway.run_queue import run_when_possible
-from wetware.spawn.node_support import UPGRADE_HINT
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterator
@@ -37,9 +35,6 @@ _PIECE_BYTES: Final = 3 << 16
 """A multiple of 3, so that pieces in base64 can be joined."""
 _MAX_STRINGS: Final = 4096
 """More than a request has with the maximum number of files."""
-_OLD_NODE_MESSAGE: Final = (
-    f"the node ran the code as a notebook cell, in the template's memory: {UPGRADE_HINT}"
-)
 _OVERFLOW: Final = re.compile(r"OverflowError|<= sys\.maxsize|valid range for (prec|Emax|Emin)")
 """The errors of Python, `islice` and `decimal` for a number that is too large."""
 _OVERFLOW_MESSAGE: Final = "sizes and C's `long` have 32 bits here, so the code may work on 64-bit Linux"
@@ -71,7 +66,7 @@ async def run_code(request: Request) -> Response:
     fetched = {name: posixpath.normpath(name) for name in given.fetch_files}
     if len(set(fetched.values())) < len(fetched):  # each spelling would add a copy to the response
         raise HttpError(400, "fetch_files names a file in two ways: use one")
-    stdin, notes = given.stdin or "", []
+    stdin = given.stdin or ""
     arguments: dict[str, object] = {
         "source": given.code,
         "template": request.path_params.get("template", ""),
@@ -88,18 +83,9 @@ async def run_code(request: Request) -> Response:
     if labels := request.headers.getlist(_LABEL_HEADER):
         arguments["label"] = "\n".join(labels)  # a proxy may add its own to one that the end user has sent
     memory = given.memory_limit_MB << 20 if given.memory_limit_MB > 0 else None
-    try:
-        run = await run_when_possible(caller, **arguments, memory=memory, large=True)
-    except LocalError as error:
-        if error.error_code != "invalid-arguments":  # then nothing has run
-            raise
-        # A large last value would exceed an older node's limit on results.
-        run = await run_when_possible(
-            caller, **arguments | {"source": f"{given.code}\n\nNone", "stdin": stdin}
-        )
-        notes.append(_OLD_NODE_MESSAGE)
+    run = await run_when_possible(caller, **arguments, memory=memory, large=True)
     files = {name: run["files"][path] for name, path in fetched.items() if path in run["files"]}
-    reply = _reply(run, bool(fetched) and not files, notes)
+    reply = _reply(run, bool(fetched) and not files)
     size = sum(map(len, (run["stdout"], run["stderr"], *files.values())))
     if size <= _LARGE_BYTES:
         return Response("".join(_pieces(reply, run, files)), media_type="application/json")
@@ -142,11 +128,10 @@ def _parse(body: bytes, max_body: int) -> RunCodeRequest:
     raise HttpError(413, f"apart from its input and files, the body exceeds {max_body} bytes: see --max-body")
 
 
-def _reply(run: RunOutcome, lacks_files: bool, notes: list[str]) -> dict[str, object]:
+def _reply(run: RunOutcome, lacks_files: bool) -> dict[str, object]:
     """Return the response without the output and the files. Its last field is `run_result`."""
     timed_out, code = run["limit"] in ("deadline", "cpu"), run["exit_code"]
-    if run.get("stalled"):
-        notes = ["the node stalled during the run", *notes]
+    notes = ["the node stalled during the run"] if run.get("stalled") else []
     if code is None:
         notes = [run["reason"], *(["a stopped run returns no files"] if lacks_files else []), *notes]
     elif code and _OVERFLOW.search(str(run["stderr"][-1000:])):

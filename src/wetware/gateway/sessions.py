@@ -12,7 +12,7 @@ from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.gateway.errors import HttpError
 from wetware.schema.gateway_capnp import Gateway
 from wetware.tokens import GATEWAY_GRANT
-from wetware.tokens.client import TokenClient, capability_of
+from wetware.tokens.client import TokenClient
 from wetware.tokens.errors import InvalidTokenError
 
 if TYPE_CHECKING:
@@ -68,7 +68,7 @@ class ClusterBackend:
     async def ask(self, request: Callable[[Gateway], Awaitable[T]], /) -> T:
         """See `Backend`."""
         return await self._client.repeat(
-            lambda node: node.ask(request(Gateway(hook_of(capability_of(node, GATEWAY_GRANT)))))
+            lambda node: node.ask(request(Gateway(hook_of(node.capability(GATEWAY_GRANT)))))
         )
 
 

@@ -89,28 +89,16 @@ class _UnsupportedError(LocalError):
 def main(arguments: list[str]) -> int:
     """Run pip as this process's program, and return its exit code."""
     folder = _real_pip_folder()
-    if folder is None or ("install" in arguments and asyncio.run(_has_old_host())):
+    if folder is None:
         code, text = run(arguments)
-        if folder is None or not code:
-            (sys.stderr if code else sys.stdout).write(text)
-            return code
+        (sys.stderr if code else sys.stdout).write(text)
+        return code
     # A checkout of pip, or a module of the working directory, must not replace one of its modules.
     sys.path[:] = [str(folder), *(each for each in sys.path if each not in {"", str(Path.cwd())})]
     sys.argv[0] = "pip"
     from wetware.guest import real_pip
 
     return real_pip.main(arguments)
-
-
-async def _has_old_host() -> bool:
-    """Return whether the host's installer serves only the built-in pip."""
-    from wetware.guest.session import granted
-
-    try:
-        await granted(INSTALLER_NAME).fetch_wheels([], [], [])
-    except (AttributeError, PermissionError, WetwareError) as error:
-        return isinstance(error, AttributeError)
-    return False
 
 
 def run(arguments: list[str]) -> tuple[int, str]:
@@ -429,8 +417,6 @@ async def _receive(
     installer, archive = granted(INSTALLER_NAME), io.BytesIO()
     try:
         size = await getattr(installer, method)(missing, *more)
-    except AttributeError:
-        raise LocalError("the host's wetware is too old to send wheels: upgrade it") from None
     except (PermissionError, LookupError, RuntimeError) as error:
         raise _refusal(missing, str(error)) from None
     except WetwareError as error:  # a subprocess without an installer has no connection either

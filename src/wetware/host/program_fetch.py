@@ -36,7 +36,6 @@ from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.module import DEFAULT_MAX_MODULE_BYTES
 
 if TYPE_CHECKING:
-    from wetware.cluster.keys.identity import PeerId
     from wetware.host.cluster_peers import ClusterPeers
 
 __all__ = ["Fetcher", "NotFoundAnywhereError"]
@@ -174,7 +173,7 @@ class _ProgramSearch:
         self._cid = cid
         self._fetcher = fetcher
         self._claims: dict[bytes, list[BlobProvider]] = {}  # manifest -> the holders that claim it
-        self._legacy_holders: list[BlobProvider] = []  # holders of the first version
+        self._legacy_holders: list[BlobProvider] = []  # clients and guests of format 1
         self._failures: dict[str, str] = {}  # holder name -> why it failed
         self._size_error: LimitError | None = None
 
@@ -187,7 +186,7 @@ class _ProgramSearch:
                 return content
         content = await self._fetch_whole_from_any()
         if not content and self._fetcher.cluster_peers is not None:
-            await query_nodes(_PeerPrograms(self._fetcher.cluster_peers), self._request_manifest)
+            await query_nodes(PeeringBlobs(self._fetcher.cluster_peers), self._request_manifest)
         content = content or await self._fetch_pieces() or await self._fetch_whole_from_any()
         if not content:
             raise self._size_error or NotFoundAnywhereError(self._failure_message())
@@ -336,18 +335,3 @@ class _MemoryDestination:
         """Verify and write pieces. Raises `WrongPieceError`."""
         for _, piece, part in checked_pieces(self.manifest, first, count, content):
             self.content[piece.offset : piece.offset + piece.size] = part
-
-
-class _PeerPrograms(PeeringBlobs):
-    """Provides access to the programs that other nodes have cached."""
-
-    async def blobs(self, peer: PeerId) -> BlobSource:
-        """Return the capability from which to download a peer's programs.
-
-        If the peer runs an older version, fall back to its `BytecodeCache` interface.
-        """
-        try:
-            return await super().blobs(peer)
-        except UnimplementedError:
-            peering = await self._cluster_peers.peering(peer)
-            return (await peering.bytecode()).cache._as(BlobSource)  # noqa: SLF001 - as above

@@ -33,7 +33,6 @@ from wetware.spawn.lineage import Lineage
 from wetware.spawn.process_info import process_info_from_wire
 from wetware.spawn.tree_status import TreeStatus, combine
 from wetware.spawn.usage import RemoteUsage
-from wetware.spawn.wire import REMOTE_CHILDREN_REVISION
 from wetware.spawn.wire_limits import encode_limits
 
 if TYPE_CHECKING:
@@ -220,10 +219,8 @@ async def _executors_at(
         session = await view.remote_nodes.session_at(peer, view.account)
         if not session.exec:
             problem = "its policy grants no executor to this account"
-        elif session.local.revision < REMOTE_CHILDREN_REVISION:
-            problem = "it is too old to run the child of another node's process; upgrade it"
         else:
-            limits = encode_limits(asked, session.local.revision)
+            limits = encode_limits(asked)
             return session.exec, (await session.exec.narrowed()).executor, limits
     except (BrokenError, LocalError, RemoteError) as error:
         problem = str(error)

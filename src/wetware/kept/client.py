@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import inspect
 import json
-import sys
 from dataclasses import asdict
 from functools import cached_property
 from typing import TYPE_CHECKING, Literal, Protocol, TypeAlias, TypeVar
@@ -30,7 +29,6 @@ from wetware.kept.records import (
     StateLostError,
     check_key,
     checked_seconds,
-    position_of,
 )
 from wetware.process.reasons import Exited
 from wetware.sandbox.replies import result_fields
@@ -152,17 +150,12 @@ class KeptSandboxes:
         while True:
             call = self.capability.list(after=after, limit=page_size, by_age=True, newest_first=newest_first)
             if not (page := await self._call(call)).by_age:
-                break
+                raise LocalError("the node is too old to list sandboxes by age: upgrade it")
             for info in map(SandboxInfo.decode, page.infos):
                 yield info
             if not (after := page.next):
                 return
             page_size = 0  # the node's largest, since the caller is searching or reads all
-        # An older node orders only by id, so all must be read.
-        found = {position_of(each.created, each.id): each for each in await self.list(limit=sys.maxsize)}
-        for at in sorted(found, reverse=newest_first):
-            if not found[at].name and (not after or (at < after if newest_first else at > after)):
-                yield found[at]
 
     def __getitem__(self, sandbox: str) -> KeptSandbox:
         return KeptSandbox(self.capability, sandbox, self._call)

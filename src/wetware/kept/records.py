@@ -201,12 +201,6 @@ class SandboxInfo(JsonRecord):
     seconds_left: float | None = field(default=None, compare=False)
     internet: bool = True
 
-    @classmethod
-    def _from_fields(cls, found: Mapping[str, object]) -> Self:
-        if (template := str(found.get("template"))).endswith(NO_INTERNET_MARK):  # from an older node
-            found = {**found, "template": template.removesuffix(NO_INTERNET_MARK), "internet": False}
-        return super()._from_fields(found)
-
     def expires_within(self, seconds: float) -> bool:
         """Return whether its timeout can end within this time, even if a wall clock is wrong."""
         is_near = self.seconds_left is not None and self.seconds_left < seconds

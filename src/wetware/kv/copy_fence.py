@@ -1,11 +1,7 @@
 """Keeps a replica that was started from a copy of its directory from issuing fencing tokens again.
 
-Invariants:
-
-1. The replica serves no read or write, for its own node or another, until the store has skipped revisions
-   (`core/revision_skips.py`). The directory records that duty, so it survives a restart.
-2. While a running member has an earlier version, the replica serves, warns, and skips later. A member that is
-   down delays nothing: it may be lost for good, and meanwhile tokens would repeat.
+The replica serves no read or write, for its own node or another, until the store has skipped revisions
+(`core/revision_skips.py`). The directory records that duty, so it survives a restart.
 
 Tests: `tests/kv/test_copied_stores.py`.
 """
@@ -23,11 +19,8 @@ from wetware.kv.core.revision_skips import revision_after_gap
 from wetware.raft.node.server import ClientServer
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.replica_directory import ReplicaDirectory
-    from wetware.kv.store_neighbours import StoreNeighbours
     from wetware.schema.raft_capnp import Raft_PutSessionResults_Fields
 
 __all__ = ["CopyFence", "FencedClientServer"]
@@ -42,34 +35,17 @@ class CopyFence:
         is_pending: whether requests must call `wait` first.
     """
 
-    def __init__(
-        self,
-        engine: EmbeddedEngine,
-        directory: ReplicaDirectory,
-        neighbours: Callable[[], StoreNeighbours | None],
-    ) -> None:
-        self._engine, self._directory, self._neighbours = engine, directory, neighbours
+    def __init__(self, engine: EmbeddedEngine, directory: ReplicaDirectory) -> None:
+        self._engine, self._directory = engine, directory
         self._lock = asyncio.Lock()
         self.is_pending = directory.must_skip_revisions
-
-    def problem(self) -> str:
-        """Return why the pending skip is postponed; empty if it is not."""
-        neighbours = self._neighbours()
-        if not self.is_pending or neighbours is None or not (older := neighbours.members_unable_to_skip()):
-            return ""
-        return (
-            "this node's data directory was copied or moved. If all replicas of the store are old copies, "
-            f"fencing tokens repeat until node {min(older)} and all other members are upgraded"
-        )
 
     async def wait(self) -> None:
         """Return once the replica may serve. Raises `BrokenError` if the skip was not confirmed."""
         async with self._lock:
-            if not self.is_pending or self.problem():
+            if not self.is_pending:
                 return
             await self._engine.node.barrier()
-            if (neighbours := self._neighbours()) and not await neighbours.may_skip_revisions():
-                return
             state = self._engine.keyspace
             try:
                 await self._engine.skip_to(revision_after_gap(state.revision, time.time(), state.skipped_to))

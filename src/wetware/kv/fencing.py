@@ -31,8 +31,7 @@ async def advance_revision_to(store: ClusterStore, revision: int) -> None:
     """Advance the store's revision to at least `revision`, retrying until that succeeds.
 
     Each step grants and ends a batch of leases. This advances the revision without changing a key or emitting
-    an event. The log entry that skips revisions is used only for large gaps, because it needs upgraded
-    members.
+    an event. The log entry that skips revisions is used only for large gaps.
     """
     granted: list[int] = []
     while True:
@@ -43,17 +42,9 @@ async def advance_revision_to(store: ClusterStore, revision: int) -> None:
             if missing <= 0:
                 return
             if missing > MAX_SKIPPED_REVISIONS:
-                engine, neighbours = await store.engine(), store.neighbours
-                can_skip = neighbours is not None and await neighbours.may_skip_revisions()
-                if can_skip and isinstance(engine, EmbeddedEngine | RemoteEngine):
-                    await engine.skip_to(revision)
-                    return
-                log.warning(
-                    "fencing tokens up to %d may be issued again: back up the store, and restore it with "
-                    "--skip-versions %d",
-                    revision,
-                    missing,
-                )
+                engine = await store.engine()
+                assert isinstance(engine, EmbeddedEngine | RemoteEngine), "only a replica can be abandoned"
+                await engine.skip_to(revision)
                 return
             grants = [
                 store.grant_lease(Lease(1.0, store.service.home))

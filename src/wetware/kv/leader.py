@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core import group
 from wetware.kv.core.group import Change, ReplicaState, next_change, unfit_candidates
-from wetware.kv.core.reserve import ReserveSupport
+from wetware.kv.core.reserve import needs_reserve
 from wetware.kv.lease_expiry import LeaseExpiry
 from wetware.kv.voter_paths import VoterPaths
 
@@ -89,7 +89,6 @@ class Leader:
         self._abstaining_since: dict[str, float] = {}
         self.paths = VoterPaths(neighbours)
         self.passed_over: set[str] = set()
-        self._reserve = ReserveSupport()
         self._store = store
         self._engine = engine
         self._neighbours = neighbours
@@ -136,19 +135,12 @@ class Leader:
             await asyncio.sleep(_POLL_INTERVAL_SECONDS)
 
     # --- membership
-    def _members(self) -> set[int]:
-        status = self._engine.node.status()
-        return {*status.voters, *status.learners}
 
     async def _open_reserve_if_needed(self) -> None:
-        engine, members = self._engine, self._members()
-        self._reserve.observe(members, self._neighbours.replicas(), self._neighbours.supporting_reserve())
-        if engine.node.member.is_leader() and self._reserve.should_open(engine.keyspace, members):
+        if self._engine.node.member.is_leader() and needs_reserve(self._engine.keyspace):
             with contextlib.suppress(WetwareError):  # repeated at the next check
-                await engine.node.barrier()  # the previous leader may have added a member
-                if self._members() == members:
-                    await engine.open_reserve()
-                    log.warning("the store is nearly full, and has opened its reserve for accepted work")
+                await self._engine.open_reserve()
+                log.warning("the store is nearly full, and has opened its reserve for accepted work")
 
     async def _adjust_raft_membership(self) -> None:
         status, copies = self._engine.node.status(), self._neighbours.replicas()
@@ -169,7 +161,6 @@ class Leader:
                 self._silent_since[member] = (
                     now - group.VOTER_LOST_AFTER_SECONDS
                 )  # still lost once its replacement votes
-        copies = self._neighbours.eligible_replicas(self._engine.keyspace, copies)
         if (change := await self._choose_change(copies, silent)) is None:
             return
         started = asyncio.get_running_loop().time()
@@ -270,7 +261,7 @@ class Leader:
             raise
 
     async def _resign_if_ordered(self) -> None:
-        """Leave the group if this node must never vote, also without a replacement or under an old leader."""
+        """Leave the group if this node must never vote, also without a replacement."""
         if self._neighbours.vote is not False:
             return
         status = self._engine.node.status()

@@ -191,8 +191,6 @@ class LocalReplica:
         """Return the replica's problems that need an operator's attention."""
         aside = {} if self._directory is None else self._directory.replica_backups()
         found = [_replica_backup_message(path, reason) for path, reason in aside.items()]
-        if self.fence is not None and (problem := self.fence.problem()):
-            found.append(problem)
         if self.guard is not None:
             found += map(self.guard.describe, self.guard.conflicts)
         if self.leader is not None:
@@ -289,11 +287,11 @@ class LocalReplica:
                 log.warning(
                     "this node's data directory was copied or moved. If all replicas of the store are old "
                     "copies, later writes are lost. The store skips versions to keep fencing tokens "
-                    "increasing, unless `ww kv status` names a member that must be upgraded first"
+                    "increasing"
                 )
         await engine.start()
         self._identity, self.engine = identity, engine
-        self.fence = CopyFence(engine, self._directory, lambda: self._neighbours)
+        self.fence = CopyFence(engine, self._directory)
         self._pre_upgrade_voters = self._directory.pre_upgrade_voters()
         self._opened_at = asyncio.get_running_loop().time()
         self._start_cluster_tasks()

@@ -6,9 +6,9 @@ import asyncio
 import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.cluster.core.versions import check_cluster_version
 from wetware.errors import LocalError, RemoteError, WetwareError
+from wetware.kv.core import keyspace
 from wetware.kv.core.group import (
     ETCD_STORE_ID,
     VOTER_LOST_AFTER_SECONDS,
@@ -16,8 +16,8 @@ from wetware.kv.core.group import (
     choose_route,
     next_change,
 )
-from wetware.kv.core.reserve import space_problems
-from wetware.kv.core.status_notes import REFUSED_PREFIX, TOO_OLD
+from wetware.kv.core.reserve import size_warnings
+from wetware.kv.core.status_notes import REFUSED_PREFIX
 from wetware.kv.etcd import EtcdEngine
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ class Operations:
                 "it is still fetching the blobs that the store references: replace no other node yet"
             )
         if own.engine is not None and own.engine.node.member.is_leader():  # all replicas have the same size
-            problems += space_problems(own.engine.keyspace)
+            problems += size_warnings(own.engine.keyspace.size, keyspace.MAX_STORE_BYTES)
         passed_over = [] if own.leader is None else sorted(own.leader.passed_over)
         return {**sizes, "problems": problems, "passed_over": passed_over}
 
@@ -77,10 +77,7 @@ class Operations:
                 row["reachable"] = True
                 if copy is not None and copy.store:
                     raft = (await (await self._neighbours.replica_connector(peer).raft()).status()).status
-                try:
-                    report = await member.report()
-                except UnimplementedError:
-                    row["problems"] = [] if raft is None else [TOO_OLD]
+                report = await member.report()
         if report is not None:
             row |= {"revision": report.revision, "keys": report.keys, "bytes": report.bytes}
             row["problems"] = list(report.problems)
@@ -245,9 +242,8 @@ class Operations:
                 rows = (await self.status())["nodes"]
                 passed_over = self._neighbours.abstaining()
                 for leader in (row["peer"] for row in rows if row["role"] == "leader"):
-                    with contextlib.suppress(UnimplementedError):
-                        report = await (await self._neighbours.member(leader)).report()
-                        passed_over.update(report.passed_over)
+                    report = await (await self._neighbours.member(leader)).report()
+                    passed_over.update(report.passed_over)
         except TimeoutError:
             return "this node's replica of the store has not caught up"
         except WetwareError as error:
@@ -262,8 +258,6 @@ class Operations:
             copies = self._neighbours.replicas()
             learners = [row["member"] for row in rows if row["role"] == "learner"]
             store = next((each.store for each in copies.values() if each.member in voters), "")
-            if own.engine is not None:
-                copies = self._neighbours.eligible_replicas(own.engine.keyspace, copies)
             silent = dict.fromkeys(lost, VOTER_LOST_AFTER_SECONDS)
             change = next_change(store, voters, learners, copies, silent, passed_over=passed_over)
             if change is not None and change.goal != "gone":

@@ -17,7 +17,6 @@ import contextlib
 import logging
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core.history import IncarnationHistory, decode, diverged_members, encode, merge_histories
 from wetware.kv.replica_directory import new_incarnation_token
@@ -144,12 +143,9 @@ class ReplicaGuard:
 
     async def _exchange_and_compare_histories(self, peer: str, member: int) -> bool:
         remote, (store, me, *_) = await self._neighbours.member(peer), self._identity
-        try:
-            answer = await remote.compare(
-                store=store, member=me, peer=self._neighbours.me, history=encode(self.history)
-            )
-        except UnimplementedError:  # an earlier version
-            return True
+        answer = await remote.compare(
+            store=store, member=me, peer=self._neighbours.me, history=encode(self.history)
+        )
         return await self.receive(peer, member, bytes(answer.history)) and answer.accepted
 
     async def link(self, member: int) -> Raft | None:

@@ -13,8 +13,6 @@ from wetware.cluster.core.heartbeat import Heartbeat, Reach
 from wetware.cluster.core.versions import is_outdated
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core.group import VOTE_META_ENTRIES, ReplicaState, Vote
-from wetware.kv.core.reserve import RESERVE_META_ENTRY, eligible_replicas
-from wetware.kv.core.revision_skips import SKIP_META_ENTRY
 from wetware.kv.remote import ReplicaConnector
 from wetware.schema.store_capnp import Member
 
@@ -24,7 +22,6 @@ if TYPE_CHECKING:
     from wetware.cluster.core.routing_table import Record
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.cluster_peers import ClusterPeers
-    from wetware.kv.core.keyspace import Keyspace
     from wetware.schema.raft_capnp import Raft
     from wetware.schema.store_capnp import Member_Server
     from wetware.schema.store_capnp import Store as StoreCapability
@@ -223,12 +220,12 @@ class StoreNeighbours:
         )
 
     def awaits_reach(self) -> bool:
-        """Return whether this node is about to learn if it can be dialled. Earlier versions cannot say."""
+        """Return whether this node is about to learn if it can be dialled."""
         reach = {record.beat.peer.text: record.beat.reach for record in self._records()}
         return (
             self.vote is None
             and reach.pop(self.me, None) == Reach.CHECKING
-            and any(each != Reach.UNKNOWN for each in reach.values())
+            and bool(reach)
             and asyncio.get_running_loop().time() - self._changed < REACH_TIMEOUT_SECONDS
         )
 
@@ -261,7 +258,7 @@ class StoreNeighbours:
                     await asyncio.sleep(0.1)
         except (BrokenError, TimeoutError) as error:
             return str(error) or f"no response within {DIAL_TIMEOUT_SECONDS:g} s"
-        except WetwareError:  # an earlier version, or a refusal by policy
+        except WetwareError:  # a refusal by policy
             return ""
 
     async def has_quorum(self, peer: str) -> bool:
@@ -312,32 +309,6 @@ class StoreNeighbours:
     def record_replica(self, peer: str, copy: ReplicaState) -> None:
         """Record that a node has a new replica, without waiting for the node's heartbeats to report it."""
         self._reported_states[peer] = copy, asyncio.get_running_loop().time()
-
-    def supporting_reserve(self) -> set[str]:
-        """Return the live nodes that support the store's reserve."""
-        return self._reporting(RESERVE_META_ENTRY)
-
-    def members_unable_to_skip(self) -> set[str]:
-        """Return the live nodes that have a replica, but cannot apply the entry that skips revisions."""
-        return {peer for peer, copy in self.replicas().items() if copy.store} - self._reporting(
-            SKIP_META_ENTRY
-        )
-
-    async def may_skip_revisions(self) -> bool:
-        """Return whether all running members can apply the entry that skips revisions."""
-        await self.wait_for_discovery()  # an earlier version may be running, but not have been heard yet
-        return not self.members_unable_to_skip()
-
-    def eligible_replicas(
-        self, state: Keyspace, replicas: Mapping[str, ReplicaState]
-    ) -> dict[str, ReplicaState]:
-        """Return those `replicas` whose nodes can apply the log of a store with this state."""
-        replicas = eligible_replicas(state, replicas, self.supporting_reserve())
-        able = self._reporting(SKIP_META_ENTRY) if state.skipped_to else replicas.keys()
-        return {peer: each for peer, each in replicas.items() if peer in able}
-
-    def _reporting(self, entry: str) -> set[str]:
-        return {self.me, *(each.beat.peer.text for each in self._records() if entry in each.beat.meta)}
 
     def zones(self) -> Mapping[str, str]:
         """Return the zone of each node that has one, by peer id."""

@@ -90,9 +90,6 @@ class PoolSite:
         self.address = f"{self._scheme}://{host}:{port}"
         try:
             self._first_replica = await self._start_first_replica()
-            (
-                await _connect_to_replica(self._first_replica)
-            ).close()  # fail early if the node is too old to relay requests
             await self._supervisor.__aenter__()
         except BaseException:
             await self._relay.close()

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple, NotRequired, TypedDict, cast
+from typing import TYPE_CHECKING, NamedTuple, NotRequired, TypedDict, cast
 
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.runtime import Server
 from wetware.cluster.keys.key_file import ephemeral_key
-from wetware.errors import LocalError
 from wetware.kept.client import KeptSandboxes
 from wetware.schema.host_object_capnp import HostObject
-from wetware.spawn.node_support import UPGRADE_HINT
 from wetware.tokens import ADMIN_GRANT
 from wetware.tokens.credentials import Credential, TokenRecord
 from wetware.tokens.errors import InvalidTokenError
@@ -22,16 +20,7 @@ if TYPE_CHECKING:
     from wetware.client.remote import RemoteNode
     from wetware.schema.gateway_capnp import Gateway
 
-__all__ = ["GatewayReport", "NewToken", "RunOutcome", "TokenAdmin", "TokenClient", "capability_of"]
-
-_FIRST_REVISION: Final = 2
-
-
-def capability_of(node: RemoteNode, grant: str) -> Client:
-    """Return the capability of a gateway or an operator. Raises `LocalError`."""
-    if node.session.local.revision < _FIRST_REVISION:
-        raise LocalError(f"{node.name} is too old for gateways and their tokens: {UPGRADE_HINT}")
-    return node.capability(grant)
+__all__ = ["GatewayReport", "NewToken", "RunOutcome", "TokenAdmin", "TokenClient"]
 
 
 class RunOutcome(TypedDict):
@@ -115,7 +104,7 @@ class TokenAdmin:
 
     def __init__(self, node: RemoteNode | Server) -> None:
         self._methods = HostObject(
-            hook_of(node if isinstance(node, Server) else capability_of(node, ADMIN_GRANT))
+            hook_of(node if isinstance(node, Server) else node.capability(ADMIN_GRANT))
         )
 
     async def create_token(self, name: str, account: str = "") -> NewToken:

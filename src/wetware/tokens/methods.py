@@ -10,7 +10,6 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from wetware.base import plain_data
-from wetware.base.old_errors import code_of_old_error
 from wetware.base.plain_steps import decoding
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.errors import LocalError
@@ -63,7 +62,5 @@ async def call_method(target: HostObject, method: str, /, **arguments: object) -
     """Call a method of a `MethodServer`."""
     answer = await target.call(method=method, arguments=plain_data.encode([[], arguments]))
     if answer.raised:
-        error = _ERRORS.get(answer.raised, LocalError)(answer.message_)
-        error.error_code = code_of_old_error("method", answer.message_) or error.error_code
-        raise error
+        raise _ERRORS.get(answer.raised, LocalError)(answer.message_)
     return plain_data.decode(bytes(answer.result))

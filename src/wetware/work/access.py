@@ -9,7 +9,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
 from wetware.base import plain_data
-from wetware.base.limit_table import STORED_ZERO
 from wetware.base.versions import PREVIOUS_VERSION, OutdatedNodesError, Version
 from wetware.capnp.rpc.exceptions import CallError, UnimplementedError
 from wetware.errors import LocalError
@@ -17,7 +16,6 @@ from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.services.blobs.client import Blobs, blobs_of
 from wetware.spawn.node_support import check_node_provides
-from wetware.work.core.health import READINESS_OPTIONS
 from wetware.work.core.records import WORK_PREFIX
 from wetware.work.core.replicas import RUN_PREFIX, SERVICE_KEY
 
@@ -30,7 +28,6 @@ if TYPE_CHECKING:
     _Check = Callable[[str, Mapping[str, Any]], Awaitable[str]]
 
 __all__ = [
-    "NEWER_FEATURE",
     "OWNER_PREFIX",
     "Access",
     "ClientAccess",
@@ -43,10 +40,6 @@ T = TypeVar("T")
 
 OWNER_PREFIX: Final = "~owner/"
 """The records of `ownership.py`. They sort after those of a queue with the same name, and are not a queue."""
-NEWER_FEATURE: Final = "newer_feature"
-"""An extra argument for `refusal_reason`: the feature for which nodes of format 6 silently skip the work."""
-_REVISION_OF_FORMAT_6: Final = 3
-_REVISION_OF_FORMAT_8: Final = 5
 _POLICY_CHECKED_ARGUMENTS: Final = (
     "limits",
     "network",
@@ -112,16 +105,9 @@ class ClientAccess:
         from wetware.schema.accounts_capnp import Accounts
 
         checked = plain_data.encode({name: spec[name] for name in _POLICY_CHECKED_ARGUMENTS if name in spec})
-        zeros = (f"{name}=0" for name, limit in (spec.get("limits") or {}).items() if limit == STORED_ZERO)
-        feature = spec.get(NEWER_FEATURE) or ", ".join(zeros)
-        too_old = _REVISION_OF_FORMAT_6
-        if readiness := ", ".join(name for name in READINESS_OPTIONS if spec.get(name)):
-            feature, too_old = readiness, _REVISION_OF_FORMAT_8
 
         async def call_node(node: NodeSession) -> str:
-            if feature and node.session.local.revision <= too_old:
-                return f"the connected node is too old for {feature}: upgrade it"
-            if not node.session.accounts:  # nodes of format 4 cannot check in advance
+            if not node.session.accounts:  # a program's session, or a node without features
                 return ""
             accounts = node.session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability
             return (await node.ask(accounts.work_refusal(spec=checked))).reason

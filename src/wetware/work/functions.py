@@ -37,7 +37,6 @@ from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, CompactedError
 from wetware.process.reasons import Exited, Killed, Trapped
 from wetware.sandbox.replies import served_account
 from wetware.spawn.host_objects import exported
-from wetware.work.access import NEWER_FEATURE
 from wetware.work.answers import delete_messages, store_answer
 from wetware.work.core.function_history import FunctionEvent, History, Origin, arguments_digest
 from wetware.work.core.functions import (
@@ -219,8 +218,7 @@ class Functions:
         return await self._start(replace(found[0], arguments=list(arguments)), found[1], name)
 
     async def _warn_if_refused(self, given: FunctionDefinition) -> None:
-        feature = "isolated functions" if given.after_format_6 else ""
-        self._queue.warn(await self._access.refusal_reason({**given.spec, NEWER_FEATURE: feature}))
+        self._queue.warn(await self._access.refusal_reason(given.spec))
 
     async def _with_header(
         self, given: FunctionDefinition, origin: Origin

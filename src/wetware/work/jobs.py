@@ -37,7 +37,6 @@ from wetware.process.reasons import Killed
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.host_objects import exported
-from wetware.work.access import NEWER_FEATURE
 from wetware.work.core.groups import GROUP_CLAIM_PREFIX
 from wetware.work.core.job_logs import LOG_REQUEST_PREFIX, LOGS_PREFIX, JobOutput
 from wetware.work.core.records import (
@@ -55,7 +54,6 @@ from wetware.work.core.records import (
     needs_newer_node,
 )
 from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
-from wetware.work.core.retries import mentions_job_api
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable, normalize_cron_expression, start_timetable
 from wetware.work.core.waiting import WaitingReason
 from wetware.work.guest_objects import QueueObject
@@ -199,7 +197,7 @@ class Jobs(PausableQueue, JobOutputs):
             check_integer("concurrency", concurrency, 1)
         if group_concurrency is not None:
             check_integer("group_concurrency", group_concurrency, 1)
-        files = finish(validate_files(stored.get("files") or {}))
+        finish(validate_files(stored.get("files") or {}))
         source, suffix = await source_of(program, stored, fetch=fetch_packages)
         header = source if fetch_packages and isinstance(source, str) else ""
         if packages := await packages_with_header(header, stored.get("packages") or (), self._access):
@@ -216,7 +214,6 @@ class Jobs(PausableQueue, JobOutputs):
             grants="grants" in stored,
             backoff=None if backoff is None else to_seconds("backoff", backoff),
             max_backoff=None if max_backoff is None else to_seconds("max_backoff", max_backoff),
-            job_api=mentions_job_api(source, *files.values()),
             group_at_once=group_concurrency or 0,
             group_rate=0.0 if group_rate is None else parse_rate(group_rate),
         )
@@ -227,8 +224,7 @@ class Jobs(PausableQueue, JobOutputs):
             use = replace(use, source=b"", blob=str(cid))
         check_size("the program of a queue", use.content(), MAX_PROGRAM_BYTES)
         self._program_just_set = True
-        feature = use.blob and "a program of this size"
-        self.warn(await self._access.refusal_reason({**stored, NEWER_FEATURE: feature}))
+        self.warn(await self._access.refusal_reason(stored))
         while True:
             before = await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY)
             use = replace(use, paused=is_paused(before))

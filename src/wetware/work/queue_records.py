@@ -73,7 +73,7 @@ class QueueRecords:
                 )
                 found += map(item_from_message, page.items)
                 more = page.more
-            return [item for item in found if item.version > since]  # older nodes send all
+            return found
 
         return await self._send_request(listed)
 

@@ -62,7 +62,7 @@ class Secrets:
         return list((await self._ask(lambda secrets: secrets.list())).names)
 
     async def revisions(self) -> dict[str, int]:
-        """Return a number for each secret that only a new value increases; 0 if the node is too old."""
+        """Return a number for each secret that only a new value increases."""
         listed = await self._ask(lambda secrets: secrets.list())
         return dict.fromkeys(listed.names, 0) | dict(zip(listed.names, listed.revisions, strict=False))
 

@@ -518,7 +518,7 @@ class Service:
             # A folder may list packages only for the host, such as a web server, and need no index.
             source = await read_program(program, fetch=False)
             warn_about_packages(f"the service {self.name!r}", error)
-        if refusal := await self._access.refusal_reason({**stored, **asdict(readiness)}):
+        if refusal := await self._access.refusal_reason(stored):
             _log.warning("the service %r has to wait or run elsewhere: %s", self.name, refusal)
         name = "program" if isinstance(program, bytes) else Path(program).name
         version = Version(b"", "", name, list(where), stored, named=needs_newer_node(stored, "capabilities"))

@@ -15,7 +15,6 @@ from __future__ import annotations
 
 from typing import ClassVar, Final
 
-from wetware.base.old_errors import code_of_old_error
 from wetware.errors import (
     BrokenError,
     ClosedError,
@@ -53,7 +52,7 @@ MAX_REASON_LENGTH: Final = 1000
 MAX_DETAILS_BYTES: Final = 256
 NO_DETAILS: Final = "wetware|"
 UNTRUSTED_DETAILS: Final = "wetware|untrusted"
-"""Replaces a guest's details. Empty ones would let its message pass for that of an older node."""
+"""Replaces a guest's details. With empty ones, a peer of 0.2.0 would derive a code from the message."""
 FIRST_CALL_WITH_DETAILS: Final = 1 << 40
 """A guest's direct calls from this number on get NUL and the details after a reason. Older guests use 1."""
 _MAX_NAME_LENGTH: Final = 64
@@ -127,7 +126,7 @@ def call_error(kind: int, reason: str, details: str = NO_DETAILS) -> CallError:
     cls = _ERROR_CLASS_BY_KIND[kind] if kind < len(_ERROR_CLASS_BY_KIND) else FailedError
     fields = details.split("|")[1:] if details.startswith(NO_DETAILS) else []
     code, limit, used, allowed = (fields + [""] * 4)[:4]
-    code = _valid_name(code) if details else code_of_old_error(cls.kind, reason)
+    code = _valid_name(code)
     if cls is DisconnectedError and code == UnansweredError.error_code:
         cls = UnansweredError
     error = cls(reason[:MAX_REASON_LENGTH])

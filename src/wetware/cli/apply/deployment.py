@@ -23,7 +23,7 @@ from wetware.admin.command_error import CommandError
 from wetware.cli.apply.calls import Call, prepare_call
 from wetware.cli.apply.differences import changes_since, differences, isolation_of
 from wetware.cli.apply.replica_checks import port_holder_hint, reasons_to_restart, secret_hint
-from wetware.cli.apply.verdict import has_unwatched_children, process_age, wait_for_verdict
+from wetware.cli.apply.verdict import process_age, wait_for_verdict
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.work.access import ClientAccess
 from wetware.work.answers import delete_keys_with_prefix
@@ -213,9 +213,6 @@ class Deployment:
         change.addresses = [each.address for each in state.copies if each.address]
         if any(each.detail for each in state.copies) and str(state) not in change.details:
             change.details.append(str(state))
-        if step.call.arguments.get("executor") and await has_unwatched_children(self._client, state):
-            warning = "warning: its node is too old to report failing children: check `ww service logs`"
-            change.details += {warning}.difference(change.details)
 
     @property
     def leftovers(self) -> list[Part]:

@@ -32,9 +32,7 @@ async def reasons_to_restart(
             # A fencing token is the store's revision at the claim, after which the node reads the secrets.
             claimed = replica.fence or written
             for _, name in call.secrets(()):
-                if not revisions[name]:
-                    reasons.add("the node is too old to tell whether a secret has changed")
-                elif revisions[name] > claimed:
+                if revisions[name] > claimed:
                     reasons.add(f"secret {name} changed")
             # Without a restart, its past exits would fail this run.
             if not replica.ready and _is_about_port(call, replica.why):

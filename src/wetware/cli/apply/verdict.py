@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import time
 from typing import TYPE_CHECKING, Final
 
@@ -15,22 +14,12 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.cluster_client import ClusterClient
-    from wetware.work.services import Service, ServiceState
+    from wetware.work.services import Service
 
-__all__ = ["has_unwatched_children", "process_age", "wait_for_verdict"]
+__all__ = ["process_age", "wait_for_verdict"]
 
 CLAIM_TIMEOUT_SECONDS: Final = 30.0
 POLL_INTERVAL_SECONDS: Final = 0.25
-TREE_STATUS_REVISION: Final = 6
-
-
-async def has_unwatched_children(client: ClusterClient, state: ServiceState) -> bool:
-    """Return whether a replica runs on a node that is too old to report failing children."""
-    for peer in {each.process.partition("@")[2] for each in state.replicas}:
-        with contextlib.suppress(WetwareError):  # an account may deploy without the right to reach that node
-            if (await client.at(peer)).session.local.revision < TREE_STATUS_REVISION:
-                return True
-    return False
 
 
 async def process_age(client: ClusterClient, address: str) -> float:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.admin.nodes import NodeRow
 from wetware.base.build_info import describe_build
 from wetware.base.versions import describe_outdated
-from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -51,7 +51,7 @@ async def _check_blob_store(health: ClusterHealth) -> Outcome:
     for peer, report in reports.items():
         problem = report["problem"] or ("" if report["url"] else "started without --blob-store")
         problems[problem or (f"uses {report['url']}" if len(urls) > 1 else "")].append(name(peer))
-    problems["too old for a bucket, or unreachable"] = [name(each.row.peer) for each in silent]
+    problems["unreachable"] = [name(each.row.peer) for each in silent]
     if found := [
         f"{', '.join(nodes)}: {problem}" for problem, nodes in problems.items() if problem and nodes
     ]:
@@ -93,13 +93,15 @@ async def _check_clocks(health: ClusterHealth) -> Outcome:
         )
         return "wrong", found, "timedatectl set-ntp true, on both"
     if unchecked:
-        return "missing", f"cannot check {unchecked} of the nodes, which are too old or unreachable", ""
+        return "missing", f"cannot check {unchecked} of the nodes, which are unreachable", ""
     return "ok", f"the clocks agree within {MAX_CLOCK_SKEW_SECONDS:g} s", ""
 
 
 async def _check_versions(health: ClusterHealth) -> Outcome:
     _require_view_grant(health)
-    members = [*health.fleet.rows, *map(NodeRow.of, await health.fleet.client.unaccepted_members())]
+    members = list(health.fleet.rows)
+    with contextlib.suppress(RemoteError):  # a leash on the view may allow only `iter`
+        members += map(NodeRow.of, await health.fleet.client.unaccepted_members())
     if outdated := [row.peer for row in members if row.is_outdated]:
         return "missing", "some nodes are refused, and may have security holes", describe_outdated(outdated)
     nodes = defaultdict(list)
@@ -222,7 +224,7 @@ class ClusterCheckRunner:
                         outcomes[name] = await check(health)
                     except BrokenError as error:  # the cluster has failed, not the request
                         outcomes[name] = "wrong", f"cannot check: {error}", ""
-                    except WetwareError as error:  # the account lacks a grant, or the node is too old
+                    except WetwareError as error:  # the account lacks a grant
                         outcomes[name] = "missing", f"cannot check: {error}", ""
         except WetwareError as error:
             failed: Outcome = "wrong", f"cannot check: {error}", ""

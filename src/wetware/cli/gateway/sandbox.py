@@ -18,7 +18,6 @@ from wetware.cli.exit_codes import ExitCode
 from wetware.cli.gateway.operator import ClientOptions, Report, prefer_embedded_node
 from wetware.cli.removal import Removal
 from wetware.cli.results import Fields, Table
-from wetware.errors import WetwareError
 from wetware.kept.records import NoSandboxError, SandboxInfo
 
 if TYPE_CHECKING:
@@ -52,12 +51,7 @@ def _query(options: ClientOptions, request: Callable[[ClusterHealth], Awaitable[
 
     async def send() -> T:
         async with fleet(**prefer_embedded_node(options)) as cluster:
-            try:
-                return await request(ClusterHealth(cluster))
-            except WetwareError as error:
-                if error.error_code != "unknown-report":
-                    raise
-                raise CommandError("the node is too old to list sandboxes: upgrade it") from None
+            return await request(ClusterHealth(cluster))
 
     return asyncio.run(send())
 

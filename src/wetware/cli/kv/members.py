@@ -68,8 +68,6 @@ def _table_cells(row: MemberStatus) -> tuple[str, ...]:
     identity = (row["name"] or row["peer"] or "-", row["member"] or "-", row["role"])
     if not row["reachable"]:
         return (*identity, "refused" if "refused" in row else "no", "-", "-", "-", "-")
-    if "too_old" in row:
-        return (*identity, "yes", str(row["lag"]), "-", "-", "too old to report")
     return (
         *identity,
         "yes",

@@ -166,11 +166,6 @@ class Peers:
             task.add_done_callback(lambda done: self._on_dial_finished(peer, done))
         return task
 
-    def keep_session(self, peer: PeerId) -> None:
-        """Connect to a node in the background, unless this node has a session there."""
-        if not self._closed and self.established(peer) is None:
-            self._start_dial(peer)
-
     def is_relayed(self, peer: PeerId) -> bool:
         """Return whether this node's session at `peer` passes through a third node."""
         return (connection := self.established(peer)) is not None and self._detours.get(connection, False)

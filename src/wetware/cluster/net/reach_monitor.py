@@ -129,20 +129,15 @@ class ReachMonitor:
             self._is_undecided = reach is Reach.DIRECT and found is Reach.RELAYED and not is_retry
             reach = reach if self._is_undecided else found
         elif reach is Reach.CHECKING and not helpers:
-            reach = Reach.DIRECT  # the members are too old to ask, or need this node as their relay
+            reach = Reach.DIRECT  # the members are refused, or need this node as their relay
         self._publish(reach)
         if reach is Reach.RELAYED and (self._upkeep is None or self._upkeep.done()):
             log.info("other nodes cannot dial this node, and will reach it through relays")
             self._upkeep = relaying.links.run_in_background(self._keep_relays())
 
     async def _keep_relays(self) -> None:
-        visits, loop = ExponentialBackoff(self._interval, 2 * self._interval), asyncio.get_running_loop()
         while self._signer.reach is Reach.RELAYED:
             self._publish(Reach.RELAYED)
-            for record in self._membership.core.table if visits.start_attempt_if_due(loop.time()) else ():
-                # An older node cannot use relays, but it calls over a connection that this node has opened.
-                if record.beat.reach is Reach.UNKNOWN and self._relaying.member(record.beat.peer):
-                    self._relaying.peers.keep_session(record.beat.peer)
             await asyncio.sleep(self._interval / 2)
 
     def _choose_relays(self) -> tuple[PeerId, ...]:

@@ -106,7 +106,7 @@ class Relaying:
     def _relays_for(self, peer: PeerId, *, rank_again: bool = False) -> list[PeerId]:
         """Return the members that may reach `peer`: its relays, then this node's, then any."""
         theirs, mine = self.membership.record(peer), self.membership.record(self.me)
-        if not self._accepts(peer) or (theirs and theirs.beat.reach is Reach.UNKNOWN):
+        if not self._accepts(peer):
             return []
         found = [relay for record in (theirs, mine) if record for relay in record.beat.relays]
         # Ranking takes a pass over all members, which is too slow for each datagram.

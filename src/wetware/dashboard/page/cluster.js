@@ -94,9 +94,9 @@ export async function store() {
       Role: (row) => row.role,
       State: (row) => (row.reachable ? badge("ready", "reachable") : badge("unreachable", row.refused ? "refused" : "unreachable")),
       "#Lag": ifReachable((row) => number(row.lag)),
-      "#Version": ifReachable((row) => !row.too_old && number(row.revision)),
-      "#Keys": ifReachable((row) => !row.too_old && number(row.keys)),
-      "#Size": ifReachable((row) => (row.too_old ? "too old to report" : size(row.bytes))),
+      "#Version": ifReachable((row) => number(row.revision)),
+      "#Keys": ifReachable((row) => number(row.keys)),
+      "#Size": ifReachable((row) => size(row.bytes)),
     }, store === "etcd" ? ["The store is in etcd: see ", code("etcdctl endpoint status"), "."] : ["No node has a replica. Start nodes with ", code("--data"), "."]),
   ];
 }

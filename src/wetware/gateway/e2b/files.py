@@ -15,7 +15,6 @@ from pydantic import Field
 from pydantic.dataclasses import dataclass
 
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import LocalError
 from wetware.gateway.caller import caller_of
 from wetware.gateway.e2b.common import Stream, absolute, answer, reporting_losses, timestamp, unsupported
 from wetware.gateway.e2b.connect import Service
@@ -25,8 +24,6 @@ from wetware.gateway.errors import HttpError
 from wetware.wasm.sandbox_access import FileInfo
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from wetware.kept.client import KeptSandbox
 
 __all__ = ["router"]
@@ -130,18 +127,11 @@ async def _stat(sandbox: KeptSandbox, given: _Path) -> object:
     return {"entry": _entry(path, *await _inspect(sandbox, path))}
 
 
-async def _entries_of(sandbox: KeptSandbox, folder: str) -> Sequence[FileInfo]:
-    try:
-        return await sandbox.files.list(folder, mounts=True)
-    except LocalError:  # an older node
-        return await sandbox.files.list(folder)
-
-
 async def _list(sandbox: KeptSandbox, given: _Path) -> object:
     found: dict[str, tuple[FileInfo, str]] = {}
     folders, size = [(absolute(given.path), 1)], 0
     for folder, depth in folders:  # the list grows
-        for info in await _entries_of(sandbox, folder):
+        for info in await sandbox.files.list(folder, mounts=True):
             path = posixpath.join(folder, info.name)
             found[path] = _, target = await _inspect(sandbox, path) if stat.S_ISLNK(info.mode) else (info, "")
             if (size := size + len(path) + len(target) + _ENTRY_CHARACTERS) > MAX_LISTING_CHARACTERS:

@@ -3,8 +3,8 @@
 Invariants:
 
 1. Content of several chunks goes to a temporary file first, so a lost process, token or node leaves no file
-   partly written. If the sandbox cannot hold that copy, or its node is too old to use it, an existing file is
-   overwritten under a temporary name. No path ever leads to a mixture of old and new content.
+   partly written. If the sandbox cannot hold that copy, an existing file is overwritten under a temporary
+   name. No path ever leads to a mixture of old and new content.
 2. New files are written first, and removed after an error.
 3. Existing files are replaced last, once it is known that they can be written and that their growth fits. A
    rename would lose their permissions and links, and both versions would count towards the limit `files`.
@@ -17,13 +17,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import logging
 import posixpath
 import secrets
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import ClosedError, LimitError, LocalError, WetwareError
+from wetware.errors import ClosedError, WetwareError
 from wetware.kept.records import StateLostError
 from wetware.wasm.sandbox_access import CHUNK_BYTES, MAX_REPLACEMENT_BYTES
 
@@ -35,10 +34,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Content", "move_across", "write_all"]
 
-_log: Final = logging.getLogger("wetware.gateway")
-
 _MAX_LINKS: Final = 40
-_CHMOD: Final = "import os, sys; os.chmod(sys.argv[1], int(sys.argv[2]))"
 _MAY_BE_WRITTEN: Final = "some of the files may have been written: upload all of them again"
 _STAGING_FOLDER: Final = "/tmp"  # noqa: S108 - in the sandbox, where only its memory limits it
 
@@ -65,11 +61,7 @@ async def move_across(sandbox: KeptSandbox, source: str, target: str, mode: int)
     created: list[str] = []
     try:
         staged = await _stage(files, target, posixpath.dirname(target), files.read_chunks(source), created)
-        if not await _set_mode(sandbox, staged, mode):
-            _log.warning(
-                "%.200r in the sandbox %s has lost its mode %o in a move: upgrade the sandbox's node",
-                *(target, sandbox.id, mode),
-            )
+        await files._chmod(staged, mode)  # noqa: SLF001 - not a public method
         await files.rename(staged, target)
     except WetwareError as error:
         await _undo(files, created)
@@ -77,19 +69,6 @@ async def move_across(sandbox: KeptSandbox, source: str, target: str, mode: int)
             error.filename = target
         raise
     await files.remove(source)
-
-
-async def _set_mode(sandbox: KeptSandbox, path: str, mode: int) -> bool:
-    """Set a file's mode. Return False if the node is too old for that, and cannot run a command instead."""
-    files = sandbox.files
-    if await files._chmod(path, mode):  # noqa: SLF001 - not a public method
-        return True
-    if (await files.stat(path)).mode & 0o777 == mode & 0o777:
-        return True
-    try:
-        return (await sandbox.commands.run(["python", "-I", "-c", _CHMOD, path, str(mode & 0o777)])).ok
-    except (OSError, LimitError, LocalError):
-        return False
 
 
 async def _write_all(
@@ -130,8 +109,10 @@ async def _write_all(
                 with contextlib.suppress(FileNotFoundError):
                     await files.remove(placeholders[path])
             can_undo = False
-            if replacement is None or not await files._replace(path, replacement):
+            if replacement is None:
                 await _overwrite(files, path, contents[path], effects)
+            else:
+                await files._replace(path, replacement)
             if isinstance(replacement, str):
                 with contextlib.suppress(OSError):  # other code has emptied the folder
                     await files.remove(replacement)
@@ -142,10 +123,7 @@ async def _write_all(
 
 
 async def _overwrite(files: Files, path: str, content: Content, effects: list[str]) -> None:
-    """Overwrite a file in place. If that takes several requests, it has a temporary name meanwhile."""
-    if isinstance(content.source, bytes) and content.size <= CHUNK_BYTES:
-        await files.write(path, content.source)
-        return
+    """Overwrite a large file in place. It has a temporary name meanwhile."""
     target = await _target_of(files, path)
     temporary = _temporary_path(posixpath.dirname(target))
     effects.append(f"{path!r} may be missing, and its content left in {temporary!r}")

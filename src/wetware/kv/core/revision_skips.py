@@ -5,8 +5,7 @@ since then are unknown, and must not be issued again. Invariants:
 
 1. The new revision is at least the time in microseconds, which no store overtakes by writing. A fixed gap
    alone would repeat the tokens if the same state were used twice. Revisions stay below 2**53.
-2. A store that keeps its id skips with a log entry. That entry would stop an earlier version, so it waits
-   while a running member lacks `SKIP_META_ENTRY`. Snapshots keep their format.
+2. A store that keeps its id skips with a log entry. Snapshots keep their format.
 
 Tests: `tests/kv/test_copied_stores.py`.
 """
@@ -20,7 +19,7 @@ from wetware.kv.core.transaction import VERSIONS_SKIPPED_ON_RESTORE
 __all__ = ["SKIP_META_ENTRY", "revision_after_gap"]
 
 SKIP_META_ENTRY: Final = "ww.log=3"
-"""The heartbeat metadata of a node that can apply the entry that skips revisions."""
+"""Tells nodes of 0.2.0 that this one can apply the entry that skips revisions."""
 _RECENT_SKIP_MICROSECONDS: Final = 60_000_000
 _MAX_CLOCK_MICROSECONDS: Final = 1 << 52
 """The year 2112. A wrong clock must not take revisions beyond what a float holds: they never go back."""

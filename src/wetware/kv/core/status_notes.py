@@ -2,7 +2,6 @@
 
 from typing import Final
 
-__all__ = ["REFUSED_PREFIX", "TOO_OLD"]
+__all__ = ["REFUSED_PREFIX"]
 
 REFUSED_PREFIX: Final = "it rejects node"
-TOO_OLD: Final = "too old to report its size"

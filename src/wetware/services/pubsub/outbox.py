@@ -2,8 +2,7 @@
 
 Invariants:
 
-1. A batch is serialized once per format, however many nodes it goes to: as a packed row for current nodes,
-   and signed for earlier versions.
+1. A batch is serialized once, however many nodes it goes to.
 2. At most `MAX_BATCHES_IN_FLIGHT` batches per node are unacknowledged. The queue for a slow node is bounded,
    and new batches evict its oldest ones. That node detects the loss from the sequence numbers.
 
@@ -19,15 +18,14 @@ from wetware.capnp.client import hook_of
 from wetware.capnp.hooks import FLUSH_IMMEDIATELY, NO_PIPELINING
 from wetware.schema.relay_capnp import (
     Relay_Receiver,
-    Relay_Receiver_DeliverParams,
     Relay_Receiver_DeliverRowParams,
 )
 from wetware.services.pubsub.packed_messages import pack_messages
-from wetware.services.pubsub.signed_batches import MAX_ENCODED_BATCH_BYTES, encode_batch
+from wetware.services.pubsub.signed_batches import MAX_ENCODED_BATCH_BYTES
 
 if TYPE_CHECKING:
     from wetware.capnp.hooks import Answer, Content, Hook
-    from wetware.cluster.keys.identity import NodeKey, PeerId
+    from wetware.cluster.keys.identity import PeerId
     from wetware.services.pubsub.core.topics import Batch
 
 __all__ = ["Delivery", "Outbox"]
@@ -39,7 +37,6 @@ BUSY_THRESHOLD_BATCHES: Final = 6
 MAX_QUEUED_BATCHES: Final = 1024
 MAX_QUEUED_BYTES: Final = 8 << 20
 
-_DELIVER_METHOD_ID: Final = 0
 _DELIVER_PACKED_METHOD_ID: Final = 1
 
 
@@ -51,15 +48,13 @@ class Delivery:
         size: the approximate size of the batch in bytes.
     """
 
-    __slots__ = ("_batch", "_key", "_packed_params", "_signed_params", "size", "topic")
+    __slots__ = ("_batch", "_packed_params", "size", "topic")
 
-    def __init__(self, key: NodeKey, batch: Batch) -> None:
+    def __init__(self, batch: Batch) -> None:
         self.topic = batch.topic
         self.size = sum(map(len, batch.messages)) + 4 * len(batch.messages) + len(batch.topic)
-        self._key = key
         self._batch = batch
         self._packed_params: Content | None = None
-        self._signed_params: Content | None = None
 
     def packed_params(self) -> Content:
         """Return the parameters for `deliverRow`, the RPC method that takes a packed batch."""
@@ -71,13 +66,6 @@ class Delivery:
             )
             self._packed_params = made._m  # noqa: SLF001 - the root of its message
         return self._packed_params
-
-    def signed_params(self) -> Content:
-        """Return the parameters for `deliver`, the RPC method that takes a signed batch."""
-        if self._signed_params is None:
-            payload, signature = encode_batch(self._key, self._batch)
-            self._signed_params = Relay_Receiver_DeliverParams.new(batch=payload, signature=signature)._m  # noqa: SLF001
-        return self._signed_params
 
 
 class OutboxOwner(Protocol):
@@ -109,7 +97,6 @@ class Outbox:
         "_in_flight",
         "_owner",
         "_receiver",
-        "_supports_packed",
         "_topics_with_drops",
         "_waiting",
         "peer",
@@ -119,7 +106,6 @@ class Outbox:
         self.peer = peer
         self._owner = owner
         self._receiver: Hook | None = None
-        self._supports_packed = False
         self._waiting: deque[Delivery] = deque()
         self._bytes = 0
         self._topics_with_drops: set[str] = (
@@ -132,15 +118,11 @@ class Outbox:
         """Whether so many batches are unacknowledged that the next batch may be delayed."""
         return len(self._in_flight) >= BUSY_THRESHOLD_BATCHES
 
-    def set_receiver(self, receiver: Relay_Receiver, *, rows: bool) -> None:
-        """Send future batches to `receiver`.
-
-        `rows` is true if the receiver supports packed batches (the RPC method `deliverRow`).
-        """
+    def set_receiver(self, receiver: Relay_Receiver) -> None:
+        """Send future batches to `receiver`."""
         hook = hook_of(receiver)
         if hook is not self._receiver:
             self._receiver = hook
-            self._supports_packed = rows
             self._in_flight.clear()
             self._send_queued_batches()
 
@@ -167,11 +149,7 @@ class Outbox:
         ):
             delivery = self._waiting.popleft()
             self._bytes -= delivery.size
-            method, content = (
-                (_DELIVER_PACKED_METHOD_ID, delivery.packed_params())
-                if self._supports_packed
-                else (_DELIVER_METHOD_ID, delivery.signed_params())
-            )
+            method, content = _DELIVER_PACKED_METHOD_ID, delivery.packed_params()
             answer = receiver.send(Relay_Receiver._id, method, content, NO_PIPELINING | FLUSH_IMMEDIATELY)  # noqa: SLF001
             self._in_flight.add(answer)
             answer.listen(self._on_response)

@@ -33,7 +33,7 @@ from wetware.services.pubsub.signed_batches import BatchError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from wetware.cluster.keys.identity import NodeKey, PeerId
+    from wetware.cluster.keys.identity import PeerId
     from wetware.schema.relay_capnp import Relay, Relay_Receiver
     from wetware.services.pubsub.capabilities import PubSub
     from wetware.services.pubsub.core.topics import Batch
@@ -73,11 +73,10 @@ class Relays:
         refused: the number of invalid batches that were received.
     """
 
-    def __init__(self, pubsub: PubSub, key: NodeKey, cluster_peers: RelayPeers) -> None:
+    def __init__(self, pubsub: PubSub, cluster_peers: RelayPeers) -> None:
         self.refused = 0
         self._pubsub = pubsub
         self._topics = pubsub.topics
-        self._key = key
         self._cluster_peers = cluster_peers
         self._loop = asyncio.get_running_loop()
         self._announcers: dict[PeerId, _Announcer] = {}
@@ -158,9 +157,7 @@ class Relays:
                 self._forget_peer(peer)
 
     # --- other nodes' subscriptions ---
-    def on_peer_subscriptions(
-        self, peer: PeerId, names: Sequence[str], receiver: Relay_Receiver, *, rows: bool
-    ) -> None:
+    def on_peer_subscriptions(self, peer: PeerId, names: Sequence[str], receiver: Relay_Receiver) -> None:
         """Record the topics that another node subscribes to, and the receiver for their messages."""
         if peer not in self._cluster_peers.peer_ids():
             raise FailedError("only nodes of this cluster can subscribe through the relay")
@@ -172,7 +169,7 @@ class Relays:
             return
         if outbox is None:
             outbox = self._outboxes[peer] = Outbox(self, peer)
-        outbox.set_receiver(receiver, rows=rows)
+        outbox.set_receiver(receiver)
 
     def _forget_peer(self, peer: PeerId) -> None:
         self._topics.remove_peer_subscriptions(peer)
@@ -206,7 +203,7 @@ class Relays:
 
     def _move_batches_to_outboxes(self) -> None:
         for batch, peers in self._topics.flush():
-            delivery = Delivery(self._key, batch)
+            delivery = Delivery(batch)
             for peer in peers:
                 outbox = self._outboxes.get(peer)
                 if outbox is not None:
@@ -232,7 +229,7 @@ class Relays:
         if the topic is unknown.
         """
         position = self._topics.sequence_number_batch(name)
-        return None if position is None else Delivery(self._key, position)
+        return None if position is None else Delivery(position)
 
     # --- receiving ---
     def on_batch_received(self, peer: PeerId, batch: Batch | None) -> None:
@@ -301,4 +298,4 @@ class RelayServer(Relay_Server):
     ) -> Any:
         if len(topics) > 1 << 16:
             raise LimitError("too many topics in one announcement", limit="topics")
-        self._relays.on_peer_subscriptions(self._peer, list(topics), receiver, rows=rows)
+        self._relays.on_peer_subscriptions(self._peer, list(topics), receiver)

@@ -9,8 +9,6 @@ timer belong to a later step, and must still get the same keys. Invariants:
 1. After an interrupted attempt, later steps continue its sequence of keys until they have waited for longer
    than that attempt can have lasted.
 2. No two different calls get the same key, because a sequence keeps its counts.
-3. Keys are carried only while all nodes announce `CARRIED_KEYS_META_ENTRY`. An older node ignores the record,
-   so its attempt at a step and another node's would give the same calls different keys.
 
 Tests: `tests/work/test_functions.py`, `tests/work/test_functions_simulation.py`.
 """
@@ -35,6 +33,7 @@ if TYPE_CHECKING:
 __all__ = ["CARRIED_KEYS_META_ENTRY", "CARRIED_KEYS_PREFIX", "CallKeys", "interrupted_seconds"]
 
 CARRIED_KEYS_META_ENTRY: Final = "ww.keys=1"
+"""Nodes of 0.2.0 carry keys only while all members announce this."""
 CARRIED_KEYS_PREFIX: Final = "keys-"
 """Stored among the early answers, so that older nodes also delete it with the next saved state."""
 MAX_CARRIED_CALLS: Final = 10_000

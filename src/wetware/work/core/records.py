@@ -228,7 +228,7 @@ class QueueConfig(Record):
         group_at_once, group_rate: like `at_once` and `rate`, for each group of jobs.
         paused: True if no job may start.
         backoff, max_backoff: the first and the longest delay of a retry, in seconds; None for the default.
-        job_api: True if the program uses `base/job_protocol.py`, so that nodes of format 5 skip the queue.
+        job_api: set only by earlier versions, so that nodes of format 5 skipped the queue.
         blob: the CID of a large program file, in place of `source`. Nodes of format 6 skip such a queue.
     """
 

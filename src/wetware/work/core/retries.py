@@ -15,7 +15,6 @@ from wetware.base.backoff import exponential_delay
 from wetware.base.job_protocol import (
     FAIL_EXIT_CODE,
     FAIL_LINE,
-    JOB_INFO_VARIABLE,
     RETRY_EXIT_CODE,
     RETRY_LINE,
 )
@@ -25,25 +24,13 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.work.core.records import QueueConfig
 
-__all__ = ["mentions_job_api", "request_line", "requested_delay", "retry_delay"]
+__all__ = ["request_line", "requested_delay", "retry_delay"]
 
 FIRST_RETRY_SECONDS: Final = 1.0
 MAX_RETRY_SECONDS: Final = 300.0
 MAX_DELAY_SECONDS: Final = 365 * 86400.0
 _SEARCHED_BYTES: Final = 64 * 1024
 _RETRY_PATTERN: Final = re.compile(RETRY_LINE.encode() + rb"(\d+(?:\.\d+)?)s.*")
-_JOB_API_PATTERN: Final = re.compile(
-    rb"wetware\.guest(\.|\s+import\s*(\([^)]{0,500}|[\w ,]{0,500}))\bjob\b|ww-job: |"
-    + JOB_INFO_VARIABLE.encode()
-)
-
-
-def mentions_job_api(*contents: str | bytes) -> bool:
-    """Return whether a program or one of its files seems to use `base/job_protocol.py`."""
-    return any(
-        _JOB_API_PATTERN.search(each.encode(errors="replace") if isinstance(each, str) else each)
-        for each in contents
-    )
 
 
 def request_line(reason: ExitReason, stderr: str) -> str:

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError, WetwareError
-from wetware.host.cluster_peers import PEERING_GRANT
 from wetware.host.required_isolation import check_nodes_enforce_isolation
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import Space
@@ -17,7 +16,6 @@ from wetware.kv.server import RESERVED_PREFIX
 from wetware.services.outbound.grants import HTTP_GRANT
 from wetware.serving.core.addresses import AddressGrants
 from wetware.work.answers import with_answerers
-from wetware.work.core.call_keys import CARRIED_KEYS_META_ENTRY
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import WORK_PREFIX, RecordKey
 from wetware.work.core.signals import ReserveShares, with_signal_space
@@ -172,14 +170,6 @@ class WorkAccounts:
     def may_serve(self, settings: Serve) -> bool:
         """Return whether this node allows a web application to listen on the address in `settings`."""
         return bool(self._serve) and AddressGrants.parse(self._serve).permits(settings.place)
-
-    def all_nodes_carry_keys(self) -> bool:
-        """Return whether every node can continue a function's idempotency keys (`call_keys.py`)."""
-        return all(
-            CARRIED_KEYS_META_ENTRY in member.beat.meta
-            or PEERING_GRANT not in (self._policy.grant_of(member.beat.peer) or ())  # it runs no work
-            for member in self._members()
-        )
 
     def may_approve(self, account: str, person: str) -> bool:
         """Return whether `person` is an account that may answer questions from the functions of `account`."""

@@ -163,10 +163,6 @@ class AdmissionControl:
             return f"invalid arguments: {error}"
         return ""
 
-    def all_nodes_carry_keys(self) -> bool:
-        """Return whether every node can continue a function's idempotency keys (`call_keys.py`)."""
-        return self._accounts.all_nodes_carry_keys()
-
     def may_approve(self, account: str, person: str) -> bool:
         """Return whether `person` is an account that may answer questions from the functions of `account`."""
         return self._accounts.may_approve(account, person)

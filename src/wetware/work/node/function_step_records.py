@@ -207,8 +207,6 @@ class StepRecords:
         except LimitError as error:
             _log.warning("%s: %s", self._place, error)
             warning = f"warning: {error}\n".encode()
-        if carried and (admission := self._worker.admission) and not admission.all_nodes_carry_keys():
-            carried = None
         state_key = self._place.sibling(STATE_PREFIX)
         state = replace(self._state, cid=cid, stderr=self._state.stderr + warning).content()
         stored, early = self._runner.answers(self._place, task)

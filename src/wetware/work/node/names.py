@@ -84,9 +84,6 @@ class Accounts(Protocol):
     def may_serve(self, settings: Serve) -> bool:
         """Return whether this node allows a web application to listen on the address in `settings`."""
 
-    def all_nodes_carry_keys(self) -> bool:
-        """Return whether every node can continue a function's idempotency keys (`call_keys.py`)."""
-
     def may_approve(self, account: str, person: str) -> bool:
         """Return whether `person` is an account that may answer questions from the functions of `account`."""
 

@@ -1,10 +1,9 @@
-"""Kept sandboxes that move between nodes of format 9 and current ones."""
+"""The options of kept sandboxes in a data directory that format 9 and the current version open in turn."""
 
 import pytest
 from versions import LOOPBACK, ROOT, NodeProcess, checkout_or_skip, client_of, environment, formats, ww
 
 from wetware.errors import WetwareError
-from wetware.kept.records import position_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -36,10 +35,6 @@ async def test_old_node_cannot_start_a_sandbox_without_internet_and_its_own_keep
                 with pytest.raises(WetwareError, match="without internet, which needs a newer node"):
                     await request
             earlier = await sandboxes.create(env=env)
-            listed = [(each.id, each.template, each.internet) async for each in sandboxes.by_age()]
-            assert listed == [(offline.id, "", False), (earlier.id, "", True)]
-            rest = sandboxes.by_age(newest_first=True, after=position_of(earlier.created, earlier.id))
-            assert [each.id async for each in rest] == [offline.id]
         assert node.stop() == 0
 
     with NodeProcess(new_env, *words) as node:

@@ -1,4 +1,4 @@
-"""`/run_code` between a gateway and a node, one of which is of format 9."""
+"""`/run_code` between an old gateway and a current node, and the reverse for the previous release."""
 
 import base64
 import json
@@ -6,15 +6,16 @@ import json
 import httpx2
 import pytest
 from gateways import gateway_process
-from versions import LOOPBACK, ROOT, NodeProcess, checkout_or_skip, environment, formats, ww
+from versions import LOOPBACK, PREVIOUS_RELEASE, ROOT, NodeProcess, checkout_or_skip, environment, ww
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 CODE = "print(input(), open('a').read()); open('b', 'w').write('b'); 'x' * 20_000_000"
 
 
-@pytest.mark.parametrize("old", ["node", pytest.param("gateway", marks=pytest.mark.nightly)])
-@pytest.mark.parametrize("version", formats(first=9, last=9))
+@pytest.mark.parametrize(
+    ("old", "version"), [("node", PREVIOUS_RELEASE), pytest.param("gateway", 9, marks=pytest.mark.nightly)]
+)
 def test_script_runs_between_an_old_and_a_current_process(version, old, tmp_path):
     envs = dict.fromkeys(("node", "gateway"), environment(ROOT, tmp_path))
     envs[old] = environment(checkout_or_skip(version), tmp_path)
@@ -29,4 +30,3 @@ def test_script_runs_between_an_old_and_a_current_process(version, old, tmp_path
             answer = httpx2.post(f"{gateway.url}/run_code", json=request, **options).json()
     assert answer.get("status") == "Success", answer
     assert (answer["run_result"]["stdout"], base64.b64decode(answer["files"]["b"])) == ("in a\n", b"b")
-    assert ("upgrade" in answer["message"].lower()) == (old == "node")

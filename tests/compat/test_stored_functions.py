@@ -1,10 +1,11 @@
-"""Shipping a fix for functions that an older release has suspended, while one of its nodes joins again."""
+"""Shipping a fix for functions that an older release has suspended."""
 
 import asyncio
 import json
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from node_fleet import until
 from versions import LOOPBACK, ROOT, NodeProcess, checkout_or_skip, client_of, environment, ww
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
@@ -15,7 +16,7 @@ SHARE = """async def share(total):
 """
 
 
-async def test_old_functions_can_be_retried_and_restarted_and_old_nodes_leave_them_alone(tmp_path):
+async def test_old_functions_can_be_retried_and_restarted(tmp_path):
     old, new = environment(checkout_or_skip(5), tmp_path), environment(ROOT, tmp_path)
     program, folder, names = tmp_path / "share.py", tmp_path / "volume", ["restarted", "retried"]
     # Only a node with the volume can run the functions.
@@ -25,15 +26,17 @@ async def test_old_functions_can_be_retried_and_restarted_and_old_nodes_leave_th
     async def command(env, *words, code=0):
         return await asyncio.to_thread(ww, env, *words, code=code)
 
+    def listed_by_old():
+        return json.loads(ww(old, "function", "ls", "--json"))["functions"]
+
     folder.mkdir()
     program.write_text(SHARE)
+    await command(old, "run", program)  # builds its interpreter, which takes longer than `until` waits
     with NodeProcess(old, *store, *volume) as keeper:
         await command(old, "function", "register", program, "--volume", "data:/data")
-        async with client_of(keeper, tmp_path) as client:
-            for name in names:
-                await command(old, "function", "start", "--name", name, "share", 10)
-                while (await client.functions.state(name)).state == "running":  # noqa: ASYNC110
-                    await asyncio.sleep(0.1)
+        for name in names:
+            await command(old, "function", "start", "--name", name, "share", 10)
+        until(lambda: [bool(each["asks"]) and each["state"] for each in listed_by_old()] == ["waiting"] * 2)
         assert keeper.stop() == 0
 
     with NodeProcess(new, *store, *volume) as keeper:
@@ -57,11 +60,7 @@ async def test_old_functions_can_be_retried_and_restarted_and_old_nodes_leave_th
             await functions.start("def f(n): return n or continue_as_new(2)", 0, name="next", dirs=dirs)
             names += ["timed", "next"]
 
-            with NodeProcess(old, *LOOPBACK, *volume, "--blobs", tmp_path / "old") as late:
-                assert (await functions.wait(await functions.start("def f(): pass", dirs=dirs))).ok
-                assert len(json.loads(await command(old, "function", "ls", "--json"))["functions"]) == 5
-                assert [await functions.result(name) for name in names] == [None] * 4
-                assert late.stop() == 0
+            assert len(listed_by_old()) == 4
             with NodeProcess(new, *LOOPBACK, *volume, "--blobs", tmp_path / "new"):
                 assert [(await functions.wait(name)).value for name in names] == [-10, 3, 1, 2]
             shown = json.loads(await command(new, "function", "show", "retried", "--json"))
