@@ -1,0 +1,144 @@
+"""Both ways to upgrade a cluster of three nodes: one node at a time, and with all nodes stopped."""
+
+import asyncio
+import contextlib
+import itertools
+import json
+
+import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+from memory_cluster import SLEEP
+from node_fleet import until
+from store_voters import until_three_vote
+from versions import (
+    LOOPBACK,
+    PREVIOUS_RELEASE,
+    PROGRAMS,
+    ROOT,
+    NodeProcess,
+    checkout_or_skip,
+    client_of,
+    environment,
+    run_program,
+    ww,
+)
+
+from wetware.errors import BrokenError, OutcomeUnknownError
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
+
+
+@pytest.fixture
+def start(tmp_path):
+    """Provide a function that starts the node with a number from a source tree."""
+    with contextlib.ExitStack() as stack:
+        yield lambda tree, number: stack.enter_context(
+            NodeProcess(environment(tree, tmp_path), *LOOPBACK, "--data", tmp_path / str(number))
+        )
+
+
+def start_old_cluster(version, start, folder):
+    """Return three voters with suspended functions, sandboxes, a service and a job, and what they hold."""
+    tree = checkout_or_skip(version)
+    env = environment(tree, folder)
+    (program := folder / "job.py").write_text("print('done')\n")
+    for each in tree, ROOT:  # a node that builds its interpreter can stall until it is declared dead
+        ww(environment(each, folder), "run", program)
+    nodes = [start(tree, number) for number in range(3)]
+    ww(env, "template", "set", "small", PROGRAMS / "small.toml")
+    until(lambda: ww(env, "kv", "status", "--json").count('"voter"') == 2)
+    (sleeper := folder / "sleep.wat").write_bytes(SLEEP)
+    ww(env, "service", "run", "sleeper", sleeper)
+    written = [json.loads(run_program(env, name)) for name in ("write_waiting.py", "write_sandboxes.py")]
+    ww(env, "job", "pause", "mails")
+    ww(env, "job", "add", "mails", "waiting")
+    return nodes, written
+
+
+async def check_old_work(client, addresses, sandboxes):
+    functions, mails = client.functions, await client.jobs("mails")
+    await functions.answer(addresses["answer"], 12)
+    answered = await functions.wait("answer")
+    assert (answered.value, answered.stdout) == (["tea", 12], "ordered\n"), answered
+    await functions.answer(addresses["capabilities"], "paid")
+    assert (await functions.wait("capabilities")).value == "before"
+    assert (await functions.wait("doubled")).value == 42
+    assert (await functions.state("timer")).state == "waiting"
+    await mails.resume()
+    assert {done.value async for done in mails.results()} == {"PAID", "WAITING"}
+    await (await client.service("sleeper")).ready()
+    for name, info in sandboxes.items():
+        sandbox = (await client.reached()).sandboxes[info["id"]]
+        assert (await sandbox.run("[next(visits), open('link').read()]")).value == [1, name]
+        assert not sandbox.notice
+
+
+async def test_stopped_cluster_of_the_first_release_starts_with_all_its_work_and_sandboxes(start, tmp_path):
+    _, written = start_old_cluster(6, start, tmp_path)
+    ww(environment(ROOT, tmp_path), "stop", "--all")
+    nodes = [start(ROOT, number) for number in range(3)]
+    async with client_of(nodes[0], tmp_path) as client:
+        await until_three_vote(client.store)
+        await check_old_work(client, *written)
+
+
+async def test_rolling_upgrade_under_load_loses_nothing(start, tmp_path):
+    nodes, written = start_old_cluster(PREVIOUS_RELEASE, start, tmp_path)
+    async with client_of(nodes[0], tmp_path) as client:
+        jobs, box = await client.jobs("load"), (await (await client.reached()).sandboxes.create("small")).id
+        await jobs.use("2 * item", max_attempts=10)
+        await client.functions.register("async def echo(n): return [n, await expect()]")
+
+        async def run_in_sandbox(source):
+            sandbox = (await client.reached()).sandboxes[box]
+            result = await sandbox.run(source)
+            assert not sandbox.notice
+            return result.value if result.ok else None
+
+        async def remember(number):
+            if await run_in_sandbox(f"seen.add({number}); True") is None:
+                raise BrokenError("the stop has interrupted the snippet")
+
+        requests = {
+            "keys": lambda number: client.store.put(f"load/{number}", str(number)),
+            "jobs": lambda number: jobs.add({str(number): number}),
+            "variables": remember,
+        }
+        acknowledged = {kind: set() for kind in requests}
+
+        async def submit(kind):
+            for number in itertools.count():
+                if is_upgraded.is_set():
+                    return
+                with contextlib.suppress(BrokenError, OutcomeUnknownError):  # not acknowledged
+                    await requests[kind](number)
+                    acknowledged[kind].add(number)
+                await asyncio.sleep(0.1)
+
+        async def progress():
+            for numbers in acknowledged.values():
+                goal = len(numbers) + 3
+                while len(numbers) < goal:  # noqa: ASYNC110
+                    await asyncio.sleep(0.1)
+
+        await run_in_sandbox("seen = set()")
+        is_upgraded = asyncio.Event()
+        async with asyncio.TaskGroup() as load:
+            for kind in requests:
+                load.create_task(submit(kind))
+            await progress()
+            for number, node in enumerate(nodes):
+                await client.functions.start("echo", number, name=f"echo{number}")
+                assert await asyncio.to_thread(node.stop) == 0, node.errors()
+                await asyncio.to_thread(start, ROOT, number)
+                await until_three_vote(client.store)
+                await progress()
+            is_upgraded.set()
+
+        assert {int(item.value) async for item in client.store.items("load/")} >= acknowledged["keys"]
+        assert {done.value async for done in jobs.results()} >= {2 * each for each in acknowledged["jobs"]}
+        assert set(await run_in_sandbox("list(seen)")) >= acknowledged["variables"]
+        for number in range(3):
+            await client.functions.answer(f"echo{number}/1", "go")
+            assert (await client.functions.wait(f"echo{number}")).value == [number, "go"]
+        await check_old_work(client, *written)
