@@ -379,9 +379,6 @@ class Node(WorkMethods):
 
     spawn_sandbox = spawn_run
 
-    def check_runs_commands(self) -> None:
-        pass
-
     async def package_program(self, _requirements: list[str], _imports: bytes) -> None:
         pass
 

@@ -69,8 +69,6 @@ def test_zero_in_a_field_still_means_not_given():
 def test_limit_without_a_field_travels_by_name(monkeypatch):
     monkeypatch.delitem(wire_limits._FIELD_OFFSETS, "children")
     assert decoded(encode_limits({"children": 7})) == {"children": 7}
-    with pytest.raises(LocalError, match="too old to enforce a limit of 7 on children"):
-        encode_limits({"children": 7}, revision=3)
 
 
 @pytest.mark.parametrize(

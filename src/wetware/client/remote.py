@@ -467,9 +467,6 @@ class RemoteNode(RemoteWorkMethods):
         """Return the live processes that the session can see, ordered by pid."""
         return [process_info_from_wire(info) for info in (await self.ask(self.executor.ps())).procs]
 
-    def check_runs_commands(self) -> None:
-        """See `Spawner`."""
-
     async def ended(self) -> list[ProcessInfo]:
         """Return recently exited processes, ordered by pid."""
         return [process_info_from_wire(info) for info in (await self.ask(self.executor.ended())).procs]

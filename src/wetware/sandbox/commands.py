@@ -209,7 +209,7 @@ class Commands:
             OSError: The program or the directory cannot be used. It is also a `WetwareError`.
             ClosedError: The session has ended.
             LimitError: The session has too many commands.
-            LocalError: An argument is invalid, or the node is too old.
+            LocalError: An argument is invalid.
         """
         check_names(options, CommandOptions, "a command")
         return await self._start(command, 0.0, **options)

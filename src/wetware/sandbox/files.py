@@ -8,13 +8,13 @@ import posixpath
 from collections.abc import AsyncIterable
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from wetware.errors import LimitError, LocalError
+from wetware.errors import LimitError
 from wetware.sandbox.connection import encoded, os_error
 from wetware.sandbox.run import as_bytes
 from wetware.wasm.sandbox_access import CHUNK_BYTES, FileInfo, text_of
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, MutableSequence, Sequence
+    from collections.abc import AsyncIterator, MutableSequence, Sequence
 
     from wetware.sandbox.connection import Connect
     from wetware.schema.sandbox_capnp import Sandbox_FileResults
@@ -82,41 +82,21 @@ class Files:
         """Raise `OSError` unless an existing regular file can be written. It stays unchanged."""
         await self._call("write", path)
 
-    async def _replace(self, path: _Path, content: bytes | _Path) -> bool:
-        """Overwrite a file in one step, with at most `CHUNK_BYTES` or with the content of another file.
-
-        Return False if the node is too old for that.
-        """
+    async def _replace(self, path: _Path, content: bytes | _Path) -> None:
+        """Overwrite a file in one step, with at most `CHUNK_BYTES` or with the content of another file."""
         if isinstance(content, bytes):
-            return await self._is_supported("replace", self._call("replace", path, content=content))
-        return await self._is_supported("replace", self._call("replace", path, target=content))
+            await self._call("replace", path, content=content)
+        else:
+            await self._call("replace", path, target=content)
 
     async def _overwrite(self, path: _Path, size: int, content: bytes | AsyncIterable[bytes]) -> None:
         """Overwrite a file in chunks. It is not emptied first: a full sandbox might not let it grow again."""
-        if await self._is_supported("shorten", self._call("shorten", path, size)):
-            await self._write_from(path, 0, _chunks(content))
-        else:
-            await self.write(path, content)
+        await self._call("shorten", path, size)
+        await self._write_from(path, 0, _chunks(content))
 
-    async def _chmod(self, path: _Path, mode: int) -> bool:
-        """Set a regular file's permission bits. Return False if the node is too old for that."""
-        return await self._is_supported("chmod", self._call("chmod", path, mode))
-
-    async def _is_supported(self, operation: FileOperation, call: Awaitable[object]) -> bool:
-        """Await a call of an operation. Return False if the node is too old to know that operation."""
-        try:
-            await call
-        except OSError as error:
-            if error.errno != errno.EINVAL:
-                raise
-            # The arguments or the file system can cause EINVAL too. An empty path gives ENOENT instead.
-            try:
-                await self._call(operation, "")
-            except OSError as probed:
-                if probed.errno == errno.EINVAL:
-                    return False
-            raise
-        return True
+    async def _chmod(self, path: _Path, mode: int) -> None:
+        """Set a regular file's permission bits."""
+        await self._call("chmod", path, mode)
 
     async def stat(self, path: _Path) -> FileInfo:
         """Describe a file or directory. A link is followed."""
@@ -130,15 +110,14 @@ class Files:
         """Describe the entries of a directory, sorted by name. Links among them are not followed.
 
         With `mounts`, the listing is that of commands: it also has the granted directories, `/tmp`, `/dev`
-        and `/bin`. A node that is too old for that raises `LocalError`.
+        and `/bin`.
         """
         found: list[FileInfo] = []
         await self._add_pages("list", path, found)
         if not mounts:
             return sorted(found)
         added: list[FileInfo] = []
-        if not await self._is_supported("list-mounts", self._add_pages("list-mounts", path, added)):
-            raise LocalError("the node is too old to list mounts: upgrade it, or run `ls`")
+        await self._add_pages("list-mounts", path, added)
         return sorted({each.name: each for each in (*found, *added)}.values())
 
     async def _add_pages(

@@ -162,7 +162,7 @@ async def _run(
     on_output = options.pop("on_output", None)
     apply_pool_processes(options)
     if "shell" in options or "cwd" in options:
-        source = _apply_shell_options(node, source, options)
+        source = _apply_shell_options(source, options)
     if isinstance(source, str):
         reject_file_name(source)
     start = _start_snippet if isinstance(source, str) else _start_program
@@ -197,7 +197,7 @@ async def _run(
 
 
 def _apply_shell_options(
-    node: Spawner, source: str | Path | Program | bytes, options: dict[str, object]
+    source: str | Path | Program | bytes, options: dict[str, object]
 ) -> str | Path | Program | bytes:
     """Remove `shell` and `cwd` from `options`, and return what to run."""
     from wetware.sandbox.shell_source import shell_source
@@ -207,7 +207,6 @@ def _apply_shell_options(
         if cwd is not None:
             raise LocalError("`cwd` needs `shell=True`: in Python source, call `os.chdir`")
         return source
-    node.check_runs_commands()
     return shell_source(source, cwd)
 
 

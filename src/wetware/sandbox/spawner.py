@@ -52,10 +52,6 @@ class Spawner(Protocol):
         """Like `spawn`, with access to the process's files and commands."""
         return self.spawn(program, **spec)
 
-    def check_runs_commands(self) -> None:
-        """Raise `LocalError` if the node is too old to run commands."""
-        return
-
     async def package_program(self, _requirements: list[str], _imports: bytes, /) -> tuple[Path, bool] | None:
         """Return an account's program with these packages, and whether it is new; None for a user."""
         return None

@@ -30,7 +30,6 @@ if TYPE_CHECKING:
 
 __all__ = [
     "PROTOCOL_REVISION",
-    "REMOTE_CHILDREN_REVISION",
     "decode_spawn_arguments",
     "new_spawn_request",
     "session_arguments",
@@ -38,7 +37,6 @@ __all__ = [
 
 PROTOCOL_REVISION: Final = 6
 """The protocol revision offered to clients and guests (`core.capnp:Session.local`)."""
-REMOTE_CHILDREN_REVISION: Final = 3
 
 _OUTPUT_MODES_TO_WIRE: Final = {
     "null": SpawnRequest.Output.NULL,
@@ -111,9 +109,7 @@ def new_spawn_request(
         request.args = list(given["args"])
     if given.get("env"):
         request.env = [{"name": name, "value": value} for name, value in given["env"].items()]
-    if (limits := given.get("limits")) is not None and (
-        fields := _limits_to_wire(limits, own.local.revision)
-    ):
+    if (limits := given.get("limits")) is not None and (fields := _limits_to_wire(limits)):
         request.limits = fields
     for name in given.keys() - _TRANSLATED_ARGUMENTS:
         if given[name] is not None and hasattr(SpawnRequest, name):
@@ -157,16 +153,16 @@ def _output_mode_to_wire(kind: Any, *, inherits: bool) -> SpawnRequest.Output:
     return _OUTPUT_MODES_TO_WIRE[kind]
 
 
-def _limits_to_wire(limits: Limits | Mapping[str, object], revision: int) -> Limits_Fields:
+def _limits_to_wire(limits: Limits | Mapping[str, object]) -> Limits_Fields:
     """Encode the limits that differ from the defaults. An older node would refuse a default above its own."""
     if isinstance(limits, LimitFields):
-        return _cached_limits_to_wire(limits, revision)
-    return encode_limits(non_default(parse_limits(limits)), revision)
+        return _cached_limits_to_wire(limits)
+    return encode_limits(non_default(parse_limits(limits)))
 
 
 @lru_cache(maxsize=64)
-def _cached_limits_to_wire(limits: Limits, revision: int) -> Limits_Fields:
-    return _limits_to_wire(limits.given, revision)
+def _cached_limits_to_wire(limits: Limits) -> Limits_Fields:
+    return _limits_to_wire(limits.given)
 
 
 def _resolve_volumes(dirs: Any, spawner: Spawner) -> Mapping[str, Volume]:

@@ -16,16 +16,15 @@ if TYPE_CHECKING:
     from wetware.base.limit_table import Values
     from wetware.schema.core_capnp import Limits_Fields
 
-__all__ = ["NAMED_LIMITS_REVISION", "decode_limits", "encode_limits"]
+__all__ = ["decode_limits", "encode_limits"]
 
-NAMED_LIMITS_REVISION: Final = 4
 _FIELD_OFFSETS: Final = {name: int(name == "subprocesses") for name in LIMITS if hasattr(Limits, name)}
 """The limits that have a field, and the number that is added to the limit in that field."""
 _MAX_BY_UNIT: Final = {"size": 2**64 - 1, "count": 2**32 - 1, "duration": float("inf")}
 
 
-def encode_limits(limits: Values, revision: int = NAMED_LIMITS_REVISION) -> Limits_Fields:
-    """Encode limits for a node of this protocol revision. Raises `LocalError` if it would ignore one."""
+def encode_limits(limits: Values) -> Limits_Fields:
+    """Encode limits for a message."""
     fields: dict[str, object] = {}
     named: list[dict[str, object]] = []
     for name, value in limits.items():
@@ -33,8 +32,6 @@ def encode_limits(limits: Values, revision: int = NAMED_LIMITS_REVISION) -> Limi
             continue
         if name in _FIELD_OFFSETS and (number := value + _FIELD_OFFSETS[name]):
             fields[name] = min(number, _MAX_BY_UNIT[LIMITS[name].unit])
-        elif revision < NAMED_LIMITS_REVISION:
-            raise LocalError(f"the node is too old to enforce a limit of {value:g} on {name}: upgrade it")
         else:
             named.append({"name": name, "value": float(value)})
             fields["named"] = named
