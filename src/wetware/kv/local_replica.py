@@ -19,9 +19,10 @@ import logging
 import time
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.versions import describe_outdated
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.kv.copy_fence import CopyFence, FencedClientServer
-from wetware.kv.core.group import ReplicaState, must_drop_replica
+from wetware.kv.core.group import ETCD_STORE_ID, ReplicaState, must_drop_replica
 from wetware.kv.core.keyspace import State
 from wetware.kv.core.pre_upgrade_voters import (
     MAX_UPTIME_TO_RECORD_VOTERS_SECONDS,
@@ -190,8 +191,6 @@ class LocalReplica:
         """Return the replica's problems that need an operator's attention."""
         aside = {} if self._directory is None else self._directory.replica_backups()
         found = [_replica_backup_message(path, reason) for path, reason in aside.items()]
-        if self.fence is not None and (problem := self.fence.problem()):
-            found.append(problem)
         if self.guard is not None:
             found += map(self.guard.describe, self.guard.conflicts)
         if self.leader is not None:
@@ -222,8 +221,23 @@ class LocalReplica:
             if self._directory is not None:
                 self._directory.save_store_id(self.known_store_id)
 
+    def _record_store_of_outdated_nodes(self) -> None:
+        """Remember their store, so that this node creates none while they are stopped for their upgrade."""
+        has_data = self.state is not None and not self.state.empty
+        if self._neighbours is not None and not self.known_store_id and not has_data:
+            copies = self._neighbours.outdated_replicas().items()
+            self.record_cluster_store_id({peer: copy for peer, copy in copies if copy.store != ETCD_STORE_ID})
+
+    def _check_no_replica_is_outdated(self) -> None:
+        """Raise `BrokenError` if a new store could compete with one that outdated nodes have, or create."""
+        if self._neighbours is not None and (outdated := self._neighbours.outdated_replicas()):
+            self._record_store_of_outdated_nodes()
+            raise BrokenError(describe_outdated(outdated))
+
     def check_known_store_is_reachable(self, copies: Mapping[str, ReplicaState]) -> None:
-        """Raise `BrokenError` if this node has used a store, and `copies` has no replica to use instead."""
+        """Raise `BrokenError` if the cluster has or may have a store, and `copies` has no replica of it."""
+        if all(copy.empty for copy in copies.values()):
+            self._check_no_replica_is_outdated()
         known = self.known_store_id
         # Empty replicas count too: after a start, a replica reports data until it has applied its log.
         if known and all(copy.empty and copy.store != known for copy in copies.values()):
@@ -273,11 +287,11 @@ class LocalReplica:
                 log.warning(
                     "this node's data directory was copied or moved. If all replicas of the store are old "
                     "copies, later writes are lost. The store skips versions to keep fencing tokens "
-                    "increasing, unless `ww kv status` names a member that must be upgraded first"
+                    "increasing"
                 )
         await engine.start()
         self._identity, self.engine = identity, engine
-        self.fence = CopyFence(engine, self._directory, lambda: self._neighbours)
+        self.fence = CopyFence(engine, self._directory)
         self._pre_upgrade_voters = self._directory.pre_upgrade_voters()
         self._opened_at = asyncio.get_running_loop().time()
         self._start_cluster_tasks()
@@ -335,6 +349,7 @@ class LocalReplica:
         Raises:
             LocalError: this node has no replica, and other nodes may have one.
         """
+        self._check_no_replica_is_outdated()
         async with self._opening():
             engine, old = self.engine, self._identity
             if self._directory is None or (old is None and not self.known_store_id):
@@ -384,6 +399,7 @@ class LocalReplica:
 
     async def check(self) -> None:
         """Move this replica to a backup directory if another store or replica takes precedence over it."""
+        self._record_store_of_outdated_nodes()
         mine, neighbours, guard = self.state, self._neighbours, self.guard
         if mine is None or guard is None or neighbours is None:
             return

@@ -9,13 +9,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
 from wetware.base import plain_data
-from wetware.base.limit_table import STORED_ZERO
-from wetware.capnp.rpc.exceptions import CallError
+from wetware.base.versions import PREVIOUS_VERSION, OutdatedNodesError, Version
+from wetware.capnp.rpc.exceptions import CallError, UnimplementedError
 from wetware.errors import LocalError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.services.blobs.client import Blobs, blobs_of
-from wetware.work.core.health import READINESS_OPTIONS
+from wetware.spawn.node_support import check_node_provides
 from wetware.work.core.records import WORK_PREFIX
 from wetware.work.core.replicas import RUN_PREFIX, SERVICE_KEY
 
@@ -28,22 +28,18 @@ if TYPE_CHECKING:
     _Check = Callable[[str, Mapping[str, Any]], Awaitable[str]]
 
 __all__ = [
-    "NEWER_FEATURE",
     "OWNER_PREFIX",
     "Access",
     "ClientAccess",
     "NodeAccess",
     "list_queues_and_services",
+    "require_version",
 ]
 
 T = TypeVar("T")
 
 OWNER_PREFIX: Final = "~owner/"
 """The records of `ownership.py`. They sort after those of a queue with the same name, and are not a queue."""
-NEWER_FEATURE: Final = "newer_feature"
-"""An extra argument for `refusal_reason`: the feature for which nodes of format 6 silently skip the work."""
-_REVISION_OF_FORMAT_6: Final = 3
-_REVISION_OF_FORMAT_8: Final = 5
 _POLICY_CHECKED_ARGUMENTS: Final = (
     "limits",
     "network",
@@ -72,6 +68,26 @@ class Access(Protocol):
     async def refusal_reason(self, spec: Mapping[str, Any], /) -> str:
         """Return why the connected node would refuse work with these arguments, or "" if it would not."""
 
+    async def require_version(self, needs: Version, feature: str, /) -> None:
+        """Raise `OutdatedNodesError` unless the cluster has the version that a feature needs."""
+
+
+async def require_version(node: NodeSession, needs: Version, feature: str) -> None:
+    """Call `StoreService.require_version` through a session."""
+    from wetware.schema.accounts_capnp import Accounts
+
+    if needs <= PREVIOUS_VERSION:
+        return
+    check_node_provides(node.session, "accounts")
+    accounts = node.session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability
+    call = accounts.version_refusal(major=needs.major, minor=needs.minor, feature=feature)
+    try:
+        reason = (await node.ask(call)).reason
+    except UnimplementedError:  # a node of 0.2.0
+        reason = f"{feature} needs wetware {needs} on all nodes: upgrade {node.session.local.peer} first"
+    if reason:
+        raise OutdatedNodesError(reason)
+
 
 class ClientAccess:
     """An `Access` through a client, which fails over to another node."""
@@ -89,16 +105,9 @@ class ClientAccess:
         from wetware.schema.accounts_capnp import Accounts
 
         checked = plain_data.encode({name: spec[name] for name in _POLICY_CHECKED_ARGUMENTS if name in spec})
-        zeros = (f"{name}=0" for name, limit in (spec.get("limits") or {}).items() if limit == STORED_ZERO)
-        feature = spec.get(NEWER_FEATURE) or ", ".join(zeros)
-        too_old = _REVISION_OF_FORMAT_6
-        if readiness := ", ".join(name for name in READINESS_OPTIONS if spec.get(name)):
-            feature, too_old = readiness, _REVISION_OF_FORMAT_8
 
         async def call_node(node: NodeSession) -> str:
-            if feature and node.session.local.revision <= too_old:
-                return f"the connected node is too old for {feature}: upgrade it"
-            if not node.session.accounts:  # nodes of format 4 cannot check in advance
+            if not node.session.accounts:  # a program's session, or a node without features
                 return ""
             accounts = node.session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability
             return (await node.ask(accounts.work_refusal(spec=checked))).reason
@@ -107,6 +116,9 @@ class ClientAccess:
             return await self._client.repeat(call_node)
         except CallError:  # the check is only advice: the write that follows reports real failures
             return ""
+
+    async def require_version(self, needs: Version, feature: str, /) -> None:
+        await self._client.repeat(lambda node: require_version(node, needs, feature))
 
 
 class NodeAccess:
@@ -123,6 +135,7 @@ class NodeAccess:
         self._work = Store(service.internal_handle(f"{WORK_PREFIX}{self.account}/", amend=amend))
         self._blobs = blobs
         self._check = check
+        self._service = service
 
     async def call_with_record_store(self, request: Callable[[Store], Awaitable[T]], /) -> T:
         return await request(self._work)
@@ -132,6 +145,9 @@ class NodeAccess:
 
     async def refusal_reason(self, spec: Mapping[str, Any], /) -> str:
         return "" if self._check is None else await self._check(self.account, spec)
+
+    async def require_version(self, needs: Version, feature: str, /) -> None:
+        await self._service.require_version(needs, feature)
 
 
 async def list_queues_and_services(work: Store) -> tuple[list[str], list[str]]:

@@ -8,8 +8,10 @@ from collections import defaultdict
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.admin.nodes import NodeRow
 from wetware.base.build_info import describe_build
-from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.base.versions import describe_outdated
+from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -49,7 +51,7 @@ async def _check_blob_store(health: ClusterHealth) -> Outcome:
     for peer, report in reports.items():
         problem = report["problem"] or ("" if report["url"] else "started without --blob-store")
         problems[problem or (f"uses {report['url']}" if len(urls) > 1 else "")].append(name(peer))
-    problems["too old for a bucket, or unreachable"] = [name(each.row.peer) for each in silent]
+    problems["unreachable"] = [name(each.row.peer) for each in silent]
     if found := [
         f"{', '.join(nodes)}: {problem}" for problem, nodes in problems.items() if problem and nodes
     ]:
@@ -91,24 +93,24 @@ async def _check_clocks(health: ClusterHealth) -> Outcome:
         )
         return "wrong", found, "timedatectl set-ntp true, on both"
     if unchecked:
-        return "missing", f"cannot check {unchecked} of the nodes, which are too old or unreachable", ""
+        return "missing", f"cannot check {unchecked} of the nodes, which are unreachable", ""
     return "ok", f"the clocks agree within {MAX_CLOCK_SKEW_SECONDS:g} s", ""
 
 
 async def _check_versions(health: ClusterHealth) -> Outcome:
     _require_view_grant(health)
+    members = list(health.fleet.rows)
+    with contextlib.suppress(RemoteError):  # a leash on the view may allow only `iter`
+        members += map(NodeRow.of, await health.fleet.client.unaccepted_members())
+    if outdated := [row.peer for row in members if row.is_outdated]:
+        return "missing", "some nodes are refused, and may have security holes", describe_outdated(outdated)
     nodes = defaultdict(list)
     for row in health.fleet.rows:
-        nodes[describe_build(row.version, row.commit) or "an older version"].append(
-            health.node_name(row.peer)
-        )
-    # Builds with and without the holes in the changelog's security notice all report 0.1.0.
-    unsafe = any(row.version in {"", "0.1.0"} for row in health.fleet.rows)
-    if len(nodes) == 1 and not unsafe:
+        nodes[describe_build(row.version, row.commit)].append(health.node_name(row.peer))
+    if len(nodes) == 1:
         return "ok", f"all nodes run {next(iter(nodes))}", ""
     found = "; ".join(f"{version} on {', '.join(names)}" for version, names in nodes.items())
-    reason = "; 0.1.0 and older may let programs reach the node's memory" if unsafe else ""
-    return "missing", found, f"upgrade the older nodes{reason}"
+    return "missing", found, "upgrade the older nodes"
 
 
 async def _check_for_stuck_work(health: ClusterHealth) -> Outcome:
@@ -222,7 +224,7 @@ class ClusterCheckRunner:
                         outcomes[name] = await check(health)
                     except BrokenError as error:  # the cluster has failed, not the request
                         outcomes[name] = "wrong", f"cannot check: {error}", ""
-                    except WetwareError as error:  # the account lacks a grant, or the node is too old
+                    except WetwareError as error:  # the account lacks a grant
                         outcomes[name] = "missing", f"cannot check: {error}", ""
         except WetwareError as error:
             failed: Outcome = "wrong", f"cannot check: {error}", ""
