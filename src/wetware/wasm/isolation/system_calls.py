@@ -53,6 +53,7 @@ _BASE_SYSCALLS: Final = {
     "brk": (12, 214),
     "clock_nanosleep": (230, 115),
     "nanosleep": (35, 101),
+    "setitimer": (38, 103),  # for deadlines; it signals only the caller
     "gettimeofday": (96, 169),
     "shutdown": (48, 210),
     "select": (23, None),

@@ -234,11 +234,13 @@ class Compiler:
             self.cache.load, self._cache_key(cid, core=core, worker=True), _open_binary
         )
 
-    async def cache_worker_code(self, cid: Cid, source: bytes, *, core: bool = False) -> None:
-        """Compile for workers at idle priority, and cache the code."""
+    async def cache_worker_code(
+        self, cid: Cid, source: bytes, *, core: bool = False, background: bool = True
+    ) -> None:
+        """Compile for workers, by default at idle priority, and cache the code."""
         (
             await self._load_or_compile(
-                cid, source, _open_binary, None, core=core, worker=True, background=True
+                cid, source, _open_binary, None, core=core, worker=True, background=background
             )
         ).close()
 
