@@ -116,9 +116,7 @@ async def measure(report, names, python, rounds):
         node.interpreter(limits=LIMITS) as session,
     ):
         await started.prepare()  # like a node that has already run Python
-        await node.run("", isolation="process")
-        compilations = node._running_components[3].worker_code_cache._background_compilations
-        await asyncio.gather(*sized(compilations.values(), ()))
+        await node.prepare(isolation=sized("process", "shared"))
         isolated = await stack.enter_async_context(node.interpreter(limits=LIMITS, isolation="process"))
         await session.run(SOURCE)
         await isolated.run(SOURCE)

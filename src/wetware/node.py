@@ -345,7 +345,7 @@ class Node(WorkMethods):
         plan = build_spawn_plan(program, spec, self._connect)
         if loader.owns_program(program):  # otherwise the spawn rejects it
             if isolated:
-                _ = runs.workers  # start the isolated processes while the program compiles
+                runs.workers.prefork(components=program.is_component)  # while the program compiles
             plan["isolated"] = await loader.prepare_spawn(
                 program, None, isolated=isolated, env=spec.get("env")
             )
@@ -377,7 +377,10 @@ class Node(WorkMethods):
     def spawn_run(self, program: Program | Source, **spec: Unpack[NodeSpawnSpec]) -> Awaitable[Process]:
         return self.spawn(program, **spec)
 
-    spawn_sandbox = spawn_run
+    async def spawn_sandbox(self, program: Program | Source, **spec: Unpack[NodeSpawnSpec]) -> Process:
+        process = await self.spawn(program, **spec)
+        await process.wait_for_worker()
+        return process
 
     def check_runs_commands(self) -> None:
         pass
@@ -443,6 +446,8 @@ class Node(WorkMethods):
         isolated = is_isolated(isolation)
         program = await self.load(await program_with_packages(packages, imports))
         await self._running_components[3].prepare_spawn(program, None, isolated=isolated)
+        if isolated:
+            await self._running_components[3].worker_code_cache.finish_compilation(program)
         if packages and (isolated or not imports):
             await compile_modules(self, packages, imports, isolation)
         await self._running_components[3].interpreters.finish_recompilation()

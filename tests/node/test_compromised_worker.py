@@ -41,6 +41,7 @@ VALID = [
     (messages.READ_INPUT, U32.pack(5)),
     (messages.POLL_INPUT, b""),
     (messages.MEMORY_SIZE, U64.pack(1 << 16)),
+    (messages.TOTAL_MEMORY, U64.pack(1 << 17)),
     (messages.CODE_REQUEST, b"a.py"),
     (messages.LOOKUP_REQUEST, b"a.test"),
     (messages.CONNECT_REQUEST, CONNECT),
@@ -242,3 +243,11 @@ async def test_mutated_worker_messages_always_lead_to_a_valid_exit(seed):
             assert worker.memory.committed <= LIMITS.memory
     await until(lambda: not worker.connections)
     assert errors == []
+
+
+async def test_worker_cannot_restart_its_clock_or_report_more_memory_than_its_limit():
+    ready = encode_message(messages.READY, messages.READY_REPORT.pack(0, 1, 1))
+    async with running(ready + encode_message(messages.TOTAL_MEMORY, U64.pack(1 << 60)) + ready) as found:
+        guest, worker = found
+        assert "reported twice" in str(await worker.exit)
+        assert guest.total_bytes == LIMITS.memory

@@ -41,6 +41,7 @@ def workers_of(node):
 
 async def running(node, program, **options):
     process = await node.spawn(program, stdout="null", stderr="null", **options)
+    await process.wait_for_worker()
     await settled(process, "running", "waiting")
     return process
 

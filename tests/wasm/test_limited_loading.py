@@ -201,6 +201,7 @@ async def test_background_compilation_trusts_only_the_standard_interpreter(
     monkeypatch.setattr(runner, "read_compilation_units", lambda _: SimpleNamespace(component=b""))
     monkeypatch.setattr(compiler.Compiler, "call", lambda _, call: asyncio.to_thread(call))
     monkeypatch.setattr(CompilerProcessPool, "compile", refuse)
+    monkeypatch.setattr("wetware.wasm.python.interpreters.RECOMPILE_DELAY_SECONDS", 0)
     await on_behalf_of("ada", spawn())
     assert asked == [(limits.memory_bytes, limits.cpu_seconds, folder == "linked")]
 

@@ -40,8 +40,12 @@ class Deadline:
         self._seconds = seconds
         self._excluded_seconds = excluded_seconds
         self._clock = clock
-        self._started = clock()
-        self._initial_excluded_seconds = excluded_seconds()
+        self.restart()
+
+    def restart(self) -> None:
+        """Count the time from now on."""
+        self._started = self._clock()
+        self._initial_excluded_seconds = self._excluded_seconds()
 
     def seconds_left(self, cpu_seconds: float = 0.0) -> float:
         """Return the seconds until the deadline should be checked again; 0 if it has expired.

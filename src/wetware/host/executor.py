@@ -138,6 +138,7 @@ class Executor:
         """Loads the programs of subprocesses. Set by the node; without it, there are none."""
         self._ahead = PrestartedProcesses(self._scheduler, standby)
         self._heap = HeapTrimmer(engine.free_pooled_allocations)
+        self._standby = standby
         self._workers: Workers | None = None
         self._stimuli: deque[Stimulus] = deque()
         self._handling = False
@@ -375,8 +376,9 @@ class Executor:
         if self._workers is None:
             from wetware.wasm.isolation.workers import Workers
 
-            self._workers = Workers(self._on_end, self.memory, interpreted=self._engine.interpreted)
-            self._workers.prefork()
+            self._workers = Workers(
+                self._on_end, self.memory, interpreted=self._engine.interpreted, standby=self._standby
+            )
         return self._workers
 
     def retire_idle_workers(self, account: Owner) -> None:

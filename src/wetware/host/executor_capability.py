@@ -446,6 +446,8 @@ class ExecutorFacade(Executor_Server):
         if plan.get("executor"):
             await self._inherit_executor(plan, None)
         process = guests.spawn(self, plan, detached=detached, volumes=volumes)
+        if sandbox:
+            await process.wait_for_worker()
         # Runs and sessions report their own end, and `Guests` retains the detached processes of clients.
         if not (soon or sandbox or (detached and self.client_session is not None)):
             unread = RetainedOutput in (type(arguments["stdout"]), type(arguments["stderr"]))

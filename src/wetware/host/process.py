@@ -395,6 +395,15 @@ class Process:
         self.executor.apply(Unlink(self.entry, other.entry))
         return COMPLETED
 
+    async def wait_for_worker(self) -> None:
+        """Wait until an isolated process has started or ended. Kill it if the caller is cancelled."""
+        if not isinstance(self.fiber, Fiber):
+            try:
+                await self.fiber.started.wait()
+            except BaseException:
+                self.kill()
+                raise
+
     def cpu_and_memory(self, *, subprocesses: bool = True) -> tuple[float, int]:
         """Return the process's CPU time in seconds and its memory in bytes, faster than `info`.
 
@@ -403,7 +412,10 @@ class Process:
         fiber = self.fiber
         memory = fiber.memory_bytes or fiber.size
         if not isinstance(fiber, Fiber):
-            return fiber.listed_usage or (fiber.cpu_ns / 1e9, memory)
+            return fiber.listed_usage or (
+                fiber.cpu_ns / 1e9,
+                fiber.memory_bytes or max(memory, fiber.total_bytes),
+            )
         cpu_ns = fiber.cpu_now_ns()
         if (posix := fiber.posix) is not None and subprocesses and self.root is None:
             return (cpu_ns + fiber.subprocess_ns) / 1e9, memory + posix.sandbox.usage.subprocess_bytes

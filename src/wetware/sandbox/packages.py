@@ -20,10 +20,7 @@ import contextlib
 import errno
 import json
 import logging
-import sys
-import zipfile
 from collections.abc import Iterator
-from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Literal
 
@@ -79,8 +76,6 @@ for name in sorted({file.removesuffix(".py") for file in os.listdir(sys.path[-1]
 _program_paths: Final[dict[tuple[object, ...], Path]] = {}
 """Cached program paths, by requirements and imports. Programs with local wheels are not cached."""
 _MAX_CACHED_PATHS: Final = 100
-_FURTHER_GUEST_MODULES: Final = frozenset({"annotationlib", "compression", "wetware"})
-"""The modules of every guest that the standard library of an older host lacks."""
 MAX_CACHED_PROGRAMS: Final = 200
 
 
@@ -116,15 +111,11 @@ async def program_with_packages(
     of_account = None if node is None else await node.package_program(requirements, modules)
     known = None if links or of_account else _program_paths.get(key)
     if known is not None and known.is_file():
-        if modules and isolation != "shared":
-            _warn_of_missing_modules(known, modules)
         return known
     if of_account:
         path, made = of_account
     else:
         path, made = await asyncio.to_thread(get_or_build_program, requirements, links, modules)
-    if modules and isolation != "shared" and not of_account:
-        _warn_of_missing_modules(path, modules)
     uncompiled = made and (bool(links) or data_package.resolve_to_installed_wheels(requirements) is None)
     if uncompiled and node is not None and not modules and path.stat().st_size >= PRECOMPILE_THRESHOLD_BYTES:
         await compile_modules(node, given, (), isolation)
@@ -133,19 +124,6 @@ async def program_with_packages(
             _program_paths.clear()
         _program_paths[key] = path
     return path
-
-
-@lru_cache(_MAX_CACHED_PATHS)
-def _warn_of_missing_modules(program: Path, modules: bytes) -> None:
-    """Warn once of `imports` that a program lacks. An isolated run succeeds, and only its node logs why."""
-    with zipfile.ZipFile(program) as archive:
-        known = {path.partition("/")[0].partition(".")[0] for path in archive.namelist()}
-    known |= sys.stdlib_module_names | _FURTHER_GUEST_MODULES
-    if missing := [name for name in modules.decode().split() if name.partition(".")[0] not in known]:
-        _log.warning(
-            "`imports` has no effect, because the program lacks %s: correct the name, or add to `packages`",
-            ", ".join(missing),
-        )
 
 
 def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes | None:

@@ -197,6 +197,7 @@ class SessionStore:
         if isinstance(guest, Fiber):
             capture_when_idle(guest, lambda found: loop.call_soon_threadsafe(deliver, found))
         else:
+            await guest.started.wait()
             guest.capture_when_idle(deliver)
         await request_snapshot
         ended = asyncio.ensure_future(process.monitor())

@@ -10,6 +10,7 @@ import os
 import pickle
 from collections import Counter, OrderedDict
 from dataclasses import replace
+from functools import partial
 from typing import IO, TYPE_CHECKING, Final, cast
 from weakref import WeakValueDictionary, finalize, ref
 
@@ -355,7 +356,7 @@ class WorkerCodeCache:
 
     def _compile_in_background(self, runner: Runner) -> None:
         """Compile an interpreter for workers in the background, for use by later processes."""
-        from wetware.wasm.python.runner import cached_compilation_units
+        from wetware.wasm.python.interpreters import RECOMPILE_DELAY_SECONDS
 
         cid = runner.parts.code
         if self._compiler.cache is None or cid in self._background_compilations:
@@ -367,19 +368,34 @@ class WorkerCodeCache:
         async def compile_() -> None:
             if runner.cid == self._standard_cid:
                 from_elsewhere.set(False)  # this task compiles our own code, whichever account spawned first
-            try:
-                async with cached_compilation_units(runner.cid, self._compiler) as units:
-                    if units is not None:
-                        await self._compiler.cache_worker_code(cid, units.component)
-                        for name, module in units.modules.items():
-                            await self._compiler.cache_worker_code(
-                                runner.parts.modules[name], module, core=True
-                            )
-                self._code_by_cid.clear()
-            except (WetwareError, OSError) as error:
-                _log.warning("isolated Python programs run on the node's code, which is slower: %s", error)
+            await asyncio.sleep(RECOMPILE_DELAY_SECONDS)  # a short program would drop the work at its exit
+            await self._compile_interpreter(runner, background=True)
 
         self._background_compilations[cid] = asyncio.ensure_future(compile_())
+
+    async def finish_compilation(self, program: Program) -> None:
+        """Compile a Python program's interpreter now, at the normal priority, unless its code is cached."""
+        recipe, runner = (await self.get_or_compile(program)).interpreter, getattr(program, "runner", None)
+        if recipe is None or recipe.worker or runner is None or self._compiler.cache is None:
+            return
+        if task := self._background_compilations.pop(runner.parts.code, None):
+            task.cancel()
+        self._code_by_cid.clear()  # if the caller gives up, the next spawn schedules the compilation again
+        await self._compile_interpreter(runner, background=False)
+
+    async def _compile_interpreter(self, runner: Runner, *, background: bool) -> None:
+        from wetware.wasm.python.runner import cached_compilation_units
+
+        compile_ = partial(self._compiler.cache_worker_code, background=background)
+        try:
+            async with cached_compilation_units(runner.cid, self._compiler) as units:
+                if units is not None:
+                    await compile_(runner.parts.code, units.component)
+                    for name, module in units.modules.items():
+                        await compile_(runner.parts.modules[name], module, core=True)
+            self._code_by_cid.clear()
+        except (WetwareError, OSError) as error:
+            _log.warning("isolated Python programs run on the node's code, which is slower: %s", error)
 
     async def close(self) -> None:
         """Cancel every compilation."""

@@ -8,7 +8,7 @@ Invariants:
 1. Every file and module that the worker still needs is opened and loaded first.
 2. The worker has a single thread when it restricts its files. Landlock applies to the calling thread and
    those that it creates later, so any other thread could still open everything that the node's user can.
-3. A layer that the system lacks is skipped, and `ww doctor` reports that. Every other layer is applied, or
+3. A layer that the system lacks is skipped, and the node warns of that. Every other layer is applied, or
    else the guest does not run.
 4. Afterwards, no ctypes callback is created or freed: either would write to a page of code.
 """
@@ -18,9 +18,11 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import gc
+import logging
 import math
 import os
 import resource
+from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError, LocalError
@@ -47,6 +49,7 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
 
 __all__ = ["MAX_REUSED_CPU_SECONDS", "confine", "max_worker_bytes", "missing_isolation_layers", "prepare"]
+__all__ += ["warn_of_missing_layer"]
 
 _PR_SET_NO_NEW_PRIVS: Final = 38
 _WORKER_OVERHEAD_BYTES: Final = 1024 * 1024 * 1024
@@ -76,6 +79,16 @@ def missing_isolation_layers() -> list[str]:
     if not can_apply_seccomp():
         missing.append("seccomp")
     return missing
+
+
+@cache
+def warn_of_missing_layer(name: str) -> None:
+    """Warn once that a guest runs without an isolation layer."""
+    logging.getLogger(__name__).warning(
+        "isolated programs are not fully confined, because this kernel lacks %s: code that escapes from "
+        "WebAssembly could act as this user; use a kernel with Landlock and seccomp (see `ww doctor`)",
+        name,
+    )
 
 
 def max_worker_bytes(limits: Limits) -> int:

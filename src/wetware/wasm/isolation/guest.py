@@ -9,6 +9,8 @@ Invariants:
 4. `end` always leads to the exit report, whatever the worker has sent or left unread.
 5. A worker is killed as soon as the node stops serving its socket, unless it is `released` for another run.
 6. Each run has new sockets, so a late message cannot reach the next run.
+7. The guest's deadline and CPU time count from when its worker is ready. A worker can report that only once,
+   and does so before any code of a guest has run in it. Budgets also pay for its setup.
 """
 
 from __future__ import annotations
@@ -27,7 +29,8 @@ from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Limit, Trapped
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.channel_socket import ChannelSocket
-from wetware.wasm.isolation.confinement import max_worker_bytes
+from wetware.wasm.isolation.confinement import max_worker_bytes, warn_of_missing_layer
+from wetware.wasm.isolation.deadline_thread import DeadlineThread
 from wetware.wasm.isolation.messages import (
     Directory,
     MessageError,
@@ -72,6 +75,10 @@ KILL_TIMEOUT_SECONDS: Final = 2.0
 """How long the node waits for a killed worker's last output. A hung file system can delay its death."""
 MEMORY_SLACK_BYTES: Final = 16 * 1024 * 1024
 """How much a worker's resident memory may grow without being charged to its guest."""
+START_TIMEOUT_SECONDS: Final = 60.0
+"""The wait for a worker after which a guest's clock starts anyway."""
+_ALARM_GRACE_SECONDS: Final = 0.1
+"""The head start of the node's timer, which takes a last sample of a worker before it ends that."""
 _CHANNEL_CLOSE_SECONDS: Final = 0.1
 _IDLE_CPU_CHECK_SECONDS: Final = 0.05
 _MAX_DEADLINE_SECONDS: Final = 1e9
@@ -111,6 +118,9 @@ class IsolatedGuest:
         reuse_key: What must be equal for another guest to get the same worker; None if none may.
         account: The account in that key.
         released: After the exit, the worker if it can serve another run.
+        is_ready: Whether its worker is confined, and has started it.
+        started: Set when its clock starts, or when it ends.
+        total_bytes: The size of its memory with the shared pages, as its worker has last reported it.
     """
 
     memory_map_count = 0  # it uses no memory maps in the node's own process
@@ -128,6 +138,9 @@ class IsolatedGuest:
     _measured_bytes = 0
     _unopened: Channel | None = None
     _calls: CallServer | None = None
+    is_ready = False
+    total_bytes = 0
+    _deadline_thread: DeadlineThread | None = None
 
     def __init__(
         self,
@@ -158,6 +171,7 @@ class IsolatedGuest:
         self.suspended = False
         self.worker: Worker | None = None
         self.number = 0
+        self.started = asyncio.Event()
         self._code = None if code is None else code.for_run(program, limits, wasi)
         self._memory = memory
         self._ended: Callable[[ExitReason], None] | None = None
@@ -214,7 +228,7 @@ class IsolatedGuest:
     @property
     def cpu_ns(self) -> int:
         """The CPU time that the guest has used, in nanoseconds."""
-        if self.worker is not None:
+        if self.worker is not None and self.started.is_set():
             self._cpu_ns = max(self._cpu_ns, self.worker.cpu_ns() - self._cpu_before)
         return self._cpu_ns + sum(each.cpu_ns for each in (self._server, self.sandbox) if each is not None)
 
@@ -255,11 +269,34 @@ class IsolatedGuest:
 
     # --- lifecycle ---
     def start(self, ended: Callable[[ExitReason], None]) -> None:
-        """Start the deadline timer. `ended` is called once, with the exit reason."""
+        """Wait for a worker. `ended` is called once, with the exit reason."""
         self._ended = ended
-        deadline = self.limits.deadline
-        if deadline is not None:
+        self._call_later("start", START_TIMEOUT_SECONDS, self._start_clock)
+
+    def on_ready(self, cpu_ns: int, has_landlock: bool, has_seccomp: bool) -> None:
+        if self.is_ready:
+            raise MessageError("the worker has reported twice that it is ready")
+        self.is_ready = True
+        if not self.started.is_set():
+            setup_ns = max(0, cpu_ns - self.program.spent_ns - self._cpu_before)
+            self._cpu_before += setup_ns
+            self.charged -= setup_ns
+            self._start_clock()
+        if not has_seccomp:
+            warn_of_missing_layer("seccomp" if has_landlock else "Landlock and seccomp")
+        elif not has_landlock and self.wasi and self.wasi.directories:  # else seccomp forbids opening files
+            warn_of_missing_layer("Landlock")
+
+    def _start_clock(self) -> None:
+        if self.started.is_set():
+            return
+        self.started.set()
+        if self.deadline is not None:
+            self.deadline.restart()
+        if (deadline := self.limits.deadline) is not None:
             self._call_later("deadline", min(deadline, _MAX_DEADLINE_SECONDS), self._enforce_deadline)
+        if self.limits.cpu is not None:
+            self._enforce_cpu_limit(self.limits.cpu)
 
     def _enforce_deadline(self) -> None:
         if self.deadline is not None and (left := self.deadline.seconds_left(self.cpu_ns / 1e9)):
@@ -270,7 +307,7 @@ class IsolatedGuest:
     def run_in_worker(self, worker: Worker) -> None:
         """Run the guest in a worker."""
         self.worker, self.number = worker, worker.number
-        is_used = worker.runs > 0
+        is_used = self.is_ready = worker.runs > 0
         self._cpu_before = (worker.charged_cpu_ns if is_used else worker.cpu_ns()) - self.program.spent_ns
         self._resident_before = self._measured_bytes = worker.held_bytes if is_used else worker.measure()[0]
         self._server = StreamServer(
@@ -284,11 +321,15 @@ class IsolatedGuest:
                 worker.following, other = socket.socketpair()
                 files.append(other.fileno())
                 passed.append(other)
-        except OSError as error:  # the node is out of descriptors
+            if self.deadline is not None:
+                if not self.started.is_set():
+                    self.deadline.restart()
+                self._deadline_thread = DeadlineThread(self.deadline, worker, _ALARM_GRACE_SECONDS)
+        except (OSError, RuntimeError) as error:  # the node is out of descriptors or threads
             for connection in passed:
                 connection.close()
             self._server.close()
-            self.end(Trapped(f"its worker could not be set up: {error.strerror or error}"))
+            self.end(Trapped(f"its worker could not be set up: {error}"))
             return
         content, sent = encode_message(messages.START_TASK, pickle.dumps(task)), 0
         with contextlib.suppress(OSError):  # the worker is already dead, so `lost` will be called
@@ -305,8 +346,8 @@ class IsolatedGuest:
         self._send_sandbox_socket()
         if self.suspended:
             worker.signal(signal.SIGSTOP)
-        if self.limits.cpu is not None:
-            self._enforce_cpu_limit(self.limits.cpu)
+        if is_used:
+            self._start_clock()
 
     def _relay_channel(self, channel: Channel, files: list[int], passed: list[socket.socket]) -> None:
         """Relay a channel over a socket pair. The worker receives the other socket."""
@@ -340,6 +381,7 @@ class IsolatedGuest:
         reusable = self.reuse_key is not None
         # The node cannot limit direct writes, and a worker could keep a file beyond its run.
         passes_files = self.limits.output is None and not reusable
+        fixed = self.limits.deadline if self.deadline is None else None
         task = Task(
             cid=program.cid.binary,
             size=program.size,
@@ -361,6 +403,7 @@ class IsolatedGuest:
             calls=() if self._calls is None else self._calls.names,
             reusable=reusable,
             scans_pages=reusable and not is_used and DIRTY_PAGE_SCANNER.is_supported(),
+            alarm_seconds=0 if fixed is None else min(fixed, _MAX_DEADLINE_SECONDS) + _ALARM_GRACE_SECONDS,
         )
         if wasi is not None:
             files += [each.descriptor for each in wasi.directories]
@@ -388,6 +431,7 @@ class IsolatedGuest:
         if self.ending is not None:
             return
         self.ending = reason
+        self.started.set()  # so a setup that is cut short is charged too
         self._kill_worker()
         if self._server is None or self._server.is_closed():  # no message or EOF will follow
             asyncio.get_running_loop().call_soon(self._report_exit_when_ready)
@@ -404,6 +448,7 @@ class IsolatedGuest:
     def suspend(self) -> None:
         """Stop the guest between two instructions, until `resume`."""
         self.suspended = True
+        self._start_clock()  # its worker cannot get ready, but a deadline also runs during a pause
         if self.worker is not None:
             self.worker.signal(signal.SIGSTOP)
 
@@ -523,6 +568,9 @@ class IsolatedGuest:
         if over is not None:
             self.end(over)
 
+    def on_total_memory(self, count: int) -> None:
+        self.total_bytes = min(count, self.limits.memory)
+
     def on_output_limit(self) -> None:
         self.end(Limit("output", self.output_used, self.limits.output))
 
@@ -588,6 +636,9 @@ class IsolatedGuest:
     def close(self) -> None:
         """Kill or release the worker, and close the guest's streams and channels."""
         self._closed = True
+        self.started.set()
+        if self._deadline_thread is not None:
+            self._deadline_thread.close()
         for timer in self._timers.values():
             timer.cancel()
         if self._server is not None:
@@ -639,6 +690,8 @@ def _crash_reason(status: int | None, limits: Limits) -> ExitReason:
         return Trapped("its worker was lost because the fork server exited")
     if status == -signal.SIGXCPU:
         return Limit("cpu", None, limits.cpu)
+    if status == -signal.SIGALRM and limits.deadline is not None:
+        return Limit("deadline", limits.deadline, limits.deadline)
     if status < 0:
         name = signal.Signals(-status).name if -status in set(signal.Signals) else f"signal {-status}"
         return Trapped(f"its worker was ended by {name}")

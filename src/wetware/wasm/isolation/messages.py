@@ -71,6 +71,10 @@ CALL_CANCEL: Final = 15
 """The number (u64) of a direct call whose reply is no longer wanted."""
 CHANNEL_USED: Final = 32
 """A request for `CHANNEL_SOCKET`, because a component has written to its channel or closed it."""
+READY: Final = 33
+"""A new worker's first message: it is confined, and its guest starts now. The payload is `READY_REPORT`."""
+TOTAL_MEMORY: Final = 34
+"""Like `MEMORY_SIZE`, but with the shared pages, and only for reports. It precedes the next message."""
 # --- from the node ---
 START_TASK: Final = 16
 INPUT_DATA: Final = 17
@@ -117,6 +121,8 @@ MAX_CONNECTIONS: Final = 256
 """The maximum number of a worker's network connections that are pending or open."""
 U32: Final = struct.Struct("<I")
 U64: Final = struct.Struct("<Q")
+READY_REPORT: Final = struct.Struct("<Q??")
+"""The CPU time that a worker has used so far in nanoseconds, and whether it has Landlock and seccomp."""
 _HEADER: Final = struct.Struct("<BI")
 _MAX_TEXT_LENGTH: Final = 4096
 
@@ -220,6 +226,7 @@ class Task(NamedTuple):
         calls: The names of the capabilities that the guest can call directly.
         reusable: Whether further tasks may follow, with the same program and the same kernel limits.
         scans_pages: Whether the worker finds a memory's dirty pages with `PAGEMAP_SCAN`.
+        alarm_seconds: How long after the guest's start the kernel ends the worker; 0 for never.
     """
 
     cid: bytes
@@ -236,6 +243,7 @@ class Task(NamedTuple):
     calls: Sequence[str] = ()
     reusable: bool = False
     scans_pages: bool = False
+    alarm_seconds: float = 0.0
 
 
 class ExitReport(NamedTuple):

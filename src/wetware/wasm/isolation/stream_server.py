@@ -54,6 +54,12 @@ class Listener(Protocol):
     Exactly one call of `ended`, `on_worker_disconnected` or `on_protocol_error` is made.
     """
 
+    def on_ready(self, cpu_ns: int, has_landlock: bool, has_seccomp: bool) -> None:
+        """Handle `READY`. Raises `MessageError`."""
+
+    def on_total_memory(self, count: int) -> None:
+        """Handle `TOTAL_MEMORY`."""
+
     def on_memory_size(self, count: int) -> None:
         """Record the size of the guest's memory, in bytes."""
 
@@ -329,8 +335,17 @@ class StreamServer:
         elif kind == messages.CODE_REQUEST and self._requested_module is None:
             self._requested_module = content.decode(errors="replace")
             self._send_module_code()
-        elif kind == messages.MEMORY_SIZE and len(content) == U64.size:
+        else:
+            self._notify_listener(kind, content)
+        return True
+
+    def _notify_listener(self, kind: int, content: bytes) -> None:
+        if kind == messages.MEMORY_SIZE and len(content) == U64.size:
             self._listener.on_memory_size(U64.unpack(content)[0])
+        elif kind == messages.TOTAL_MEMORY and len(content) == U64.size:
+            self._listener.on_total_memory(U64.unpack(content)[0])
+        elif kind == messages.READY and len(content) == messages.READY_REPORT.size:
+            self._listener.on_ready(*messages.READY_REPORT.unpack(content))
         elif kind == messages.SANDBOX_REQUEST and not content:
             self._listener.on_sandbox_request()
         elif kind == messages.SNAPSHOT_WRITTEN:
@@ -339,7 +354,6 @@ class StreamServer:
             self._on_guest_ended(content)
         else:
             raise MessageError(f"a message of kind {kind} is unknown, malformed or out of turn")
-        return True
 
     def _wait_with(self, kind: int, content: bytes) -> bool:
         """Keep a message for the next turn. Return True if it is dropped instead."""

@@ -53,13 +53,15 @@ class Link:
         is_channel_used: Whether a component's channel has its socket, or has requested it.
         on_channel_socket: Takes that socket.
         is_corked: Whether messages are only collected. Each write would wake the node.
+        total_memory: Returns the figure for `TOTAL_MEMORY`, which is sent with any message if it has changed.
     """
 
     def __init__(self, connection: socket.socket) -> None:
         fcntl.fcntl(connection, fcntl.F_SETFL, os.O_NONBLOCK)  # `setblocking` needs a forbidden `ioctl`
         self._socket = connection
         self._unsent = b""
-        self._sent = self.events = 0
+        self._sent = self.events = self._sent_total_memory = 0
+        self.total_memory: Callable[[], int] = lambda: 0
         self.sandbox_socket: socket.socket | None = None
         self._received = MessageParser(max_bytes=1 << 32)
         self.outputs: dict[int, RelayedOutput] = {}
@@ -93,7 +95,11 @@ class Link:
         if self._unsent and not self.flush():
             self.waiting = waker or self.waiting
             return False
-        self._unsent = encode_message(kind, content)
+        message = encode_message(kind, content)
+        if (total := self.total_memory()) != self._sent_total_memory:
+            self._sent_total_memory = total
+            message = encode_message(messages.TOTAL_MEMORY, messages.U64.pack(total)) + message
+        self._unsent = message
         self.flush()
         self._sent += 1
         if not self._sent % _SENDS_BETWEEN_POLLS:
@@ -140,6 +146,7 @@ class Link:
         while self._files:
             os.close(self._files.pop())
         self.on_saving, self.on_channel_socket, self.outputs = lambda *_: None, None, {}
+        self.total_memory = lambda: 0
         self.stdin = self.network = self.calls = self.waiting = self.response_waiter = None
 
     def receive(self) -> bool:

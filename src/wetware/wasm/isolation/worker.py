@@ -22,6 +22,7 @@ import json
 import os
 import pickle
 import select
+import signal
 import socket
 import time
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -31,11 +32,13 @@ from wetware.process.reasons import Exited, ExitReason, Trapped
 from wetware.wasm.fiber import BLOCKED, ENDED, Fiber
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.confinement import confine
+from wetware.wasm.isolation.files import landlock_version
 from wetware.wasm.isolation.guest_watch import SignalInterrupter, SliceTimer, WatchdogThread
 from wetware.wasm.isolation.messages import U64
 from wetware.wasm.isolation.node_network import NodeNetwork, socket_from_descriptor
 from wetware.wasm.isolation.relayed_calls import RelayedCalls
 from wetware.wasm.isolation.streams import FileOutput, Link, RelayedInput, RelayedOutput
+from wetware.wasm.isolation.system_calls import has_seccomp
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.posix.launcher import python_handlers
 from wetware.wasm.program import CoreModuleProgram
@@ -227,7 +230,7 @@ class SingleFiberScheduler:
         """Run the other processes after a slice of the root. Return `ENDED` if the root must end."""
 
         def wait(deadline: int | None, events: int) -> None:
-            before, others = self._link.events, root.posix.sandbox.usage.subprocess_bytes if root.posix else 0
+            before, others = self._link.events, _subprocess_bytes(root)
             self._report_memory(max(self._reported_memory_bytes, root.private_memory_bytes() + others))
             self._wake_at = deadline if before == self._link.events else 0  # sending may have received too
             self._wait_for_events(events)
@@ -362,6 +365,10 @@ class _ChannelSocket:
                 select.select([], [self._socket], [])
 
 
+def _subprocess_bytes(root: Fiber) -> int:
+    return root.posix.sandbox.usage.subprocess_bytes if root.posix else 0
+
+
 def _open_stream(link: Link, descriptor: int, stream: Stream, files: list[int]) -> Any:
     if stream.kind == "file":
         return FileOutput(files.pop(0), stream.filetype)
@@ -409,6 +416,7 @@ def _create_fiber(
         ]
     stdin, stdout, stderr = streams
     fiber = Fiber(scheduler, program, task.limits, stdin, stdout, stderr, wasi, None)
+    link.total_memory = lambda: fiber.memory_bytes + _subprocess_bytes(fiber)
     if task.calls:
         fiber.calls = link.calls = RelayedCalls(link, task.calls)
     if task.network:
@@ -481,6 +489,8 @@ def _confine_for(fiber: Fiber, task: Task, lasting: _Lasting) -> None:
 
 def run(engines: Engines, connection: socket.socket) -> None:
     """Run the guests that the node sends, until one is the last."""
+    signal.signal(signal.SIGALRM, signal.SIG_DFL)  # the embedding program may have ignored or blocked it
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGALRM])
     lasting = _Lasting()
     following: socket.socket | None = connection
     while following is not None:
@@ -500,6 +510,8 @@ def _run_task(engines: Engines, connection: socket.socket, lasting: _Lasting) ->
         link.on_saving = _Saving(fiber, scheduler, link)
         if lasting.program is None:
             _confine_for(fiber, task, lasting)
+            report = messages.READY_REPORT.pack(time.process_time_ns(), landlock_version(), has_seccomp())
+            link.send_in_full(messages.READY, report)
         if lasting.watch is not None:
             _set_up_watchdog(fiber, scheduler, link, lasting.watch)
     except (LocalError, OSError) as error:
@@ -507,7 +519,9 @@ def _run_task(engines: Engines, connection: socket.socket, lasting: _Lasting) ->
     except Exception as error:  # noqa: BLE001 - as in `SingleFiberScheduler.run`
         reason = Trapped(f"internal error: {error!r}")
     else:
+        signal.setitimer(signal.ITIMER_REAL, task.alarm_seconds)
         reason = scheduler.run(fiber, is_last=not task.reusable)
+        signal.setitimer(signal.ITIMER_REAL, 0)
         scheduler.finish()
         used = {"memory": fiber.memory_bytes, "output": fiber.output_used}
         if is_reusable := task.reusable and type(reason) is Exited and not scheduler.has_subprocesses:

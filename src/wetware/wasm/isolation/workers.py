@@ -4,7 +4,7 @@ Invariants:
 
 1. A worker is killed after its guest ends, unless that guest has a `reuse_key`. Only a guest with the same
    key gets the worker then (`idle_workers.py`).
-2. From the first isolated spawn on, `SPARE_WORKERS` workers are kept ready.
+2. From the first isolated spawn on, `SPARE_WORKERS` workers are kept ready, or `standby` if that is more.
 3. The fork server starts with the first spawn. If it dies, so do its workers and their guests, and the next
    spawn starts a new server.
 4. The memory and CPU time of guests are sampled every `SAMPLE_INTERVAL_SECONDS`.
@@ -72,10 +72,16 @@ class Workers:
         on_end: Called with each ended guest and its exit reason, but never from within these methods.
         memory: The node's memory account, to which the growth of guests is charged.
         interpreted: Whether programs are interpreted.
+        standby: The number of workers to keep ready from the first Python guest on.
     """
 
     def __init__(
-        self, on_end: Callable[[IsolatedGuest, ExitReason], None], memory: NodeMemory, *, interpreted: bool
+        self,
+        on_end: Callable[[IsolatedGuest, ExitReason], None],
+        memory: NodeMemory,
+        *,
+        interpreted: bool,
+        standby: int = 0,
     ) -> None:
         if platform.system() != "Linux":
             raise LocalError("process isolation requires Linux; spawn without isolation")
@@ -87,6 +93,7 @@ class Workers:
         self._dedicated: DedicatedWorkers | None = DedicatedWorkers(self._create_dedicated)  # None in those
         self.has_forked = False
         self._requested_count = 0
+        self._standby, self._spare_count = standby, SPARE_WORKERS
         self._components = False  # whether any guest was a component
         self._idle: deque[Worker] = deque()
         self.used = IdleWorkers(memory)
@@ -138,8 +145,8 @@ class Workers:
 
     def _create_dedicated(self, code: WorkerCode) -> Workers:
         pool = Workers(self._on_end, self._memory, interpreted=self._interpreted)
-        pool._dedicated, pool._components = None, True
-        pool.prefork()
+        pool._dedicated = None
+        pool.prefork(components=True)
         pool._preload_interpreter(code)
         return pool
 
@@ -147,6 +154,8 @@ class Workers:
         recipe = code.interpreter if self._dedicated is None else code.standard_interpreter
         if self._server is not None and recipe is not None:
             self._server.preload_interpreter(recipe, code.files)
+        if code.interpreter is not None:  # only now, so that these workers inherit the interpreter
+            self._spare_count = max(SPARE_WORKERS, self._standby)
 
     def _assign_workers(self) -> None:
         """Assign a worker to each waiting guest, and ask the fork server for new spare workers."""
@@ -160,9 +169,9 @@ class Workers:
                 if (code := guest._code) is not None:  # noqa: SLF001 - of this package
                     self._preload_interpreter(code)
         # Guests that were killed before their workers arrived would otherwise leave them idle for good.
-        while len(self._idle) > SPARE_WORKERS:
+        while len(self._idle) > self._spare_count:
             self._idle.pop().close()
-        wanted = len(self._waiting) + SPARE_WORKERS - len(self._idle) - self._requested_count
+        wanted = len(self._waiting) + self._spare_count - len(self._idle) - self._requested_count
         if wanted > 0:
             self._request_new_workers(wanted)
 
@@ -172,9 +181,11 @@ class Workers:
         if self._sample_timer is None:
             self._sample_timer = self._loop.call_later(SAMPLE_INTERVAL_SECONDS, self._sample_usage)
 
-    def prefork(self) -> None:
-        """Fork spare workers before any guest needs one."""
-        self._assign_workers()
+    def prefork(self, *, components: bool) -> None:
+        """Fork the first workers before any guest needs one. With `components`, prepare them for those."""
+        self._components |= components
+        if self._server is None:
+            self._assign_workers()
 
     def _request_new_workers(self, count: int) -> None:
         try:

@@ -1,0 +1,100 @@
+"""A run in a worker has the clock, the errors and the figures of a run in the node."""
+
+import asyncio
+import os
+import select
+import signal
+
+import pytest
+from cluster_of_nodes import until
+from guests_fixtures import PYTHON_GUESTS
+
+from wetware import Node
+from wetware.base.deadline import Deadline
+from wetware.errors import NotRunnableError
+from wetware.process.reasons import Limit
+from wetware.wasm.isolation.code import WorkerCodeCache
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.one_mode]
+EMPTY = b'(module (func (export "_start")))'
+SPIN = b'(module (func (export "_start") (loop (br 0))))'
+
+
+async def test_clock_starts_when_the_worker_is_ready(node):
+    workers = node._parts[2].workers
+    workers.prefork(components=False)
+    os.kill(server := workers._server._process.pid, signal.SIGSTOP)
+    process = await node.spawn(SPIN, isolation="process", limits={"deadline": 0.01})
+    await asyncio.sleep(0.05)
+    ending = process.fiber.ending
+    os.kill(server, signal.SIGCONT)
+    assert ending is None
+    assert await process.monitor() == Limit("deadline", 0.01, 0.01)
+
+
+async def test_setup_of_a_cold_worker_counts_only_for_budgets(node):
+    await node.run(EMPTY, isolation="process")  # the spare workers are not prepared for Python
+    async with node.interpreter(isolation="process", limits={"total_cpu": 1000}) as python:
+        await python.run("1")
+        process = python._process
+        (budget,) = process.entry.budgets
+    assert 0 < process.fiber.cpu_ns < budget.spent / 2
+
+
+@pytest.mark.parametrize("case", ["new worker", "reused worker", "extensible deadline"])
+async def test_deadline_holds_while_the_loop_is_blocked(node, case, monkeypatch):
+    spec = {"isolation": "account" if case == "reused worker" else "process", "capabilities": {"f": until}}
+    if case == "extensible deadline":
+        monkeypatch.setattr(
+            "wetware.host.executor.deadline_excluding_approval_waits", lambda s, _: Deadline(s, lambda: 0)
+        )
+    assert (await node.run("1", **spec)).ok
+    run = asyncio.create_task(node.run("import time; time.sleep(999)", limits={"deadline": 0.5}, **spec))
+    running = node._parts[2].workers._running
+    while not running:  # noqa: ASYNC110 - a longer sleep could miss the run
+        await asyncio.sleep(0)
+    (guest,) = running.values()
+    assert guest.worker.runs == (case == "reused worker")
+    exits = select.poll()
+    exits.register(guest.worker._pidfd)
+    assert exits.poll(60_000)
+    guest._timers.pop("deadline", guest._timers["start"]).cancel()
+    assert (await run).reason == Limit("deadline", 0.5, 0.5)
+
+
+async def test_new_session_can_be_saved_and_reports_its_whole_memory(node):
+    sizes = {}
+    for mode in ("shared", "process"):
+        async with node.interpreter(files={"a": "text"}, isolation=mode) as python:
+            saved = await python.save()
+            sizes[mode] = [(await python.run(each)).memory for each in ("1", "b = bytes(50 << 20)")]
+        async with node.interpreter(start=saved, isolation=mode) as python:
+            assert (await python.run("open('a').read()")).value == "text"
+    assert sizes["process"] == pytest.approx(sizes["shared"], rel=0.1)
+
+
+@pytest.mark.parametrize("name", ["nothing.inner", "json.nothing"])
+async def test_wrong_name_in_imports_fails_every_run(node, name):
+    for _ in range(2):
+        with pytest.raises(NotRunnableError, match=f"{name} cannot be imported ahead: ModuleNotFoundError"):
+            await node.run("1", imports=[name], isolation="process")
+
+
+async def test_standby_keeps_workers_ready():
+    async with Node(standby=5) as node:
+        await node.run("1", isolation="process")
+        await until(lambda: len(node._parts[2].workers._idle) == 5)
+
+
+async def test_only_prepare_compiles_for_workers_in_a_short_program(node, monkeypatch):
+    async def record(_self, _runner, *, background):
+        compiled.append(background)
+
+    compiled = []
+    monkeypatch.setattr(WorkerCodeCache, "_open_cached_worker_code", lambda *_: asyncio.sleep(0, []))
+    monkeypatch.setattr(WorkerCodeCache, "_compile_interpreter", record)
+    monkeypatch.setattr("wetware.wasm.python.interpreters.RECOMPILE_DELAY_SECONDS", 3600)
+    assert (await node.run("1", isolation="process")).ok
+    assert compiled == []
+    await node.prepare(isolation="account")
+    assert compiled == [False]
