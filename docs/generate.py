@@ -39,7 +39,7 @@ MEANINGS: Final = {
     "idle": "The duration after which an unused sandbox is saved and sleeps; by default 30 seconds.",
     "imports": "The modules to preload, as a list.",
     "installable": 'The packages that `pip install` may add, as a list; `["*"]` allows any. By default none.',
-    "isolation": '`"process"` (the default), `"account"` or `"shared"`; see '
+    "isolation": '`"process"` (the default), `"auto"`, `"account"` or `"shared"`; see '
     "[isolation](../guides/isolation.md).",
     "item": "The item of each job that the schedule adds: any TOML value.",
     "limits": 'A table of [limits](limits.md), such as `{ memory = "512MiB" }`.',

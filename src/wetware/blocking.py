@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import sys
 import threading
 from concurrent.futures import CancelledError
 from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack
@@ -65,6 +66,11 @@ class _BackgroundNode:
     """A node with its own thread and event loop."""
 
     def __init__(self) -> None:
+        if (monkey := sys.modules.get("gevent.monkey")) and monkey.is_module_patched("threading"):
+            raise LocalError(
+                "wetware needs real threads, but gevent has replaced them: use it in a process without "
+                "monkey patching, such as a worker of `gunicorn -k gthread`"
+            )
         self.pid = os.getpid()
         self.closed = False
         self._running: tuple[Node, asyncio.AbstractEventLoop] | None = None

@@ -9,7 +9,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Final, Literal, Self, Unpack, cast
+from typing import TYPE_CHECKING, Final, Self, Unpack, cast
 
 from wetware.base.private_paths import keep_private, mark_private
 from wetware.base.records import record
@@ -23,7 +23,7 @@ from wetware.host.spawn_plan import NodeSpawnSpec, SpawnPlan, build_spawn_plan
 from wetware.services.reuse_labels import label_with_grants
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.process_info import ProcessInfo
-from wetware.spawn.spec import is_isolated, reuse_label_of
+from wetware.spawn.spec import IsolationMode, is_isolated, reuse_label_of
 from wetware.wasm.engine import Engine
 from wetware.wasm.gil import warn_if_gil_is_off
 from wetware.wasm.limits import Limits
@@ -344,6 +344,8 @@ class Node(WorkMethods):
             program = await (load_for_isolation(loading) if isolated else loading)
         plan = build_spawn_plan(program, spec, self._connect)
         if loader.owns_program(program):  # otherwise the spawn rejects it
+            if spec.get("isolation") == "auto":
+                isolated = await runs.workers.can_isolate()
             if isolated:
                 runs.workers.prefork(components=program.is_component)  # while the program compiles
             plan["isolated"] = await loader.prepare_spawn(
@@ -423,7 +425,7 @@ class Node(WorkMethods):
         *,
         packages: Sequence[str | Path] = (),
         imports: Sequence[str] = (),
-        isolation: Literal["shared", "account", "process"] = "shared",
+        isolation: IsolationMode = "shared",
     ) -> None:
         """Prepare packages and imports in advance, so that later `run` calls can use them without delay.
 
@@ -444,6 +446,8 @@ class Node(WorkMethods):
         from wetware.sandbox.packages import compile_modules, program_with_packages
 
         isolated = is_isolated(isolation)
+        if isolation == "auto":
+            isolated = await self._running_components[2].workers.can_isolate()
         program = await self.load(await program_with_packages(packages, imports))
         await self._running_components[3].prepare_spawn(program, None, isolated=isolated)
         if isolated:

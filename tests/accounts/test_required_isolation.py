@@ -157,3 +157,16 @@ async def test_policy_isolates_children_imports_jobs_services_and_functions(tmp_
         assert (await ada.client.functions.wait("f")).value == 7
         assert len(started) >= 6
         assert all(started)
+
+
+@pytest.mark.slow
+async def test_auto_falls_back_on_the_node_but_not_below_the_policy(tmp_path, started, caplog):
+    async with tenant_cluster(tmp_path, ada=f'{TENANT}\nisolation = "account"', bob=TENANT) as cluster:
+        ada, bob = await cluster.login("ada"), await cluster.login("bob")
+        await bob.node.spawn(SLEEPER, isolation="auto")
+        cluster.nodes[0].guests.executor.workers._can_isolate = False
+        for client, mode in ((ada, "auto"), (bob, "process"), (bob, "auto"), (bob, "auto")):
+            await client.node.spawn(SLEEPER, isolation=mode)
+        await bob.node.spawn(SLEEPER, isolation="auto", isolation_label="label")
+        assert started == [True, True, True, False, False, True]
+        assert caplog.text.count("cannot isolate programs") == 1

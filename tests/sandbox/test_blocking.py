@@ -2,8 +2,12 @@
 
 import subprocess
 import sys
+from types import SimpleNamespace
 
 import pytest
+
+from wetware import blocking
+from wetware.errors import LocalError
 
 # Each program runs in its own process, because the background node lives until the process exits.
 PRELUDE = """
@@ -112,3 +116,10 @@ except wetware.WetwareError as error:
     print(error)
 """
     assert "asyncio.to_thread" in output_of(source)
+
+
+def test_run_is_refused_if_gevent_has_replaced_threads(monkeypatch):
+    monkeypatch.setattr("wetware.blocking._background", None)
+    monkeypatch.setitem(sys.modules, "gevent.monkey", SimpleNamespace(is_module_patched="threading".__eq__))
+    with pytest.raises(LocalError, match="gevent has replaced them"):
+        blocking.run("1")

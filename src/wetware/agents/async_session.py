@@ -26,6 +26,7 @@ from wetware.agents.options import (
     limits_of_single_run,
     run_spec_of,
     step_limits_of,
+    with_default_isolation,
     with_defaults,
 )
 from wetware.agents.tools import Tools
@@ -114,6 +115,7 @@ class AsyncSession:
         **spec: Unpack[SessionSpec],
     ) -> None:
         check_session_arguments(spec, SessionSpec, "a session")
+        spec = with_default_isolation(spec)
         self._spec = with_defaults(spec, node)
         self._is_kept = keep is not None
         self._tools = Tools(reported_errors=spec.pop("reported_errors", ()))
@@ -374,6 +376,7 @@ async def run_single_step(
     if spec.get("installable"):  # only a persistent interpreter can add packages
         async with AsyncSession(node, **spec) as session:
             return Step((await session.run(source, stdin=stdin, files=files)).result)
+    spec = with_default_isolation(spec)
     files = {**(spec.get("files") or {}), **files}
     limits = limits_of_single_run(spec, node.max_deadline)
     limits = with_agent_defaults(limits, Limits.of(spec.get("limits")).given, node.max_limits)

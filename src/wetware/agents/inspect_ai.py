@@ -12,9 +12,11 @@ import math
 from typing import TYPE_CHECKING, Final, Literal, TypeVar, cast, overload
 
 from wetware.agents.frameworks import requires_extra
+from wetware.agents.options import DEFAULT_ISOLATION
 from wetware.blocking import run_on_background_node
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.process.reasons import Limit
+from wetware.spawn.spec import IsolationMode
 
 with requires_extra("inspect"):
     from inspect_ai.util import (
@@ -50,7 +52,7 @@ class WetwareConfig(BaseModel, frozen=True, extra="forbid"):
     http: tuple[str, ...] = ()
     tcp: tuple[str, ...] = ()
     limits: dict[str, int | float | str] = {}
-    isolation: Literal["shared", "account", "process"] = "shared"
+    isolation: IsolationMode = DEFAULT_ISOLATION
     timeout: float = 600.0
 
     def __hash__(self) -> int:  # Inspect needs it, and `limits` has none

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.agents.answers import MAX_PROMPT_CHARACTERS, encodable
 from wetware.agents.tool_signatures import ToolSignature
@@ -29,11 +29,16 @@ if TYPE_CHECKING:
     from wetware.sandbox.spawner import Spawner
 
 __all__ = ["SessionSpec", "describe_methods", "describe_sandbox", "limits_of_single_run", "run_spec_of"]
-__all__ += ["step_limits_of", "with_defaults"]
+__all__ += ["step_limits_of", "with_default_isolation", "with_defaults"]
+
+DEFAULT_ISOLATION: Final = "auto"
+"""A model that has read a web page may write hostile code."""
 
 
 class SessionSpec(InterpreterSpec, total=False):
     """The inputs, grants and limits of an agent's session: those of `InterpreterSpec`, and the following.
+
+    The default of `isolation` is "auto".
 
     Attributes:
         reported_errors: More exception classes whose messages the model sees if a tool raises them.
@@ -54,6 +59,13 @@ def step_limits_of(spec: SessionSpec) -> Limits:
     if step.deadline is not None:
         return step
     return Limits.of({**step.given, "deadline": AGENT_STEP_SECONDS + (step.cpu or 0)})
+
+
+def with_default_isolation(spec: SessionSpec) -> SessionSpec:
+    """Return the options with `DEFAULT_ISOLATION`, unless they have a mode, or a label that implies one."""
+    if spec.get("isolation") is not None or spec.get("isolation_label"):
+        return spec
+    return {**spec, "isolation": DEFAULT_ISOLATION}
 
 
 def with_defaults(spec: SessionSpec, node: Spawner) -> SessionSpec:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, TypedDict, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, cast
 
 import click
 
@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from click.shell_completion import CompletionItem
+
+    from wetware.spawn.spec import IsolationMode
 
 __all__ = [
     "DURATION_TYPE",
@@ -338,9 +340,9 @@ _ISOLATION_OPTIONS = (
     click.option("--isolated", is_flag=True, help="The same as --isolation process."),
     click.option(
         "--isolation",
-        type=click.Choice(["shared", "account", "process"]),
+        type=click.Choice(["auto", "shared", "account", "process"]),
         help="Run in a confined operating-system process: a new one (process), or one that the account's "
-        "runs reuse (account).",
+        "runs reuse (account). auto is process if the system supports it, and otherwise shared.",
     ),
     click.option(
         "--isolation-label",
@@ -360,20 +362,23 @@ def isolation_options(command: F) -> F:
 class IsolationArguments(TypedDict, total=False):
     """The spawn arguments that the options for isolation set."""
 
-    isolation: Literal["shared", "account", "process"]
+    isolation: IsolationMode
     isolation_label: str
 
 
 def pop_isolation_options(options: dict[str, object]) -> IsolationArguments:
     """Remove the options for isolation from `options`, and return the spawn arguments that they set."""
-    mode = cast("Literal['shared', 'account', 'process'] | None", options.pop("isolation"))
+    mode = cast("IsolationMode | None", options.pop("isolation"))
     label = cast("str | None", options.pop("isolation_label"))
     if options.pop("isolated"):
         if mode not in (None, "process"):
             raise click.UsageError(f"--isolated contradicts --isolation {mode}: remove one")
         mode = "process"
     if label:
-        return {"isolation": "process" if mode == "process" else "account", "isolation_label": label}
+        return {
+            "isolation": "process" if mode in ("process", "auto") else "account",
+            "isolation_label": label,
+        }
     return {"isolation": mode} if mode else {}
 
 

@@ -77,7 +77,9 @@ async def start_directly(executor: ExecutorFacade, source: bytes | Path, spec: M
         "stderr": "pipe",
         "capabilities": with_network_capabilities(spec.get("capabilities"), None, None),
         "local": {"host": ""},  # as for a request; the default would reveal the node's host name
-        "isolated": await executor.prepare_spawn(program, asked=asked, env=spec.get("env")),
+        "isolated": await executor.prepare_spawn(
+            program, asked=asked, may_share=spec.get("isolation") == "auto", env=spec.get("env")
+        ),
         "reuse_label": executor.reuse_label(
             reuse_label_of(spec), asked=asked, has_grants=bool(spec.get("capabilities"))
         ),

@@ -315,6 +315,7 @@ class Executor:
         else:
             from wetware.wasm.isolation.guest import IsolatedGuest  # most nodes never need it
 
+            self.workers.make_room(may_reuse=bool(process.reuse_label))
             fiber = IsolatedGuest(program, isolated, limits, *streams, wasi, process, self.memory)
             fiber.open_sandbox = partial(_open_isolated_sandbox, process)
         process.fiber = fiber
@@ -570,6 +571,7 @@ class Executor:
             usage=usage,
             lineage=process.lineage,
             waiting=tree.waiting if tree else (),
+            slowed_at=0.0 if isinstance(fiber, Fiber) else fiber.slowed_at_ns / 1e9,
         )
 
     def info(self, process: Process) -> ProcessInfo:

@@ -313,9 +313,14 @@ class ExecutorFacade(Executor_Server):
         return self.reuse_label(label, asked=request.isolated, has_grants="session" in given)
 
     async def prepare_spawn(
-        self, program: Program, *, asked: bool, env: Mapping[str, str] | None = None
+        self, program: Program, *, asked: bool, may_share: bool = False, env: Mapping[str, str] | None = None
     ) -> WorkerCode | None:
-        """Call `Loader.prepare_spawn` for this holder. `asked` is whether the spawn requests isolation."""
+        """Call `Loader.prepare_spawn` for this holder.
+
+        `asked` is whether the spawn requests isolation, and `may_share` whether its mode is "auto".
+        """
+        if asked and may_share and not self.must_isolate(asked=False):
+            asked = await self._guests.executor.workers.can_isolate()
         isolated = self.must_isolate(asked=asked)
         return await self._guests.loader.prepare_spawn(program, self._spawner, isolated=isolated, env=env)
 
@@ -423,7 +428,9 @@ class ExecutorFacade(Executor_Server):
         if "env" in given:
             env = request.env
             arguments["env"] = dict(await read_for(context, ((v.name, v.value) for v in env), len(env)))
-        isolated = await self.prepare_spawn(program, asked=request.isolated, env=arguments.get("env"))
+        isolated = await self.prepare_spawn(
+            program, asked=request.isolated, may_share=request.may_share, env=arguments.get("env")
+        )
         if "session" in given:
             arguments["capabilities"] = await _read_capabilities(context, request.session)
         if "lineage" in given and not (self.client_session and self.client_session.for_program):

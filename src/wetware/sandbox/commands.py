@@ -188,7 +188,9 @@ class Commands:
         step_limits: Callable[[], Limits],
         measure: Callable[[], Awaitable[tuple[float, int]]],
         granted: Sequence[object],
+        timeout_note: Callable[[ExitReason, float], Awaitable[bytes]] | None = None,
     ) -> None:
+        self._timeout_note = timeout_note
         self._connect, self._step_limits, self._measure, self._granted = (
             connect,
             step_limits,
@@ -266,9 +268,10 @@ class Commands:
             with contextlib.suppress(WetwareError):  # the node is lost
                 cpu, memory = await self._measure()
         with_output_limit = collected.finish(reason)
+        note = await self._timeout_note(reason, before[0]) if self._timeout_note else b""
         return Result(
             stdout_bytes=bytes(collected.output),
-            stderr_bytes=bytes(collected.errors),
+            stderr_bytes=bytes(collected.errors) + note,
             reason=reason if has_ended else with_output_limit,
             cpu=max(0.0, cpu - before[0]),
             memory=memory,

@@ -302,6 +302,7 @@ class Interpreter(StepRunner):
             lambda: replace(self._step_limits, deadline=self._step_seconds, output=self._output_limit),
             self._cpu_and_memory,
             self._granted_clients,
+            self._timeout_note,
         )
 
     @cached_property
@@ -540,8 +541,10 @@ class Interpreter(StepRunner):
         if self._is_new and self._resumed is not None:  # it does not have its files yet
             await self._start_up(DEFAULT_DEADLINE_SECONDS)
             self._ready.clear()
-        if self._resume_source and self._is_starting and self._startup is None:
-            await self._run_own(self._resume_source, DEFAULT_DEADLINE_SECONDS)
+        # A node of version 0.2.0 refuses to save a process that still waits for its worker.
+        source = self._resume_source or ("pass" if self._spec.get("isolation") == "auto" else "")
+        if source and self._is_starting and self._startup is None:
+            await self._run_own(source, DEFAULT_DEADLINE_SECONDS)
         try:
             return await self._capture_if_idle()
         except WetwareError as error:

@@ -22,7 +22,7 @@ import json
 import logging
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Final
 
 from blake3 import blake3
 
@@ -47,6 +47,7 @@ if TYPE_CHECKING:
 
     from wetware.sandbox.run import RunSpec
     from wetware.sandbox.spawner import Spawner
+    from wetware.spawn.spec import IsolationMode
     from wetware.wasm.python.wheels import Wheel
 
 __all__ = [
@@ -84,7 +85,7 @@ async def program_with_packages(
     imports: Iterable[str] = (),
     *,
     node: Spawner | None = None,
-    isolation: Literal["shared", "account", "process"] = "shared",
+    isolation: IsolationMode = "shared",
 ) -> Path:
     """Return the path of a program that runs snippets with these packages, building it if needed.
 
@@ -150,7 +151,7 @@ async def compile_modules(
     node: Spawner,
     packages: Iterable[str | Path],
     imports: Iterable[str],
-    isolation: Literal["shared", "account", "process"],
+    isolation: IsolationMode,
 ) -> None:
     """Compile the packages' modules on a `Node` or `RemoteNode`, which caches the code for later runs."""
     if isolation == "account":  # this run has no label, and no later run should get its worker

@@ -38,6 +38,7 @@ from wetware.sandbox.result import Result
 from wetware.sandbox.running import ActiveRun, wait_for_delivery
 from wetware.sandbox.source_text import reject_file_name
 from wetware.sandbox.spawner import Spawner
+from wetware.sandbox.timeout_note import is_timeout, timeout_note
 from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.services.host_spec import HostSpec
@@ -185,6 +186,8 @@ async def _run(
         reply = found or {}
         reason = apply_output_limit(reason, output, errors, running.max_output)
     running.flush_output()
+    if info is not None and is_timeout(reason):
+        errors += timeout_note(info, 0.0)
     return Result(
         stdout_bytes=bytes(output),
         stderr_bytes=bytes(errors),
@@ -283,10 +286,10 @@ async def snippet_runner_for(node: Spawner, options: dict[str, Any]) -> bytes | 
         return SNIPPET_RUNNER_PROGRAM
     from wetware.sandbox.packages import program_with_packages
 
-    is_shared = options.get("isolation", "shared") == "shared" and not options.get("isolation_label")
-    return await program_with_packages(
-        packages, imports, node=node, isolation="shared" if is_shared else "process"
-    )
+    isolation = options.get("isolation", "shared")
+    if options.get("isolation_label"):
+        isolation = "process"
+    return await program_with_packages(packages, imports, node=node, isolation=isolation)
 
 
 async def initial_request(token: str, options: dict[str, Any], account: str | None) -> dict[str, object]:

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import Client
+from wetware.errors import WetwareError
 from wetware.host.process import Process
 from wetware.process.reasons import Exited, Killed, Limit
 from wetware.sandbox.replies import (
@@ -39,6 +40,7 @@ from wetware.sandbox.step_limits import (
     checked_step_limits,
     expire,
 )
+from wetware.sandbox.timeout_note import is_timeout, timeout_note
 from wetware.spawn.spec import capability_of
 from wetware.spawn.waiting import timeout_excluding_approval_waits
 
@@ -156,6 +158,7 @@ class StepRunner:
             reason = apply_output_limit(reason, output, errors, self._output_limit)
         else:
             apply_output_limit(reason, output, errors, self._output_limit)
+            errors += await self._timeout_note(reason, used)
         return Result(
             stdout_bytes=bytes(output),
             stderr_bytes=bytes(errors),
@@ -206,6 +209,15 @@ class StepRunner:
         info = self._process.info()
         info = await info if inspect.isawaitable(info) else info
         return info.cpu, info.memory
+
+    async def _timeout_note(self, reason: ExitReason, cpu_before: float) -> bytes:
+        if not is_timeout(reason):
+            return b""
+        try:
+            info = self._process.info()
+            return timeout_note(await info if inspect.isawaitable(info) else info, cpu_before)
+        except WetwareError:  # the node is lost
+            return b""
 
     def _watch_cpu_between_steps(self, at_least: float) -> None:
         """Kill the process if it uses one step's CPU time, and `at_least` seconds, before the next step."""

@@ -196,6 +196,9 @@ struct SpawnRequest {
   # With `isolated`: the operating-system process may be one that the account has used, or will use, for the
   # same program with the same label. The sender must give different labels to different grants. Older nodes
   # ignore this field, and use a new process.
+  mayShare @28 :Bool;
+  # With `isolated`: a node whose system cannot isolate programs may run this one in its own process, unless a
+  # policy or the caller's isolation forbids that. Older nodes ignore this field, and always isolate.
 
   struct Directory {
     path @0 :Text;

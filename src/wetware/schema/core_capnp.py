@@ -783,6 +783,9 @@ class SpawnRequest(_rt.StructReader, size=(2, 15), id=0xf69d33cffa6b4459):
     same program with the same label. The sender must give different labels to different grants. Older nodes
     ignore this field, and use a new process.
     """)
+    may_share: _rt.Bool = _rt.at(72, doc="""With `isolated`: a node whose system cannot isolate programs may run this one in its own process, unless a
+    policy or the caller's isolation forbids that. Older nodes ignore this field, and always isolate.
+    """)
     @staticmethod
     def new(**fields: _rt.Unpack[SpawnRequest_Fields]) -> SpawnRequest_Builder:
         return _rt.new_message(SpawnRequest_Builder, fields)
@@ -1245,6 +1248,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "isolated": "bool", "soon": "bool", "state": "State | State_Server | None", "sandbox": "bool",
         "retain_stdout": "bool", "retain_stderr": "bool", "node": "str",
         "lineage": "process_capnp.Lineage | process_capnp.Lineage_Fields", "reuse_label": "str",
+        "may_share": "bool",
     }, total=False)
     Started_Fields = _rt.TypedDict("Started_Fields", {
         "pid": "int", "time": "int", "cid": "_rt.Bytes",

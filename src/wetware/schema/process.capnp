@@ -122,6 +122,8 @@ struct Info {
   # Null unless the process is supervised, or its parent is on another node.
   waiting @14 :List(WaitingChild);
   # From the process's own `TreeStatus`.
+  slowedAt @15 :Float64;
+  # The value of `cpu` when isolation last slowed its subprocesses; 0 if it never has, and from older nodes.
 }
 
 struct TreeStatus {

@@ -601,7 +601,7 @@ class AddressLease_Server(_rt.Server, client=AddressLease):
         self, *, context: _rt.CallContext,
     ) -> _rt.Returns[AddressLease_DeriveResults, AddressLease_DeriveResults_Fields]: ...
 
-class Info(_rt.StructReader, size=(6, 8), id=0xc3153fa5a13d8a26):
+class Info(_rt.StructReader, size=(7, 8), id=0xc3153fa5a13d8a26):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Info_Builder"
     pid: _rt.UInt32 = _rt.at(0)
@@ -622,6 +622,7 @@ class Info(_rt.StructReader, size=(6, 8), id=0xc3153fa5a13d8a26):
     lineage: _rt.Struct[Lineage, Lineage_Builder, Lineage_Fields] = _rt.at(6, doc="""Null unless the process is supervised, or its parent is on another node.""")
     has_lineage = _rt.has("lineage")
     waiting: _rt.StructList[WaitingChild, WaitingChild_Builder, WaitingChild_Fields] = _rt.at(7, doc="""From the process's own `TreeStatus`.""")
+    slowed_at: _rt.Float64 = _rt.at(6, doc="""The value of `cpu` when isolation last slowed its subprocesses; 0 if it never has, and from older nodes.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Info_Fields]) -> Info_Builder:
         return _rt.new_message(Info_Builder, fields)
@@ -841,6 +842,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "state": "State", "name": "str", "cpu": "float", "memory": "int", "output": "int",
         "reason": "ExitReason | ExitReason_Fields", "node": "str", "usage": "Usage | Usage_Fields",
         "lineage": "Lineage | Lineage_Fields", "waiting": "_rt.Iterable[WaitingChild | WaitingChild_Fields]",
+        "slowed_at": "float",
     }, total=False)
     TreeStatus_Fields = _rt.TypedDict("TreeStatus_Fields", {
         "problem": "str", "uptime": "float", "obstacle": "str",

@@ -46,6 +46,9 @@ def label_with_grants(options: Mapping[str, object], grants: object = None) -> N
     if mode == "process" or not (label or mode == "account") or type(label) is _CompleteLabel:
         return
     changed = cast("MutableMapping[str, object]", options)
+    if mode == "auto":  # it never reuses a worker, and a label forbids the node's own process
+        changed["isolation"] = "process"
+        return
     try:
         if grants is None:
             grants = [(name, _described(name, options[name])) for name in _GRANT_OPTIONS if options.get(name)]

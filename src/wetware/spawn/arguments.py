@@ -141,7 +141,9 @@ OPTIONS: Final[Mapping[str, Option]] = {
     ),
     "limits": _LIMITS,
     "step_limits": _LIMITS,
-    "isolation": Option("'shared', 'account' or 'process'", ("shared", "account", "process").__contains__),
+    "isolation": Option(
+        "'auto', 'shared', 'account' or 'process'", ("auto", "shared", "account", "process").__contains__
+    ),
     "isolation_label": _TEXT,
     "dirs": Option("a mapping of guest paths to directories, or a list of `Dir`", _is_dirs),
     "capabilities": Option("a mapping of names to capabilities", _is_named),

@@ -60,6 +60,8 @@ class ProcessInfo:
             processes separately.
         lineage: Its name and restart count under a supervisor, and its parent on another node; or None.
         waiting: The children of its supervisors that wait for their restart, or have only just had it.
+        slowed_at: The value of `cpu` when isolation last slowed its subprocesses, because they shared a core
+            or were interpreted; 0 if it never has.
     """
 
     pid: int
@@ -77,6 +79,7 @@ class ProcessInfo:
     usage: UsageTotals | None = None
     lineage: Lineage | None = None
     waiting: tuple[WaitingChild, ...] = ()
+    slowed_at: float = 0.0
 
 
 def is_crash(reason: ExitReason | None) -> bool:
@@ -167,6 +170,7 @@ def process_info_from_wire(wire: WireInfo) -> ProcessInfo:
         usage=_usage_from_wire(wire.usage) if wire.has_usage else None,
         lineage=Lineage.read(wire.lineage) if wire.has_lineage else None,
         waiting=read_waiting(wire.waiting),
+        slowed_at=wire.slowed_at,
     )
 
 
@@ -209,4 +213,6 @@ def info_fields(info: ProcessInfo, node: str = "") -> Info_Fields:
         fields["lineage"] = info.lineage.fields()
     if info.waiting:
         fields["waiting"] = [each.fields() for each in info.waiting]
+    if info.slowed_at:
+        fields["slowed_at"] = info.slowed_at
     return fields

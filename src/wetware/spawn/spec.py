@@ -26,12 +26,14 @@ __all__ = [
     "SERVE_GRANT",
     "VOLUME_PREFIX",
     "CommonSpec",
+    "IsolationMode",
     "SpawnSpec",
     "capability_of",
     "is_isolated",
     "reuse_label_of",
 ]
 
+IsolationMode = Literal["auto", "shared", "account", "process"]
 VOLUME_PREFIX: Final = "volume:"
 """The prefix of a volume's name among the capabilities of a session."""
 SERVE_GRANT: Final = "serve"

@@ -105,6 +105,8 @@ def new_spawn_request(
     # Empty fields stay null, which reads the same and takes no time to write or read.
     if given.get("name"):
         request.name = given["name"]
+    if given.get("isolation") == "auto":
+        request.may_share = True
     if label := reuse_label_of(given):
         request.reuse_label = label
     if given.get("args"):

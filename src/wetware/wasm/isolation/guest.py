@@ -121,6 +121,7 @@ class IsolatedGuest:
         is_ready: Whether its worker is confined, and has started it.
         started: Set when its clock starts, or when it ends.
         total_bytes: The size of its memory with the shared pages, as its worker has last reported it.
+        slowed_at_ns: See `ProcessInfo.slowed_at`.
     """
 
     memory_map_count = 0  # it uses no memory maps in the node's own process
@@ -139,7 +140,7 @@ class IsolatedGuest:
     _unopened: Channel | None = None
     _calls: CallServer | None = None
     is_ready = False
-    total_bytes = 0
+    total_bytes = slowed_at_ns = 0
     _deadline_thread: DeadlineThread | None = None
 
     def __init__(
@@ -225,6 +226,16 @@ class IsolatedGuest:
             self._server.send_sandbox_socket(connection)
 
     # --- used time, output and memory ---
+    @property
+    def unopened_descriptors(self) -> int:
+        """The descriptors that the node will yet open for its worker, and for the sockets of a session."""
+        stdin = self.inputs.get(0)
+        is_session = self.program.is_component and not (
+            stdin is CLOSED_INPUT or isinstance(stdin, BytesInput)
+        )
+        later = (self._mirror, self.sandbox, self._relays) if is_session else ()
+        return 2 * (self.worker is None) + sum(not each for each in later)
+
     @property
     def cpu_ns(self) -> int:
         """The CPU time that the guest has used, in nanoseconds."""

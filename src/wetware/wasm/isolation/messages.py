@@ -227,6 +227,7 @@ class Task(NamedTuple):
         reusable: Whether further tasks may follow, with the same program and the same kernel limits.
         scans_pages: Whether the worker finds a memory's dirty pages with `PAGEMAP_SCAN`.
         alarm_seconds: How long after the guest's start the kernel ends the worker; 0 for never.
+        is_trial: Whether there is no guest (`trial.py`).
     """
 
     cid: bytes
@@ -244,6 +245,7 @@ class Task(NamedTuple):
     reusable: bool = False
     scans_pages: bool = False
     alarm_seconds: float = 0.0
+    is_trial: bool = False
 
 
 class ExitReport(NamedTuple):

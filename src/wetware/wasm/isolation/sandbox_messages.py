@@ -42,6 +42,7 @@ class ToNode(IntEnum):
     CLOSE = auto()
     CONFIRMED = auto()
     CALL = auto()  # a pid calls the installer: a method, NUL and the arguments
+    SLOWED = auto()  # subprocesses have again computed for a while in the interpreter, or while others waited
 
 
 class ToWorker(IntEnum):

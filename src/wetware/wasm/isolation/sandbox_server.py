@@ -351,6 +351,8 @@ class SandboxServer:
             case ToNode.USAGE if number in self._subprocesses:
                 cpu_ns, memory = _USAGE.unpack(content)
                 self._subprocesses[number].listed_usage = cpu_ns / 1e9, min(memory, self._root.limits.memory)
+            case ToNode.SLOWED:
+                self._root.slowed_at_ns = self._root.cpu_ns
             case ToNode.CONFIRMED if self._unconfirmed_kills:
                 self._unconfirmed_kills -= 1
                 self._watch_kills(self._root.cpu_ns)

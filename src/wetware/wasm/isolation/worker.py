@@ -39,6 +39,7 @@ from wetware.wasm.isolation.node_network import NodeNetwork, socket_from_descrip
 from wetware.wasm.isolation.relayed_calls import RelayedCalls
 from wetware.wasm.isolation.streams import FileOutput, Link, RelayedInput, RelayedOutput
 from wetware.wasm.isolation.system_calls import has_seccomp
+from wetware.wasm.isolation.trial import run_trial
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.posix.launcher import python_handlers
 from wetware.wasm.program import CoreModuleProgram
@@ -500,6 +501,8 @@ def run(engines: Engines, connection: socket.socket) -> None:
 def _run_task(engines: Engines, connection: socket.socket, lasting: _Lasting) -> socket.socket | None:
     """Run one guest to completion, and report its exit. Return the socket for the next, if any may follow."""
     task, files = receive_task(connection)
+    if task.is_trial:
+        run_trial(task, connection)
     following = socket_from_descriptor(files.pop()) if task.reusable else None
     link = Link(connection)
     scheduler = SingleFiberScheduler(link, engines)

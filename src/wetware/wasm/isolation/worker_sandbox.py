@@ -79,6 +79,7 @@ class WorkerSandbox:
         self._received = MessageParser(max_bytes=1 << 32)
         self._has_asked = False
         self._link_events = -1
+        self._slowed_ns = 0
 
     @property
     def _sandbox(self) -> Sandbox:
@@ -164,7 +165,7 @@ class WorkerSandbox:
             self.ready |= dict.fromkeys((self._root, *self._fibers.values()))
 
     def _run_slice(self, pid: int, fiber: Fiber) -> None:
-        outcome = ENDED
+        outcome, before_ns = ENDED, fiber.cpu_ns
         if fiber.ending is None:
             self._slices.share_thread(fiber)
             try:
@@ -183,6 +184,12 @@ class WorkerSandbox:
             self._give_up_place(pid, reason)
             process.ended(reason)
             return
+        is_interpreted = fiber.program.engine.interpreted and not self._root.program.engine.interpreted
+        if is_interpreted or (outcome != BLOCKED and self.ready.keys() - {fiber}):
+            self._slowed_ns += fiber.cpu_ns - before_ns
+            if self._slowed_ns >= _USAGE_INTERVAL_NS:
+                self._slowed_ns = 0
+                self._send(ToNode.SLOWED, 0, b"")
         if outcome != BLOCKED:
             self.ready[fiber] = None
         if fiber.cpu_ns >= self._report_at[pid]:

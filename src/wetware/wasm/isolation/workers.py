@@ -14,9 +14,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import os
 import pickle
 import platform
+import signal
 import socket
 import subprocess
 import sys
@@ -30,8 +32,9 @@ from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.gil import GIL_OPTIONS
 from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.isolation.dedicated_workers import DedicatedWorkers
-from wetware.wasm.isolation.guest import IsolatedGuest
+from wetware.wasm.isolation.guest import START_TIMEOUT_SECONDS, IsolatedGuest
 from wetware.wasm.isolation.idle_workers import IdleWorkers
+from wetware.wasm.isolation.open_file_limit import make_room_for_descriptors
 from wetware.wasm.isolation.records import (
     FORK,
     FORK_FOR_COMPONENTS,
@@ -39,6 +42,7 @@ from wetware.wasm.isolation.records import (
     STILL_RUNNING,
     WORKER_STATUS_RECORD,
 )
+from wetware.wasm.isolation.trial import Trial, is_refusal
 from wetware.wasm.isolation.worker_handle import Worker
 
 if TYPE_CHECKING:
@@ -60,6 +64,7 @@ _INHERITED_ENV_NAMES: Final = (
     "WW_HINTS_FOR",
 )
 SPARE_WORKERS: Final = 2
+_FEW_GUESTS: Final = 16
 SAMPLE_INTERVAL_SECONDS: Final = 0.1
 SHUTDOWN_TIMEOUT_SECONDS: Final = 5.0
 """How long the fork server may take to kill its workers and exit."""
@@ -101,8 +106,41 @@ class Workers:
         self._waiting: deque[IsolatedGuest] = deque()
         self._running: dict[int, IsolatedGuest] = {}
         self._sample_timer: asyncio.TimerHandle | None = None
+        self._trial: Trial | None = None
+        self._can_isolate: bool | None = None
 
     # --- methods for the executor ---
+    async def can_isolate(self) -> bool:
+        """Decide `isolation="auto"`. Return False, with one warning, only if the system refuses workers."""
+        if self._can_isolate is not None:
+            return self._can_isolate
+        if any(guest.is_ready for guest in self._running.values()):
+            return True
+        if self._trial is None or self._trial.ended.is_set():
+            self._trial, self._components = Trial(), True
+            self._assign_workers()
+        trial = self._trial
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(START_TIMEOUT_SECONDS):
+                await trial.ended.wait()
+        trial.end()
+        if trial.has_passed:
+            self._can_isolate = True
+        elif trial.refusal and self._can_isolate is None:
+            self._can_isolate = False
+            logging.getLogger(__name__).warning(
+                "only WebAssembly confines programs here, because this system cannot isolate them (%s): see "
+                '`ww doctor`; isolation="shared" accepts that, and isolation="process" refuses to run',
+                trial.refusal,
+            )
+        return not trial.refusal
+
+    def make_room(self, *, may_reuse: bool) -> None:
+        """Ensure that the node has the descriptors for another guest. Raises `LimitError`."""
+        guests = (*self._waiting, *self._running.values())
+        if not may_reuse or len(guests) > _FEW_GUESTS:  # counting would slow each run in a reused worker
+            make_room_for_descriptors(sum(guest.unopened_descriptors for guest in guests))
+
     def start(self, guest: IsolatedGuest) -> None:
         """Run a guest as soon as there is a worker for it."""
         if guest.listed_usage is not None:  # a subprocess, which runs in its root's worker
@@ -159,6 +197,8 @@ class Workers:
 
     def _assign_workers(self) -> None:
         """Assign a worker to each waiting guest, and ask the fork server for new spare workers."""
+        if (trial := self._trial) and self._idle and not (trial.worker or trial.ended.is_set()):
+            trial.run_in_worker(self._idle.popleft())
         while self._waiting and self._idle:
             if self._idle[0].has_died():
                 self._idle.popleft().close()
@@ -190,14 +230,21 @@ class Workers:
     def _request_new_workers(self, count: int) -> None:
         try:
             if self._server is None:
+                os.close(pidfd_open(os.getpid()))  # the server would report its failure as a shortage
                 self._server = _ForkServer(
                     self._interpreted, self._on_worker_status, self._on_fork_server_lost
                 )
             self._server.request_workers(count, components=self._components)
         except OSError as error:
+            if self._server is None:  # otherwise its exit status tells more
+                self._end_trial(f"no worker could be started: {error}" if is_refusal(error) else "")
             self._fail_waiting_guests(f"no process could be started for it: {error.strerror or error}")
         else:
             self._requested_count += count
+
+    def _end_trial(self, refusal: str = "") -> None:
+        if self._trial is not None:
+            self._trial.end("" if self.has_forked else refusal)
 
     def _fail_waiting_guests(self, why: str) -> None:
         while self._waiting:
@@ -209,6 +256,8 @@ class Workers:
             guest = self._running.get(number)
             if guest is not None:
                 guest.on_worker_exited(status)
+            elif self._trial and self._trial.worker and self._trial.worker.number == number:
+                self._trial.on_worker_exited(self._trial.worker, status)
             else:
                 for worker in [worker for worker in self._idle if worker.number == number]:
                     self._idle.remove(worker)
@@ -228,6 +277,7 @@ class Workers:
     def _on_worker_refused(self) -> None:
         """End the guest that is left without a worker. Asking again at once would be a busy loop."""
         self._waiting = deque(guest for guest in self._waiting if guest.ending is None)
+        self._end_trial()
         self._memory.on_shortage()  # ends the idle workers, which hold processes and descriptors too
         if len(self._waiting) > self._requested_count + len(self._idle):
             self._waiting.pop().end(
@@ -238,6 +288,10 @@ class Workers:
             )
 
     def _on_fork_server_lost(self) -> None:
+        status = (self._server and self._server._process.returncode) or 0  # noqa: SLF001 - of this module
+        # It needs less of each per-process limit than this node. A lack of memory ends it with a signal.
+        cannot_start = status > 0 or status == -signal.SIGSYS
+        self._end_trial(f"the fork server exited with status {status}" if cannot_start else "")
         self._server = None
         self.used.retire_all()
         failed, self._requested_count = self._requested_count, 0
@@ -279,6 +333,7 @@ class Workers:
 
     async def close(self) -> None:
         """Stop the idle workers and the fork server. Every guest must already have ended."""
+        self._end_trial()
         self.used.retire_all()
         if self._sample_timer is not None:
             self._sample_timer.cancel()
