@@ -25,8 +25,9 @@ import logging
 import os
 from collections.abc import Mapping
 from dataclasses import asdict
+from functools import lru_cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal, TypeAlias, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, TypeAlias, TypeVar, Unpack, cast, overload
 
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client, unbatched
@@ -76,6 +77,7 @@ if TYPE_CHECKING:
     from wetware.services.blobs.program_source import ProgramSource
     from wetware.serving.settings import Serve
     from wetware.spawn.process_info import ProcessInfo
+    from wetware.spawn.spec import IsolationMode
     from wetware.wasm.program import Program
 
     ProgramGiven: TypeAlias = bytes | str | os.PathLike[str] | Cid | Program | ProgramSource | RemoteSession
@@ -341,7 +343,9 @@ class RemoteNode(RemoteWorkMethods):
 
         try:
             begun = await self.await_slow_request(await_or_undo(answer, kill))
-            if request.isolated and not begun.isolated:
+            if request.may_share and not begun.isolated:
+                _warn_of_shared_mode(self.name)
+            elif request.isolated and not begun.isolated:
                 raise LocalError(f"{self.name} is too old to isolate programs in operating-system processes")
             if soon and begun.end.info.cid:
                 from wetware.sandbox.running import EndedRun  # imports the engine
@@ -442,7 +446,7 @@ class RemoteNode(RemoteWorkMethods):
         *,
         packages: Sequence[str | Path] = (),
         imports: Sequence[str] = (),
-        isolation: Literal["shared", "account", "process"] = "shared",
+        isolation: IsolationMode = "shared",
     ) -> None:
         """Make the node fetch and compile a program, so that the next spawn is fast.
 
@@ -454,8 +458,8 @@ class RemoteNode(RemoteWorkMethods):
         """
         from wetware.sandbox.packages import compile_modules, program_with_packages
 
-        preloads = program is None and imports and isolation == "shared"
-        compiles = program is None and packages and not preloads
+        preloads = program is None and imports
+        compiles = program is None and packages and not (preloads and isolation == "shared")
         if program is None:
             program = await program_with_packages(packages, imports, isolation=isolation)
         cid, source = await _cid_and_source(program)
@@ -466,7 +470,7 @@ class RemoteNode(RemoteWorkMethods):
             await compile_modules(self, packages, imports, isolation)
         elif preloads:  # a node runs a program's code only for a spawn
             try:
-                await self.run("pass", packages=packages, imports=imports)
+                await self.run("pass", packages=packages, imports=imports, isolation=isolation)
             except RemoteError as error:
                 if error.error_code != NotRunnableError.error_code:
                     raise
@@ -582,6 +586,11 @@ class RemoteNode(RemoteWorkMethods):
 
     def __repr__(self) -> str:
         return f"<RemoteNode {self.name}>"
+
+
+@lru_cache(1024)
+def _warn_of_shared_mode(node: str) -> None:
+    log.warning("%s cannot isolate programs, so only WebAssembly confines them: run `ww doctor` there", node)
 
 
 async def _cid_and_source(program: ProgramGiven) -> tuple[Cid, ProgramSource | None]:

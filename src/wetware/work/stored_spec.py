@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
-from typing import Any, Final, Literal, TypedDict
+from typing import Any, Final, TypedDict
 
 from wetware.base.keyword_arguments import check_names, to_seconds
 from wetware.base.limit_table import STORED_ZERO, LimitSpec
@@ -14,6 +14,7 @@ from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.serving.settings import Serve
 from wetware.spawn.arguments import OPTIONS, check_values
+from wetware.spawn.spec import IsolationMode
 from wetware.wasm.limits import Limits
 from wetware.work.grant_spec import split_grants
 from wetware.work.node.secret_store import check_name
@@ -55,7 +56,7 @@ class CommonWorkSpec(TypedDict, total=False):
 
     env: Mapping[str, str]
     limits: Limits | LimitSpec
-    isolation: Literal["shared", "account", "process"]
+    isolation: IsolationMode
     isolation_label: str
     dirs: Mapping[str, str | BlobCid]
     network: bool
