@@ -138,6 +138,7 @@ class Executor:
         """Loads the programs of subprocesses. Set by the node; without it, there are none."""
         self._ahead = PrestartedProcesses(self._scheduler, standby)
         self._heap = HeapTrimmer(engine.free_pooled_allocations)
+        self._standby = standby
         self._workers: Workers | None = None
         self._stimuli: deque[Stimulus] = deque()
         self._handling = False
@@ -314,6 +315,7 @@ class Executor:
         else:
             from wetware.wasm.isolation.guest import IsolatedGuest  # most nodes never need it
 
+            self.workers.make_room(may_reuse=bool(process.reuse_label))
             fiber = IsolatedGuest(program, isolated, limits, *streams, wasi, process, self.memory)
             fiber.open_sandbox = partial(_open_isolated_sandbox, process)
         process.fiber = fiber
@@ -375,8 +377,9 @@ class Executor:
         if self._workers is None:
             from wetware.wasm.isolation.workers import Workers
 
-            self._workers = Workers(self._on_end, self.memory, interpreted=self._engine.interpreted)
-            self._workers.prefork()
+            self._workers = Workers(
+                self._on_end, self.memory, interpreted=self._engine.interpreted, standby=self._standby
+            )
         return self._workers
 
     def retire_idle_workers(self, account: Owner) -> None:
@@ -568,6 +571,7 @@ class Executor:
             usage=usage,
             lineage=process.lineage,
             waiting=tree.waiting if tree else (),
+            slowed_at=0.0 if isinstance(fiber, Fiber) else fiber.slowed_at_ns / 1e9,
         )
 
     def info(self, process: Process) -> ProcessInfo:

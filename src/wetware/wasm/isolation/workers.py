@@ -4,7 +4,7 @@ Invariants:
 
 1. A worker is killed after its guest ends, unless that guest has a `reuse_key`. Only a guest with the same
    key gets the worker then (`idle_workers.py`).
-2. From the first isolated spawn on, `SPARE_WORKERS` workers are kept ready.
+2. From the first isolated spawn on, `SPARE_WORKERS` workers are kept ready, or `standby` if that is more.
 3. The fork server starts with the first spawn. If it dies, so do its workers and their guests, and the next
    spawn starts a new server.
 4. The memory and CPU time of guests are sampled every `SAMPLE_INTERVAL_SECONDS`.
@@ -14,9 +14,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import os
 import pickle
 import platform
+import signal
 import socket
 from collections import deque
 from functools import partial
@@ -27,8 +29,9 @@ from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.helper_process import start_helper
 from wetware.wasm.isolation.dedicated_workers import DedicatedWorkers
-from wetware.wasm.isolation.guest import IsolatedGuest
+from wetware.wasm.isolation.guest import START_TIMEOUT_SECONDS, IsolatedGuest
 from wetware.wasm.isolation.idle_workers import IdleWorkers
+from wetware.wasm.isolation.open_file_limit import make_room_for_descriptors
 from wetware.wasm.isolation.records import (
     FORK,
     FORK_FOR_COMPONENTS,
@@ -36,6 +39,7 @@ from wetware.wasm.isolation.records import (
     STILL_RUNNING,
     WORKER_STATUS_RECORD,
 )
+from wetware.wasm.isolation.trial import Trial, is_refusal
 from wetware.wasm.isolation.worker_handle import Worker
 
 if TYPE_CHECKING:
@@ -49,6 +53,7 @@ if TYPE_CHECKING:
 __all__ = ["Workers"]
 
 SPARE_WORKERS: Final = 2
+_FEW_GUESTS: Final = 16
 SAMPLE_INTERVAL_SECONDS: Final = 0.1
 SHUTDOWN_TIMEOUT_SECONDS: Final = 5.0
 """How long the fork server may take to kill its workers and exit."""
@@ -61,10 +66,16 @@ class Workers:
         on_end: Called with each ended guest and its exit reason, but never from within these methods.
         memory: The node's memory account, to which the growth of guests is charged.
         interpreted: Whether programs are interpreted.
+        standby: The number of workers to keep ready from the first Python guest on.
     """
 
     def __init__(
-        self, on_end: Callable[[IsolatedGuest, ExitReason], None], memory: NodeMemory, *, interpreted: bool
+        self,
+        on_end: Callable[[IsolatedGuest, ExitReason], None],
+        memory: NodeMemory,
+        *,
+        interpreted: bool,
+        standby: int = 0,
     ) -> None:
         if platform.system() != "Linux":
             raise LocalError("process isolation requires Linux; spawn without isolation")
@@ -76,6 +87,7 @@ class Workers:
         self._dedicated: DedicatedWorkers | None = DedicatedWorkers(self._create_dedicated)  # None in those
         self.has_forked = False
         self._requested_count = 0
+        self._standby, self._spare_count = standby, SPARE_WORKERS
         self._components = False  # whether any guest was a component
         self._idle: deque[Worker] = deque()
         self.used = IdleWorkers(memory)
@@ -83,8 +95,41 @@ class Workers:
         self._waiting: deque[IsolatedGuest] = deque()
         self._running: dict[int, IsolatedGuest] = {}
         self._sample_timer: asyncio.TimerHandle | None = None
+        self._trial: Trial | None = None
+        self._can_isolate: bool | None = None
 
     # --- methods for the executor ---
+    async def can_isolate(self) -> bool:
+        """Decide `isolation="auto"`. Return False, with one warning, only if the system refuses workers."""
+        if self._can_isolate is not None:
+            return self._can_isolate
+        if any(guest.is_ready for guest in self._running.values()):
+            return True
+        if self._trial is None or self._trial.ended.is_set():
+            self._trial, self._components = Trial(), True
+            self._assign_workers()
+        trial = self._trial
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(START_TIMEOUT_SECONDS):
+                await trial.ended.wait()
+        trial.end()
+        if trial.has_passed:
+            self._can_isolate = True
+        elif trial.refusal and self._can_isolate is None:
+            self._can_isolate = False
+            logging.getLogger(__name__).warning(
+                "only WebAssembly confines programs here, because this system cannot isolate them (%s): see "
+                '`ww doctor`; isolation="shared" accepts that, and isolation="process" refuses to run',
+                trial.refusal,
+            )
+        return not trial.refusal
+
+    def make_room(self, *, may_reuse: bool) -> None:
+        """Ensure that the node has the descriptors for another guest. Raises `LimitError`."""
+        guests = (*self._waiting, *self._running.values())
+        if not may_reuse or len(guests) > _FEW_GUESTS:  # counting would slow each run in a reused worker
+            make_room_for_descriptors(sum(guest.unopened_descriptors for guest in guests))
+
     def start(self, guest: IsolatedGuest) -> None:
         """Run a guest as soon as there is a worker for it."""
         if guest.listed_usage is not None:  # a subprocess, which runs in its root's worker
@@ -127,8 +172,8 @@ class Workers:
 
     def _create_dedicated(self, code: WorkerCode) -> Workers:
         pool = Workers(self._on_end, self._memory, interpreted=self._interpreted)
-        pool._dedicated, pool._components = None, True
-        pool.prefork()
+        pool._dedicated = None
+        pool.prefork(components=True)
         pool._preload_interpreter(code)
         return pool
 
@@ -136,9 +181,13 @@ class Workers:
         recipe = code.interpreter if self._dedicated is None else code.standard_interpreter
         if self._server is not None and recipe is not None:
             self._server.preload_interpreter(recipe, code.files)
+        if code.interpreter is not None:  # only now, so that these workers inherit the interpreter
+            self._spare_count = max(SPARE_WORKERS, self._standby)
 
     def _assign_workers(self) -> None:
         """Assign a worker to each waiting guest, and ask the fork server for new spare workers."""
+        if (trial := self._trial) and self._idle and not (trial.worker or trial.ended.is_set()):
+            trial.run_in_worker(self._idle.popleft())
         while self._waiting and self._idle:
             if self._idle[0].has_died():
                 self._idle.popleft().close()
@@ -149,9 +198,9 @@ class Workers:
                 if (code := guest._code) is not None:  # noqa: SLF001 - of this package
                     self._preload_interpreter(code)
         # Guests that were killed before their workers arrived would otherwise leave them idle for good.
-        while len(self._idle) > SPARE_WORKERS:
+        while len(self._idle) > self._spare_count:
             self._idle.pop().close()
-        wanted = len(self._waiting) + SPARE_WORKERS - len(self._idle) - self._requested_count
+        wanted = len(self._waiting) + self._spare_count - len(self._idle) - self._requested_count
         if wanted > 0:
             self._request_new_workers(wanted)
 
@@ -161,21 +210,30 @@ class Workers:
         if self._sample_timer is None:
             self._sample_timer = self._loop.call_later(SAMPLE_INTERVAL_SECONDS, self._sample_usage)
 
-    def prefork(self) -> None:
-        """Fork spare workers before any guest needs one."""
-        self._assign_workers()
+    def prefork(self, *, components: bool) -> None:
+        """Fork the first workers before any guest needs one. With `components`, prepare them for those."""
+        self._components |= components
+        if self._server is None:
+            self._assign_workers()
 
     def _request_new_workers(self, count: int) -> None:
         try:
             if self._server is None:
+                os.close(pidfd_open(os.getpid()))  # the server would report its failure as a shortage
                 self._server = _ForkServer(
                     self._interpreted, self._on_worker_status, self._on_fork_server_lost
                 )
             self._server.request_workers(count, components=self._components)
         except OSError as error:
+            if self._server is None:  # otherwise its exit status tells more
+                self._end_trial(f"no worker could be started: {error}" if is_refusal(error) else "")
             self._fail_waiting_guests(f"no process could be started for it: {error.strerror or error}")
         else:
             self._requested_count += count
+
+    def _end_trial(self, refusal: str = "") -> None:
+        if self._trial is not None:
+            self._trial.end("" if self.has_forked else refusal)
 
     def _fail_waiting_guests(self, why: str) -> None:
         while self._waiting:
@@ -187,6 +245,8 @@ class Workers:
             guest = self._running.get(number)
             if guest is not None:
                 guest.on_worker_exited(status)
+            elif self._trial and self._trial.worker and self._trial.worker.number == number:
+                self._trial.on_worker_exited(self._trial.worker, status)
             else:
                 for worker in [worker for worker in self._idle if worker.number == number]:
                     self._idle.remove(worker)
@@ -206,6 +266,7 @@ class Workers:
     def _on_worker_refused(self) -> None:
         """End the guest that is left without a worker. Asking again at once would be a busy loop."""
         self._waiting = deque(guest for guest in self._waiting if guest.ending is None)
+        self._end_trial()
         self._memory.on_shortage()  # ends the idle workers, which hold processes and descriptors too
         if len(self._waiting) > self._requested_count + len(self._idle):
             self._waiting.pop().end(
@@ -216,6 +277,10 @@ class Workers:
             )
 
     def _on_fork_server_lost(self) -> None:
+        status = (self._server and self._server._process.returncode) or 0  # noqa: SLF001 - of this module
+        # It needs less of each per-process limit than this node. A lack of memory ends it with a signal.
+        cannot_start = status > 0 or status == -signal.SIGSYS
+        self._end_trial(f"the fork server exited with status {status}" if cannot_start else "")
         self._server = None
         self.used.retire_all()
         failed, self._requested_count = self._requested_count, 0
@@ -257,6 +322,7 @@ class Workers:
 
     async def close(self) -> None:
         """Stop the idle workers and the fork server. Every guest must already have ended."""
+        self._end_trial()
         self.used.retire_all()
         if self._sample_timer is not None:
             self._sample_timer.cancel()
