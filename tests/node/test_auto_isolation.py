@@ -4,6 +4,7 @@ import asyncio
 import errno
 import os
 import signal
+import socket
 import subprocess
 import sys
 
@@ -88,7 +89,7 @@ async def test_disturbed_trial_does_not_fall_back(number, monkeypatch, caplog):
     async with Node(runners=1) as node:
         pool = node._parts[2].workers
         pool.prefork(components=False)
-        os.kill(server := pool._server._process.pid, number)
+        os.kill(server := pool._server._helper.process.pid, number)
         if number == signal.SIGSTOP:
             monkeypatch.setattr(workers, "START_TIMEOUT_SECONDS", 0)
         assert await pool.can_isolate()
@@ -98,6 +99,21 @@ async def test_disturbed_trial_does_not_fall_back(number, monkeypatch, caplog):
         for process in await asyncio.gather(*(node.spawn(EMPTY, isolation="auto") for _ in range(3))):
             assert (process.isolated, await process.wait()) == (True, 0)
     assert not caplog.text
+
+
+async def test_burst_of_spawns_waits_if_the_fork_server_is_behind():
+    async with Node(runners=1) as node:
+        pool = node._parts[2].workers
+        pool.prefork(components=False)
+        pool._server._socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1)  # a few requests fill it
+        os.kill(server := pool._server._helper.process.pid, signal.SIGSTOP)
+        processes = []
+        for _ in range(20):
+            processes.append(await node.spawn(EMPTY, isolation="process"))
+            await asyncio.sleep(0)
+        assert pool._requested_count < 20
+        os.kill(server, signal.SIGCONT)
+        assert [await each.wait() for each in processes] == [0] * 20
 
 
 def test_soft_limit_on_descriptors_is_raised_and_the_hard_one_is_named(tmp_path):

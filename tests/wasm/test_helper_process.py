@@ -144,7 +144,8 @@ socket.setdefaulttimeout(300)
 PR_SET_DUMPABLE, PR_CAPBSET_DROP, CAP_SYS_PTRACE = 4, 24, 19
 for option in (PR_SET_DUMPABLE, 0), (PR_CAPBSET_DROP, CAP_SYS_PTRACE):
     ctypes.CDLL(None).prctl(*option, 0, 0, 0)
-assert wetware.run(pathlib.Path("tiny.wat"), isolation="process").ok
+for mode in "auto", "account", "account":
+    assert wetware.run(pathlib.Path("tiny.wat"), isolation=mode).ok
 """
     variables = {**os.environ, "WW_CACHE": str(tmp_path / "cache")}
     subprocess.run([sys.executable, "-c", program], cwd=tmp_path, env=variables, check=True)

@@ -232,6 +232,7 @@ async def _forwarded_request(
 ) -> SpawnRequest_Builder:
     """Build the request for the other node, without its limits. It has no field that is not set here."""
     forwarded = SpawnRequest.new(isolated=view.must_isolate(asked=request.isolated))
+    forwarded.may_share = request.may_share and not view.must_isolate(asked=False)
     if forwarded.isolated and (reuse_label := view.reuse_label_for(request)):
         forwarded.reuse_label = reuse_label
     for name in _FORWARDED_FIELDS:

@@ -18,8 +18,8 @@ _NOTE: Final = (
 
 
 def is_timeout(reason: ExitReason) -> bool:
-    """Return whether a run or a step has reached its deadline."""
-    return isinstance(reason, Limit) and reason.which == DEADLINE
+    """Return whether a run or a step has reached its deadline or its CPU limit."""
+    return isinstance(reason, Limit) and reason.which in (DEADLINE, "cpu")
 
 
 def timeout_note(info: ProcessInfo, cpu_before: float) -> bytes:

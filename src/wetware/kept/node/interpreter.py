@@ -86,6 +86,7 @@ class _Spawner(AccountSpawner):
         if (process := self._executor.find(handle.pid)) is None:
             raise BrokenError(f"the sandbox could not start: it {await handle.monitor()}")
         self.process = process
+        await process.wait_for_worker()
         return handle if self._leashed else process
 
 

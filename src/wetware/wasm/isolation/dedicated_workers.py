@@ -39,6 +39,7 @@ class _Pool(Protocol):
 
     @property
     def has_guests(self) -> bool: ...
+    def guests(self) -> list[IsolatedGuest]: ...
     def start(self, guest: IsolatedGuest) -> None: ...
     async def close(self) -> None: ...
 
@@ -71,6 +72,9 @@ class DedicatedWorkers:
             return False
         pool.start(guest)
         return True
+
+    def guests(self) -> list[IsolatedGuest]:
+        return [guest for pool in self._pools.values() for guest in pool.guests()]
 
     def _end_period(self) -> None:
         for cid, pool in list(self._pools.items()):

@@ -329,7 +329,9 @@ class IsolatedGuest:
             task, files = self._build_worker_task(passed)
             if self.reuse_key is not None:
                 worker.code = worker.code or self._code
-                worker.following, other = socket.socketpair()
+                worker.following, other = pair = socket.socketpair()
+                for each in pair if socket.getdefaulttimeout() is not None else ():
+                    each.settimeout(None)
                 files.append(other.fileno())
                 passed.append(other)
             if self.deadline is not None:

@@ -19,7 +19,8 @@ def make_room_for_descriptors(promised: int) -> None:
     """Raise the soft limit if half of it is used or `promised`. Raises `LimitError` at the hard limit."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     try:
-        used = len(os.listdir("/proc/self/fd"))  # noqa: PTH208 - a count is all that is wanted
+        # From Linux 6.2 on, the size is the count, without the cost of a listing.
+        used = os.stat("/proc/self/fd").st_size or len(os.listdir("/proc/self/fd"))  # noqa: PTH116, PTH208 - faster
     except OSError:  # not even one is free
         used = soft
     needed = used + promised + _SPARE_DESCRIPTORS

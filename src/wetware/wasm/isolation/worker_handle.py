@@ -46,6 +46,7 @@ class Worker:
         self.number = number
         self.pid = pid
         self.connection = connection
+        connection.settimeout(None)  # under a default timeout, even `MSG_DONTWAIT` would wait
         self.following: socket.socket | None = None
         self.runs = self.held_bytes = self.charged_cpu_ns = 0
         self._measured_at = 0.0

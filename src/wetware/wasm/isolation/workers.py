@@ -24,7 +24,7 @@ from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.linux import memfd_create
+from wetware.base.linux import memfd_create, pidfd_open
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.helper_process import start_helper
@@ -126,7 +126,7 @@ class Workers:
 
     def make_room(self, *, may_reuse: bool) -> None:
         """Ensure that the node has the descriptors for another guest. Raises `LimitError`."""
-        guests = (*self._waiting, *self._running.values())
+        guests = self.guests()
         if not may_reuse or len(guests) > _FEW_GUESTS:  # counting would slow each run in a reused worker
             make_room_for_descriptors(sum(guest.unopened_descriptors for guest in guests))
 
@@ -169,6 +169,14 @@ class Workers:
     def has_guests(self) -> bool:
         """Whether any guest is running, or waiting for a worker."""
         return bool(self._running or self._waiting)
+
+    def guests(self) -> list[IsolatedGuest]:
+        """Return the waiting and the running guests, also those of dedicated fork servers."""
+        return [
+            *self._waiting,
+            *self._running.values(),
+            *(self._dedicated.guests() if self._dedicated else ()),
+        ]
 
     def _create_dedicated(self, code: WorkerCode) -> Workers:
         pool = Workers(self._on_end, self._memory, interpreted=self._interpreted)
@@ -225,6 +233,8 @@ class Workers:
                 )
             self._server.request_workers(count, components=self._components)
         except OSError as error:
+            if isinstance(error, BlockingIOError) and self._requested_count:
+                return  # the socket is full of requests, and each new worker leads here again
             if self._server is None:  # otherwise its exit status tells more
                 self._end_trial(f"no worker could be started: {error}" if is_refusal(error) else "")
             self._fail_waiting_guests(f"no process could be started for it: {error.strerror or error}")
@@ -268,7 +278,7 @@ class Workers:
         self._waiting = deque(guest for guest in self._waiting if guest.ending is None)
         self._end_trial()
         self._memory.on_shortage()  # ends the idle workers, which hold processes and descriptors too
-        if len(self._waiting) > self._requested_count + len(self._idle):
+        while len(self._waiting) > self._requested_count + len(self._idle):
             self._waiting.pop().end(
                 Trapped(
                     "no worker could be started for it, because the node is out of processes, memory or "
