@@ -70,6 +70,7 @@ async def test_new_session_can_be_saved_and_reports_its_whole_memory(node):
             sizes[mode] = [(await python.run(each)).memory for each in ("1", "b = bytes(50 << 20)")]
         async with node.interpreter(start=saved, isolation=mode) as python:
             assert (await python.run("open('a').read()")).value == "text"
+        sizes[mode].append((await node.run("while True: pass", isolation=mode, limits={"cpu": 0.2})).memory)
     assert sizes["process"] == pytest.approx(sizes["shared"], rel=0.1)
 
 

@@ -317,6 +317,7 @@ class Executor:
 
             self.workers.make_room(may_reuse=bool(process.reuse_label))
             fiber = IsolatedGuest(program, isolated, limits, *streams, wasi, process, self.memory)
+            fiber.total_bytes = program.budget(limits.memory).memory_at_first
             fiber.open_sandbox = partial(_open_isolated_sandbox, process)
         process.fiber = fiber
         if requests := plan.get("requests"):

@@ -14,6 +14,7 @@ import contextlib
 import errno
 import os
 import pickle
+import resource
 import signal
 import socket
 from typing import TYPE_CHECKING, Final, NoReturn
@@ -26,7 +27,7 @@ from wetware.wasm.limits import DEFAULT_LIMITS
 if TYPE_CHECKING:
     from wetware.wasm.isolation.worker_handle import Worker
 
-__all__ = ["Trial", "is_refusal", "run_trial"]
+__all__ = ["Trial", "is_refusal", "is_refused_start", "run_trial"]
 
 _REFUSALS: Final = (errno.EPERM, errno.EACCES, errno.ENOSYS, errno.EOPNOTSUPP, errno.EINVAL, errno.ENOENT)
 _MAX_TEXT_BYTES: Final = 500
@@ -35,6 +36,13 @@ _MAX_TEXT_BYTES: Final = 500
 def is_refusal(error: BaseException) -> bool:
     """Return whether an error says that the system lacks or forbids an operation."""
     return isinstance(error, OSError) and error.errno in _REFUSALS
+
+
+def is_refused_start(status: int) -> bool:
+    """Return whether the exit status of a new fork server says that it cannot run on this system."""
+    # Without these limits, a lack of memory ends it with SIGKILL instead of an exception.
+    limits = {resource.getrlimit(each)[0] for each in (resource.RLIMIT_AS, resource.RLIMIT_DATA)}
+    return status == -signal.SIGSYS or (status > 0 and limits == {resource.RLIM_INFINITY})
 
 
 def run_trial(task: Task, connection: socket.socket) -> NoReturn:

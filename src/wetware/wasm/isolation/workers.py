@@ -18,7 +18,6 @@ import logging
 import os
 import pickle
 import platform
-import signal
 import socket
 import subprocess
 import sys
@@ -42,7 +41,7 @@ from wetware.wasm.isolation.records import (
     STILL_RUNNING,
     WORKER_STATUS_RECORD,
 )
-from wetware.wasm.isolation.trial import Trial, is_refusal
+from wetware.wasm.isolation.trial import Trial, is_refusal, is_refused_start
 from wetware.wasm.isolation.worker_handle import Worker
 
 if TYPE_CHECKING:
@@ -289,9 +288,7 @@ class Workers:
 
     def _on_fork_server_lost(self) -> None:
         status = (self._server and self._server._process.returncode) or 0  # noqa: SLF001 - of this module
-        # It needs less of each per-process limit than this node. A lack of memory ends it with a signal.
-        cannot_start = status > 0 or status == -signal.SIGSYS
-        self._end_trial(f"the fork server exited with status {status}" if cannot_start else "")
+        self._end_trial(f"the fork server exited with status {status}" if is_refused_start(status) else "")
         self._server = None
         self.used.retire_all()
         failed, self._requested_count = self._requested_count, 0
