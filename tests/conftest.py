@@ -12,7 +12,7 @@ from node_fleet import Fleet
 
 __all__ = ["c_program", "go_module", "go_program", "py_component", "python_extension", "wat_program"]
 
-pytest_plugins = ["suites", "wetware.testing"]
+pytest_plugins = ["suites", "both_modes", "wetware.testing"]
 
 # Cache compiled programs in the repository's build directory, not in the user's cache.
 os.environ["WW_CACHE"] = str(Path(__file__).parent.parent / "build" / "cache")

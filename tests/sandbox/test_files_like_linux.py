@@ -503,6 +503,7 @@ async def test_transaction_of_an_ended_process_is_rolled_back(node, tmp_path, di
     assert (tmp_path / "a.db.lock").is_dir()
 
 
+@pytest.mark.one_mode  # a killed worker leaves the directory behind
 async def test_old_style_sqlite_lock_directory_blocks_others_until_its_process_exits(
     node, tmp_path, dirs, database
 ):

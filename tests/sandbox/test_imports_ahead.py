@@ -174,6 +174,7 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
             assert result.value == [name in ("reads", "keeps"), seen, ["a"]], result.stderr
 
     @pytest.mark.slow
+    @pytest.mark.one_mode  # workers have their own images
     async def test_number_of_cached_memory_images_with_preloaded_modules_is_limited(
         self, node, kept, monkeypatch
     ):
@@ -273,6 +274,7 @@ raise RuntimeError((plain.reached({address!r}), files, "SECRET" in plain.environ
                 await node.prepare(packages=["probe", wheels], imports=["probe"])
 
     @pytest.mark.slow
+    @pytest.mark.one_mode  # an isolated run imports a failing module itself
     async def test_import_failure_is_reported(self, node, wheels):
         with pytest.raises(LocalError, match=r"^broken cannot be imported ahead: RuntimeError: not here$"):
             await node.run("1", packages=["broken", wheels], imports=["broken"])

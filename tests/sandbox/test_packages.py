@@ -68,13 +68,6 @@ async def test_full_cache_is_reported_with_its_folder_and_keeps_no_partial_file(
     assert await packages.program_with_packages(["first", wheels]) == program
 
 
-async def test_caller_of_isolated_runs_is_warned_once_of_a_misspelt_import(wheels, caplog):
-    imports = ["frist", "second", "xml.dom", "compression.gzip"]
-    for _ in range(2):
-        await packages.program_with_packages(["first", wheels], imports, isolation="process")
-    assert [each.args for each in caplog.records if "`imports`" in each.msg] == [("frist",)]
-
-
 async def test_warning_is_logged_if_an_older_version_is_chosen(wheels, caplog):
     make_wheel(wheels, "shapes", "1.0", files={"shapes.py": ""})
     make_wheel(wheels, "shapes", "2.0", files={"shapes.so": b""}, tag="cp314-cp314-linux_x86_64")

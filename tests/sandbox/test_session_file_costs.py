@@ -54,6 +54,7 @@ async def test_charge_for_loaded_files_ends_with_the_session(node, isolation):
 
 
 @pytest.mark.slow
+@pytest.mark.one_mode  # it reads the tree in the node
 async def test_handle_of_an_ended_process_does_not_hold_its_kept_files(node):
     async with node.interpreter() as python:
         await python.files.write("a", "text")
