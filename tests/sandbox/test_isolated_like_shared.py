@@ -23,7 +23,7 @@ SPIN = b'(module (func (export "_start") (loop (br 0))))'
 async def test_clock_starts_when_the_worker_is_ready(node):
     workers = node._parts[2].workers
     workers.prefork(components=False)
-    os.kill(server := workers._server._process.pid, signal.SIGSTOP)
+    os.kill(server := workers._server._helper.process.pid, signal.SIGSTOP)
     process = await node.spawn(SPIN, isolation="process", limits={"deadline": 0.01})
     await asyncio.sleep(0.05)
     ending = process.fiber.ending
@@ -70,6 +70,7 @@ async def test_new_session_can_be_saved_and_reports_its_whole_memory(node):
             sizes[mode] = [(await python.run(each)).memory for each in ("1", "b = bytes(50 << 20)")]
         async with node.interpreter(start=saved, isolation=mode) as python:
             assert (await python.run("open('a').read()")).value == "text"
+        sizes[mode].append((await node.run("while True: pass", isolation=mode, limits={"cpu": 0.2})).memory)
     assert sizes["process"] == pytest.approx(sizes["shared"], rel=0.1)
 
 
