@@ -445,7 +445,7 @@ class Node(WorkMethods):
         isolated = is_isolated(isolation)
         if isolation == "auto":
             isolated = await self._running_components[2].workers.can_isolate()
-        program = await self.load(await program_with_packages(packages, imports))
+        program = await self.load(await program_with_packages(packages, imports, isolation=isolation))
         await self._running_components[3].prepare_spawn(program, None, isolated=isolated)
         if isolated:
             await self._running_components[3].worker_code_cache.finish_compilation(program)

@@ -12,6 +12,7 @@ import pytest
 from node_guests import EMPTY, SLEEPING
 
 from wetware import Node
+from wetware.wasm import helper_process
 from wetware.wasm.isolation import workers
 from wetware.wasm.isolation.files import landlock_version
 
@@ -99,6 +100,14 @@ async def test_disturbed_trial_does_not_fall_back(number, monkeypatch, caplog):
         for process in await asyncio.gather(*(node.spawn(EMPTY, isolation="auto") for _ in range(3))):
             assert (process.isolated, await process.wait()) == (True, 0)
     assert not caplog.text
+
+
+@pytest.mark.parametrize(("error", "isolates"), [("MemoryError", True), ("ModuleNotFoundError", False)])
+async def test_fork_server_that_lacks_memory_causes_no_fallback(error, isolates, tmp_path, monkeypatch):
+    (tmp_path / "wetware.py").write_text(f"raise {error}")
+    monkeypatch.setattr(helper_process, "_installation", lambda: ([str(tmp_path)], {}))
+    async with Node(runners=1) as node:
+        assert await node._parts[2].workers.can_isolate() == isolates
 
 
 async def test_burst_of_spawns_waits_if_the_fork_server_is_behind():

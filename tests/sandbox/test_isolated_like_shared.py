@@ -74,7 +74,7 @@ async def test_new_session_can_be_saved_and_reports_its_whole_memory(node):
     assert sizes["process"] == pytest.approx(sizes["shared"], rel=0.1)
 
 
-@pytest.mark.parametrize("name", ["nothing.inner", "json.nothing"])
+@pytest.mark.parametrize("name", ["nothing.inner", "jsno"])
 async def test_wrong_name_in_imports_fails_every_run(node, name):
     for _ in range(2):
         with pytest.raises(NotRunnableError, match=f"{name} cannot be imported ahead: ModuleNotFoundError"):

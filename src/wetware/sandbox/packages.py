@@ -20,7 +20,10 @@ import contextlib
 import errno
 import json
 import logging
+import sys
+import zipfile
 from collections.abc import Iterator
+from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -30,7 +33,7 @@ from wetware.base.locks import directory_lock
 from wetware.base.package_extras import COMPRESSION
 from wetware.base.private_directory import cache_root, private_directory
 from wetware.base.private_paths import scratch_folder
-from wetware.errors import LimitError, LocalError
+from wetware.errors import LimitError, LocalError, NotRunnableError
 from wetware.sandbox.connection import os_error
 from wetware.spawn.arguments import check_values
 from wetware.wasm.limits import Limits
@@ -77,6 +80,8 @@ for name in sorted({file.removesuffix(".py") for file in os.listdir(sys.path[-1]
 _program_paths: Final[dict[tuple[object, ...], Path]] = {}
 """Cached program paths, by requirements and imports. Programs with local wheels are not cached."""
 _MAX_CACHED_PATHS: Final = 100
+_FURTHER_GUEST_MODULES: Final = frozenset({"annotationlib", "compression", "wetware"})
+"""The modules of every guest that the standard library of an older host lacks."""
 MAX_CACHED_PROGRAMS: Final = 200
 
 
@@ -112,11 +117,15 @@ async def program_with_packages(
     of_account = None if node is None else await node.package_program(requirements, modules)
     known = None if links or of_account else _program_paths.get(key)
     if known is not None and known.is_file():
+        if modules and isolation != "shared":
+            _check_modules_exist(known, modules)
         return known
     if of_account:
         path, made = of_account
     else:
         path, made = await asyncio.to_thread(get_or_build_program, requirements, links, modules)
+    if modules and isolation != "shared" and not of_account:  # stored work must keep running
+        _check_modules_exist(path, modules)
     uncompiled = made and (bool(links) or data_package.resolve_to_installed_wheels(requirements) is None)
     if uncompiled and node is not None and not modules and path.stat().st_size >= PRECOMPILE_THRESHOLD_BYTES:
         await compile_modules(node, given, (), isolation)
@@ -125,6 +134,19 @@ async def program_with_packages(
             _program_paths.clear()
         _program_paths[key] = path
     return path
+
+
+@lru_cache(_MAX_CACHED_PATHS)
+def _check_modules_exist(program: Path, modules: bytes) -> None:
+    """Refuse `imports` that a program lacks, as shared mode does. For an isolated run, a node only logs."""
+    with zipfile.ZipFile(program) as archive:
+        known = {path.partition("/")[0].partition(".")[0] for path in archive.namelist()}
+    known |= sys.stdlib_module_names | _FURTHER_GUEST_MODULES
+    for name in modules.decode().split():
+        # The private modules of the standard library differ between versions.
+        if (package := name.partition(".")[0]) not in known and not package.startswith("_"):
+            problem = f"{name} cannot be imported ahead: ModuleNotFoundError: No module named {package!r}"
+            raise NotRunnableError([LocalError(f"{problem}; correct the name, or add it to `packages`")])
 
 
 def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes | None:

@@ -36,8 +36,10 @@ def _main() -> None:
         if sys.platform == "linux":
             die_with_parent(node)
         getattr(import_module(module), function)()
-    except ModuleNotFoundError as error:
-        sys.exit(f"{error} in wetware's installation: install wetware again, with its dependencies")
+    except (ModuleNotFoundError, PermissionError) as error:  # unlike a shortage, these will not pass
+        sys.stderr.write(f"{error}: install wetware with its dependencies, where this user can read it\n")
+        sys.stderr.flush()
+        os._exit(os.EX_UNAVAILABLE)
 
 
 if __name__ == "__main__":

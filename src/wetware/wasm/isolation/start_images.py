@@ -9,8 +9,7 @@ Invariants:
    All images take at most a quarter of the node's limit, and an account's four times its `memory` limit.
 4. An account's new image displaces its own, idle ones, or those of an account that holds more. An image
    that no spawn has asked for in `EXPIRY_SECONDS` is dropped.
-5. Only a module that does not exist fails a spawn. After any other failure, the process imports the modules
-   itself, and reports their errors.
+5. No failure here fails a spawn: the process then imports the modules itself, and reports their errors.
 6. An owner has one importing process at a time. It outlasts a cancelled spawn, and delays spawns only during
    its first `MAX_WAIT_SECONDS`.
 """
@@ -20,14 +19,13 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-import re
 import time
 from collections import Counter
 from collections.abc import Hashable
 from typing import TYPE_CHECKING, Final, NamedTuple
 from weakref import WeakValueDictionary
 
-from wetware.errors import LimitError, LocalError, NotRunnableError
+from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, Limit
 from wetware.wasm.isolation.code import charge_until_freed, code_for_preloader
 from wetware.wasm.isolation.image_transfer import ImageTransfer, StartImage
@@ -59,9 +57,6 @@ MAX_WAIT_SECONDS: Final = 30.0
 
 _MAX_HOME_LENGTH: Final = 1024
 _MAX_REMEMBERED_FAILURES: Final = 1024
-_MISSING_MODULE: Final = re.compile(
-    r"([\w.]{1,200}) cannot be imported ahead: ModuleNotFoundError: No module named '([\w.]{1,200})'"
-)
 _NODE: Final = object()
 """The owner of the images that all accounts use."""
 _log = logging.getLogger(__name__)
@@ -84,13 +79,6 @@ class _Making(NamedTuple):
 class _Failure(NamedTuple):
     retry_at: float = 0.0
     size: int = 0  # of the image, if there was only no room for it
-    wrong_name: str = ""  # the error message, if one of the modules does not exist
-
-
-def _wrong_name_in(said: str) -> str:
-    """Return the importing process's error if it lacks a listed module. A run may bring a dependency."""
-    found = _MISSING_MODULE.match(said)
-    return found[0] if found and f"{found[1]}.".startswith(f"{found[2]}.") else ""
 
 
 class StartImages:
@@ -139,10 +127,7 @@ class StartImages:
     async def get(
         self, program: PythonProgram, code: WorkerCode, spawner: Spawner | None, home: str
     ) -> StartImage | None:
-        """Return the image for a spawner's processes with this `HOME`, or None if there can be none now.
-
-        Raises `NotRunnableError` if one of the modules does not exist.
-        """
+        """Return the image for a spawner's processes with this `HOME`, or None if there can be none now."""
         if len(home) > _MAX_HOME_LENGTH:
             return None
         owner = None if spawner is None else spawner.account
@@ -160,8 +145,6 @@ class StartImages:
                 break
         if (image := self._alive.get(key)) is not None:
             self._keep(key, image)
-        elif problem := self._failures.get(attempt, _Failure()).wrong_name:
-            raise NotRunnableError([LocalError(problem)])
         return image
 
     async def _make(
@@ -171,7 +154,7 @@ class StartImages:
         key, least = attempt._replace(limits=None), program.runner.parts.image.size
         allowed = MAX_TOTAL_BYTES if spawner is None else spawner.limits.memory
         share, wait = ACCOUNT_SHARE_FACTOR * allowed, IDLE_SECONDS
-        size, said = self._failures.pop(attempt, _Failure()).size, ""
+        size = self._failures.pop(attempt, _Failure()).size
         try:
             self._make_room(key.owner, size or least, share)  # or the modules might be imported in vain
             transfer = ImageTransfer(least, min(allowed, MAX_IMAGE_BYTES))
@@ -195,11 +178,8 @@ class StartImages:
             image = await asyncio.to_thread(transfer.copy_image, size, inputs)
             self._make_room(key.owner, size, share)
         except (LocalError, LimitError, OSError) as error:
-            if not (wrong_name := _wrong_name_in(said)):
-                _log.warning(
-                    "cannot preload modules, so each isolated run imports them itself: %s", str(error)
-                )
-            self._failures[attempt] = _Failure(time.monotonic() + wait, size, wrong_name)
+            _log.warning("cannot preload modules, so each isolated run imports them itself: %s", str(error))
+            self._failures[attempt] = _Failure(time.monotonic() + wait, size)
             if len(self._failures) > _MAX_REMEMBERED_FAILURES:
                 del self._failures[next(iter(self._failures))]
             return

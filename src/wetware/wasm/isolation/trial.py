@@ -14,7 +14,6 @@ import contextlib
 import errno
 import os
 import pickle
-import resource
 import signal
 import socket
 from typing import TYPE_CHECKING, Final, NoReturn
@@ -40,9 +39,7 @@ def is_refusal(error: BaseException) -> bool:
 
 def is_refused_start(status: int) -> bool:
     """Return whether the exit status of a new fork server says that it cannot run on this system."""
-    # Without these limits, a lack of memory ends it with SIGKILL instead of an exception.
-    limits = {resource.getrlimit(each)[0] for each in (resource.RLIMIT_AS, resource.RLIMIT_DATA)}
-    return status == -signal.SIGSYS or (status > 0 and limits == {resource.RLIM_INFINITY})
+    return status in (os.EX_UNAVAILABLE, -signal.SIGSYS)
 
 
 def run_trial(task: Task, connection: socket.socket) -> NoReturn:
