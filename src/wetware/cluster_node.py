@@ -553,12 +553,22 @@ class Cluster:
         """Join a pub/sub topic. Raises `LimitError` if there are too many topics."""
         return await join(Router(hook_of(self.pubsub.router(self.me))), name)
 
+    def _warn_unless_node_enforces_isolation(self, peer: PeerId) -> None:
+        member = self.membership.core.table.get(peer)
+        try:
+            check_nodes_enforce_isolation(self.policy, [member] if member else [])
+        except LocalError as error:
+            if self.policy.requires_more_isolation_than(Policy()):
+                log.warning("%s", error)
+
     def _disconnect_if_outdated(self, peer: PeerId) -> None:
         """End the capabilities that an outdated node got before its heartbeat arrived."""
         if self._running_components.cluster_peers.is_outdated(peer):
             self.peers.abort_connections(peer, describe_outdated([peer.text]))
 
     def _on_membership_event(self, event: Event) -> None:
+        if isinstance(event, Joined):
+            self._warn_unless_node_enforces_isolation(event.peer)
         if isinstance(event, Joined | Updated) and event.peer != self.me:  # a restart can change its version
             self._update_relay(event.peer)
             self._disconnect_if_outdated(event.peer)

@@ -142,6 +142,8 @@ async def test_isolation_cannot_be_required_while_an_old_node_could_claim_the_wo
         ww(old_env, "start", *LOOPBACK, "--policy", policy, code=1)
         with NodeProcess(old_env, *LOOPBACK, "--blobs", tmp_path / "blobs") as late:
             new.event("joined", peer=late.peer)
+            while f"without it: {late.peer}" not in new.event("warning")["message"]:
+                new.events.remove(new.event("warning"))
             async with client_of(new, tmp_path) as client:
                 jobs = await (await client.at(new.peer)).jobs("mixed")
                 with pytest.raises(WetwareError, match=f"too old to enforce it.*{late.peer}"):

@@ -79,7 +79,9 @@ def ls(
     _warn_if_stores_differ(accepted)
     rows = sorted(accepted + others, key=lambda row: row.peer)
     for row in others:
-        why = describe_outdated([row.peer]) if row.is_outdated else "the policy does not grant it 'peering'"
+        why = "the policy does not grant it 'peering'"
+        if row.is_outdated:  # the view does not say whether both reasons apply
+            why = f"it may lack 'peering' in the policy, and {describe_outdated([row.peer])}"
         note(f"{row.peer} gets no work, and other commands ignore it: {why}")
     shown = [row for row in rows if matches_conditions(row, wanted)]
     return Nodes(shown, short_names(rows), unaccepted={row.peer for row in others})

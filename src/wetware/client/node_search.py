@@ -23,6 +23,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.backoff import ExponentialBackoff
+from wetware.base.versions import OutdatedNodesError
 from wetware.capnp.rpc.giver_network import GiverOnlyNetwork
 from wetware.cluster.keys.cluster_key import KeyRing
 from wetware.cluster.keys.identity import PeerId
@@ -101,6 +102,7 @@ class NodeSearch:
         self._ring = ring
         self._members: dict[PeerId, list[Address]] = {}
         self._attempt_errors: dict[str, str] = {}
+        self._outdated: set[Address] = set()
 
     def update_members(self, records: Sequence[View_Record], through: Address) -> None:
         """Replace the known members with those reported by the node at `through`."""
@@ -171,10 +173,13 @@ class NodeSearch:
                 )
             for address, _, _ in tries:
                 self._attempt_errors.setdefault(str(address), f"{address} has not answered yet")
+            self._outdated.clear()
             found, errors = await self._first_successful_login(tries)
             if found is not None:
                 return found
             for error in errors:
+                if isinstance(error, OutdatedNodesError) and {each[0] for each in tries} - self._outdated:
+                    continue  # another node may only be restarting
                 if not isinstance(error, BrokenError | WrongPeerError):
                     raise error
             await asyncio.sleep(backoff.wait())
@@ -262,8 +267,11 @@ class NodeSearch:
             except BaseException:
                 connection.kill()
                 raise
-        except (BrokenError, WrongPeerError) as error:
-            self._attempt_errors[str(address)] = str(error)
+        except (BrokenError, WrongPeerError, OutdatedNodesError) as error:
+            if address not in self._outdated:  # an attempt with another key must not hide that
+                self._attempt_errors[str(address)] = str(error)
+            if isinstance(error, OutdatedNodesError):
+                self._outdated.add(address)
             raise
         return NodeLogin(session, secured.peer.peer, address, connection)
 

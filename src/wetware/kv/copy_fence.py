@@ -19,6 +19,8 @@ from wetware.kv.core.revision_skips import revision_after_gap
 from wetware.raft.node.server import ClientServer
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.replica_directory import ReplicaDirectory
     from wetware.schema.raft_capnp import Raft_PutSessionResults_Fields
@@ -35,8 +37,10 @@ class CopyFence:
         is_pending: whether requests must call `wait` first.
     """
 
-    def __init__(self, engine: EmbeddedEngine, directory: ReplicaDirectory) -> None:
-        self._engine, self._directory = engine, directory
+    def __init__(
+        self, engine: EmbeddedEngine, directory: ReplicaDirectory, check: Callable[[], None]
+    ) -> None:
+        self._engine, self._directory, self._check_members = engine, directory, check
         self._lock = asyncio.Lock()
         self.is_pending = directory.must_skip_revisions
 
@@ -46,6 +50,7 @@ class CopyFence:
             if not self.is_pending:
                 return
             await self._engine.node.barrier()
+            self._check_members()  # a leader of 0.2.0 would pass the skip to outdated voters, which then stop
             state = self._engine.keyspace
             try:
                 await self._engine.skip_to(revision_after_gap(state.revision, time.time(), state.skipped_to))

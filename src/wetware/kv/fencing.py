@@ -44,6 +44,7 @@ async def advance_revision_to(store: ClusterStore, revision: int) -> None:
             if missing > MAX_SKIPPED_REVISIONS:
                 engine = await store.engine()
                 assert isinstance(engine, EmbeddedEngine | RemoteEngine), "only a replica can be abandoned"
+                store.own.check_no_replica_is_outdated()  # it could not apply the skip
                 await engine.skip_to(revision)
                 return
             grants = [

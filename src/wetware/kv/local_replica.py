@@ -228,8 +228,8 @@ class LocalReplica:
             copies = self._neighbours.outdated_replicas().items()
             self.record_cluster_store_id({peer: copy for peer, copy in copies if copy.store != ETCD_STORE_ID})
 
-    def _check_no_replica_is_outdated(self) -> None:
-        """Raise `BrokenError` if a new store could compete with one that outdated nodes have, or create."""
+    def check_no_replica_is_outdated(self) -> None:
+        """Raise `BrokenError` if outdated nodes have a replica of a store, or could create one."""
         if self._neighbours is not None and (outdated := self._neighbours.outdated_replicas()):
             self._record_store_of_outdated_nodes()
             raise BrokenError(describe_outdated(outdated))
@@ -237,7 +237,7 @@ class LocalReplica:
     def check_known_store_is_reachable(self, copies: Mapping[str, ReplicaState]) -> None:
         """Raise `BrokenError` if the cluster has or may have a store, and `copies` has no replica of it."""
         if all(copy.empty for copy in copies.values()):
-            self._check_no_replica_is_outdated()
+            self.check_no_replica_is_outdated()
         known = self.known_store_id
         # Empty replicas count too: after a start, a replica reports data until it has applied its log.
         if known and all(copy.empty and copy.store != known for copy in copies.values()):
@@ -291,7 +291,7 @@ class LocalReplica:
                 )
         await engine.start()
         self._identity, self.engine = identity, engine
-        self.fence = CopyFence(engine, self._directory)
+        self.fence = CopyFence(engine, self._directory, self.check_no_replica_is_outdated)
         self._pre_upgrade_voters = self._directory.pre_upgrade_voters()
         self._opened_at = asyncio.get_running_loop().time()
         self._start_cluster_tasks()
@@ -349,7 +349,7 @@ class LocalReplica:
         Raises:
             LocalError: this node has no replica, and other nodes may have one.
         """
-        self._check_no_replica_is_outdated()
+        self.check_no_replica_is_outdated()
         async with self._opening():
             engine, old = self.engine, self._identity
             if self._directory is None or (old is None and not self.known_store_id):

@@ -100,7 +100,7 @@ class StoreNeighbours:
         self._reported_states: dict[str, tuple[ReplicaState, float]] = {}
         """Replica states from direct responses, with their time. They override heartbeats, which lag."""
 
-    def _records(self) -> list[Record]:
+    def _records(self, *, outdated: bool = False) -> list[Record]:
         """Return the routing table records of the nodes that the policy allows to take part in the store.
 
         A heartbeat alone proves nothing, because any holder of the cluster key can send one.
@@ -109,15 +109,15 @@ class StoreNeighbours:
             each
             for each in self._all_records()
             if (self._has_peering_grant(each) or self._is_pre_upgrade_voter(each))
-            and not is_outdated(each.beat)
+            and is_outdated(each.beat) == outdated
         ]
 
     def outdated_replicas(self) -> dict[str, ReplicaState]:
         """Return the replicas that `replicas` omits only because their nodes are outdated, by peer id."""
         return {
-            beat.peer.text: copy
-            for beat in filter(is_outdated, self.granted_heartbeats())
-            if (copy := ReplicaState.from_meta(beat.meta)) is not None
+            each.beat.peer.text: copy
+            for each in self._records(outdated=True)
+            if (copy := ReplicaState.from_meta(each.beat.meta)) is not None
         }
 
     def _has_peering_grant(self, record: Record) -> bool:
@@ -160,7 +160,7 @@ class StoreNeighbours:
     def policy_problems(self) -> list[str]:
         """Return a warning, with the remedy, for each live node that lacks `peering` or is outdated."""
         missing = [each for each in self._all_records() if not self._has_peering_grant(each)]
-        outdated = [beat.peer.text for beat in self.granted_heartbeats() if is_outdated(beat)]
+        outdated = [each.beat.peer.text for each in self._records(outdated=True)]
         problems = [describe_outdated(outdated)] if outdated else []
         for record in sorted(missing, key=lambda each: not self._is_pre_upgrade_voter(each))[
             :MAX_POLICY_PROBLEMS

@@ -102,14 +102,15 @@ async def _check_versions(health: ClusterHealth) -> Outcome:
     members = list(health.fleet.rows)
     with contextlib.suppress(RemoteError):  # a leash on the view may allow only `iter`
         members += map(NodeRow.of, await health.fleet.client.unaccepted_members())
-    if outdated := [row.peer for row in members if row.is_outdated]:
-        return "missing", "some nodes are refused, and may have security holes", describe_outdated(outdated)
     nodes = defaultdict(list)
     for row in health.fleet.rows:
         nodes[describe_build(row.version, row.commit)].append(health.node_name(row.peer))
+    found = "; ".join(f"{version} on {', '.join(names)}" for version, names in nodes.items())
+    if outdated := [row.peer for row in members if row.is_outdated]:
+        found += "; other members are refused, may have security holes, and may also lack 'peering'"
+        return "missing", found, describe_outdated(outdated)
     if len(nodes) == 1:
         return "ok", f"all nodes run {next(iter(nodes))}", ""
-    found = "; ".join(f"{version} on {', '.join(names)}" for version, names in nodes.items())
     return "missing", found, "upgrade the older nodes"
 
 
