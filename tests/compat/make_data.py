@@ -81,12 +81,13 @@ from wetware.raft.log import DurableLog, LogConfig
 from wetware.raft.node import Options, RaftNode
 from wetware.raft.node.core.codec import encode_batch as encode_messages
 from wetware.schema.raft_capnp import Raft
+from wetware.schema.relay_capnp import Relay_Batch
 from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.incoming import IncomingBlob
 from wetware.services.blobs.local_files import scan
 from wetware.services.blobs.store import BlobStore
-from wetware.services.pubsub.core.topics import Batch
-from wetware.services.pubsub.signed_batches import encode_batch
+from wetware.services.pubsub.packed_messages import pack_messages
+from wetware.services.pubsub.signed_batches import SIGNATURE_DOMAIN
 from wetware.serving.routed_addresses import RoutedAddresses
 from wetware.tokens.credentials import Credential
 from wetware.wasm.loading.cid import Cid
@@ -382,7 +383,9 @@ def make_sent(folder):
     )
     (folder / "heartbeat").write_bytes(beat.signed)
     (folder / "sealed").write_bytes(ring.seal("gossip/ww", b"content", bytes(24)))
-    payload, signature = encode_batch(key, Batch("news", 5, 6, (b"one", b"", b"three")))
+    sizes, contents = pack_messages((b"one", b"", b"three"))
+    payload = bytes(frame(Relay_Batch.new(topic="news", stream=5, first=6, sizes=sizes, contents=contents)))
+    signature = key.sign(SIGNATURE_DOMAIN, payload)
     (folder / "batch").write_bytes(signature + payload)
     refs = SturdyRefs(Sealer(bytes(range(64, 96))), restore=lambda _: None)
     (folder / "sturdy").write_bytes(refs.save(b"inbox/7").reveal())

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 
 import pytest
+from batch_signing import encode_batch
 from cluster_of_nodes import NodeFactory
 from pubsub_nodes import WAIT_SECONDS, PubSubNetwork, until
 
@@ -15,7 +16,6 @@ from wetware.services.pubsub import capabilities, outbox
 from wetware.services.pubsub.core.topics import Batch
 from wetware.services.pubsub.packed_messages import pack_messages
 from wetware.services.pubsub.receiver import Receiver
-from wetware.services.pubsub.signed_batches import encode_batch
 from wetware.services.pubsub.topic import join, router_of
 
 

@@ -1,6 +1,7 @@
 """Batches on the wire are signed for one purpose, and decoded completely or not at all."""
 
 import pytest
+from batch_signing import encode_batch
 
 from wetware.capnp.wire.framing import frame
 from wetware.cluster.keys.identity import NodeKey, SignatureError
@@ -12,7 +13,6 @@ from wetware.services.pubsub.signed_batches import (
     SIGNATURE_DOMAIN,
     BatchError,
     decode_batch,
-    encode_batch,
 )
 
 KEY, OTHER = NodeKey(b"a" * 32), NodeKey(b"b" * 32)

@@ -3,6 +3,7 @@
 import random
 
 import pytest
+from batch_signing import encode_batch
 
 from wetware.cluster.keys.identity import NodeKey, SignatureError
 from wetware.errors import LimitError, LocalError
@@ -20,7 +21,6 @@ from wetware.services.pubsub.signed_batches import (
     MAX_ENCODED_BATCH_BYTES,
     BatchError,
     decode_batch,
-    encode_batch,
 )
 
 

@@ -149,8 +149,7 @@ class KeptSandboxes:
         check_key("position", after)
         while True:
             call = self.capability.list(after=after, limit=page_size, by_age=True, newest_first=newest_first)
-            if not (page := await self._call(call)).by_age:
-                raise LocalError("the node is too old to list sandboxes by age: upgrade it")
+            page = await self._call(call)
             for info in map(SandboxInfo.decode, page.infos):
                 yield info
             if not (after := page.next):

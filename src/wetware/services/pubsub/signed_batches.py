@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.segments import Limits
 from wetware.errors import RemoteError, WetwareError
 from wetware.schema.relay_capnp import Relay_Batch
@@ -25,14 +24,14 @@ from wetware.services.pubsub.core.topics import (
     Batch,
     check_name,
 )
-from wetware.services.pubsub.packed_messages import pack_messages, unpack_messages
+from wetware.services.pubsub.packed_messages import unpack_messages
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from wetware.cluster.keys.identity import NodeKey, PeerId
+    from wetware.cluster.keys.identity import PeerId
 
-__all__ = ["MAX_ENCODED_BATCH_BYTES", "BatchError", "checked_batch", "decode_batch", "encode_batch"]
+__all__ = ["MAX_ENCODED_BATCH_BYTES", "BatchError", "checked_batch", "decode_batch"]
 
 SIGNATURE_DOMAIN: Final = "ww.pubsub.batch"
 MAX_ENCODED_BATCH_BYTES: Final = max(BATCH_BYTES, MAX_MESSAGE_BYTES) + MAX_BATCH_MESSAGES * 4 + 1024
@@ -47,16 +46,6 @@ _BATCH_DECODING_LIMITS: Final = Limits(
 
 class BatchError(RemoteError):
     """The received bytes are not a valid batch."""
-
-
-def encode_batch(key: NodeKey, batch: Batch) -> tuple[bytes, bytes]:
-    """Return the encoded batch and its signature."""
-    sizes, contents = pack_messages(batch.messages)
-    message = Relay_Batch.new(
-        topic=batch.topic, stream=batch.stream, first=batch.first, sizes=sizes, contents=contents
-    )
-    payload = bytes(frame(message))
-    return payload, key.sign(SIGNATURE_DOMAIN, payload)
 
 
 def decode_batch(peer: PeerId, payload: bytes, signature: bytes) -> Batch:
