@@ -2,22 +2,33 @@
 
 import asyncio
 import json
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from store_world import simulated
-from tenant_cluster import TENANT, tenant_cluster
+from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
+from wetware import connect
+from wetware.admin.nodes import NodeRow
 from wetware.base.versions import CURRENT_VERSION, OutdatedNodesError, TooNewError, Version
+from wetware.cli.cluster.checks import CLUSTER_CHECKS
+from wetware.client import node_search
 from wetware.cluster.core.heartbeat import Reach
 from wetware.cluster.core.versions import version_of
-from wetware.errors import BrokenError
-from wetware.kept.node.ledger import Address, Entry, Record
+from wetware.errors import BrokenError, WetwareError
+from wetware.kept.node.ledger import Address, Entry, Ledger, Record
 from wetware.kv.core.transaction import Transaction
+from wetware.kv.internal_records import InternalRecords
+from wetware.tokens.credentials import TokenRecord
 from wetware.tokens.templates import Template
 from wetware.work.access import ClientAccess
+from wetware.work.core import records
 from wetware.work.core.functions import RUNTIME_VERSION, Function
 from wetware.work.core.records import Job
+from wetware.work.dry_run import DryRunAccess
+from wetware.work.jobs import Jobs
+from wetware.work.joint_write import JointWriteAccess
+from wetware.work.node.grants import _SessionAccess
 
 NEXT_VERSION = CURRENT_VERSION._replace(minor=CURRENT_VERSION.minor + 1)
 OUTDATED = "ww.version=0.1.0"
@@ -70,6 +81,7 @@ def test_sandbox_that_is_too_new_neither_expires_nor_counts_as_lost(monkeypatch)
 async def test_template_that_is_too_new_hides_no_other(tmp_path, monkeypatch):
     async with tenant_cluster(tmp_path, 1, ada=TENANT) as cluster:
         registry, table = cluster.nodes[0].features.tokens.service().registry, {"accounts": "all", "idle": 5}
+        monkeypatch.setattr(registry._records, "require_version", AsyncMock())  # as on a newer node
         for name, version in ("current", CURRENT_VERSION), ("next", NEXT_VERSION):
             monkeypatch.setattr(Template, "needs", version)
             await registry.set_template(name, table)
@@ -127,3 +139,91 @@ def test_voter_among_outdated_ones_names_the_remedies_and_cannot_recover(monkeyp
                 await request
 
     simulated(monkeypatch, 1, 3, run)
+
+
+def test_outdated_voters_without_peering_prevent_a_recovery(monkeypatch):
+    async def run(world):
+        await three_voters(world)
+        host, *others = world.hosts
+        for each in others:
+            each.version = OUTDATED
+        await world.until(lambda: len(host.store.neighbours.outdated_replicas()) == 2, 30)
+        world.denied |= {each.me for each in others}
+        host.store.own._pre_upgrade_voters = {each.store.own.state.member: each.me.text for each in others}
+        host.store.own._allow_pre_upgrade_voters_to_connect()
+        for each in others:
+            each.store.neighbours._admits = lambda peer: peer != host.me
+            each.cut(host.me)
+            host.cut(each.me)
+        await asyncio.sleep(30)
+        with pytest.raises(BrokenError, match=REMEDIES):
+            await host.store.recover()
+
+    simulated(monkeypatch, 1, 3, run)
+
+
+def test_moved_replica_proposes_no_skip_beside_an_outdated_voter(monkeypatch):
+    async def run(world):
+        await three_voters(world)
+        host, _, older = world.hosts
+        older.version = OUTDATED
+        await world.until(host.store.neighbours.outdated_replicas, 30)
+        host.store.own.fence.is_pending = True
+        with pytest.raises(BrokenError, match=REMEDIES):
+            await host.store.own.fence.wait()
+
+    simulated(monkeypatch, 1, 3, run)
+
+
+@pytest.mark.slow
+async def test_record_of_any_kind_is_refused_if_the_cluster_lacks_its_version(tmp_path, monkeypatch):
+    async with tenant_cluster(tmp_path, 1, ada=TENANT) as cluster:
+        ada, [node] = await cluster.login("ada"), cluster.nodes
+        registry, access = node.features.tokens.service().registry, ClientAccess(ada.node)
+        ledger, box = Ledger(InternalRecords(node.guests.store.service), None, "me"), Record(created=1.0)
+        for kind in records.Record, Record, Template, TokenRecord:
+            monkeypatch.setattr(kind, "needs", NEXT_VERSION)
+        others = DryRunAccess(access), JointWriteAccess(access, (), {}), _SessionAccess(ada.node)
+        for request in (
+            *(Jobs(each, "q").use("1") for each in (access, node._work_access(), *others)),
+            Jobs(access, "q").add(["a"]),
+            Jobs(access, "q").add({"long": [0] * 5000}),
+            Jobs(access, "q").schedule("a", every=60),
+            ada.client.functions.start("def f(): pass", name="f"),
+            (await ada.client.service("s")).run(SLEEPER),
+            ada.client.secrets.set("key", "value"),
+            registry.set_template("t", {"accounts": "all"}),
+            registry.add_token(TokenRecord("t", ada.id, 0.0, "a" * 64, "")),
+            ledger.write(Entry(Address(ada.id, "box"), box), box),
+        ):
+            with pytest.raises(WetwareError, match=f"needs wetware {NEXT_VERSION} on all nodes"):
+                await request
+        assert [item async for item in ada.node.work.items()] == []
+
+
+async def test_outdated_member_hides_no_node_of_the_previous_release(monkeypatch):
+    rows = [Mock(peer=each, version=each, commit="", is_outdated=False) for each in ("0.2.0", "0.3.0")]
+    health = Mock(node_name="node-{}".format)
+    health.fleet.rows, health.fleet.client.unaccepted_members = rows, AsyncMock(return_value=["stranger"])
+    monkeypatch.setattr(NodeRow, "of", lambda peer: Mock(peer=peer, is_outdated=True))
+    _, found, remedy = await CLUSTER_CHECKS["node versions"](health)
+    assert ("node-0.2.0" in found, "stranger" in remedy) == (True, True)
+
+
+@pytest.mark.slow
+async def test_client_retries_other_addresses_beside_an_outdated_one(tmp_path, monkeypatch):
+    async with tenant_cluster(tmp_path, 2, ada=TENANT) as cluster:
+        (old, new), failures = cluster.clusters, [BrokenError("restarting")] * 3
+
+        def check(session):
+            if session.local.peer == old.me.text:
+                raise OutdatedNodesError("outdated")
+            if failures:
+                raise failures.pop()
+
+        monkeypatch.setattr(node_search, "check_node_version", check)
+        options = {"runtime": cluster.place.runtime, "key": cluster.keys["ada"], "timeout": 60}
+        async with connect([old.address, new.address], **options) as client:
+            assert client.session.local.peer == new.me.text
+        with pytest.raises(OutdatedNodesError):
+            await cluster.stack.enter_async_context(connect([old.address], **options))

@@ -3,6 +3,7 @@
 import asyncio
 import subprocess
 import sys
+from unittest.mock import AsyncMock
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
@@ -31,9 +32,12 @@ from wetware.errors import WetwareError
 from wetware.kept.node import ledger
 from wetware.kv.internal_records import InternalRecords
 from wetware.tokens.client import TokenAdmin
+from wetware.tokens.credentials import TokenRecord
 from wetware.tokens.templates import Template
 from wetware.work.access import ClientAccess
-from wetware.work.core import records
+from wetware.work.core import records, replicas
+from wetware.work.core.functions import FunctionDefinition
+from wetware.work.node.secret_store import RECORD_PREFIX, Envelope
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -82,15 +86,17 @@ async def test_previous_release_leaves_alone_each_kind_of_record_that_needs_this
             store = InternalRecords(node.guests.store.service)
             return [
                 item
-                for prefix in ("gateway/", "kept/record/", "kept/state/")
+                for prefix in ("gateway/", "kept/record/", "kept/state/", RECORD_PREFIX)
                 async for item in store.items(prefix)
             ]
 
     async with opened(tmp_path, "node") as client:
         node = await client.reached()
         await TokenAdmin(node).set_template("default", table)
-        monkeypatch.setattr(Template, "needs", CURRENT_VERSION)
-        monkeypatch.setattr(ledger.Record, "needs", CURRENT_VERSION)
+        for kind in Template, ledger.Record, TokenRecord, Envelope:
+            monkeypatch.setattr(kind, "needs", CURRENT_VERSION)
+        await TokenAdmin(node).create_token("newer")
+        await client.secrets.set("newer", "value")
         await TokenAdmin(node).set_template(
             "newer", table | {"dirs": {"/data": str(await client.blobs.put(b"data"))}}
         )
@@ -115,12 +121,17 @@ async def test_previous_release_leaves_alone_each_kind_of_record_that_needs_this
                     await request
             await plain.use("item")
             with monkeypatch.context() as patch:
+                patch.setattr(ClientAccess, "require_version", AsyncMock())  # as if the node had joined later
+                patch.setattr(FunctionDefinition, "needs", CURRENT_VERSION)
+                await client.functions.start("def g(): return 4", name="g")
                 patch.setattr(records.Record, "needs", CURRENT_VERSION)
+                await plain.schedule("tick", every=1)
                 await newer.use("item")
                 await plain.add({"newer": 1})
                 await client.functions.start("def f(): return 3", name="f")
                 await (await client.service("sleeper")).run(SLEEP)
             await newer.add({"plain": 2})
+            await node.work.put("plain/done/old", b'{"needs":"0.3","record":{"form":1}}')
             submitted = [item async for item in node.work.items()]
             await plain.add({"later": 0})
             assert await value_of(plain, "later") == 0  # so the node has seen the earlier records
@@ -132,8 +143,33 @@ async def test_previous_release_leaves_alone_each_kind_of_record_that_needs_this
         assert await value_of(await client.jobs("plain"), "newer") == 1
         assert await value_of(await client.jobs("newer"), "plain") == 2
         assert (await client.functions.wait("f")).value == 3
+        assert (await client.functions.wait("g")).value == 4
         await (await client.service("sleeper")).ready()
         assert (await (await client.reached()).sandboxes[box].run("x")).value == 42
+
+
+async def test_previous_release_does_not_roll_back_an_update_that_needs_this_one(tmp_path, monkeypatch):
+    env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path)
+    ww(env, "cluster", "key", "create")
+    ww(env, "whoami", "--id")
+    with NodeProcess(env, *LOOPBACK, "--data", tmp_path / "node") as process:
+        async with client_of(process, tmp_path) as client:
+            service, later = await client.service("sleeper"), await client.service("later")
+            await service.run(SLEEP)
+            await service.ready()
+            with monkeypatch.context() as patch:
+                patch.setattr(replicas.Version, "needs", CURRENT_VERSION)
+                with pytest.raises(OutdatedNodesError, match=process.peer):
+                    await service.update(SLEEP, args=["new"])
+                patch.setattr(ClientAccess, "require_version", AsyncMock())  # as if the node had joined later
+                await service.update(SLEEP, args=["new"])
+            await later.run(SLEEP)
+            await later.ready()  # so the node has seen the update
+            state = await service.state()
+            assert (state.version, state.ready, state.settled) == (2, 1, False), state
+        assert process.stop() == 0
+    async with opened(tmp_path, "node") as client:
+        assert (await (await client.service("sleeper")).ready()).version == 2
 
 
 @pytest.mark.parametrize("version", formats(first=3, last=PREVIOUS_RELEASE - 1))
@@ -145,6 +181,7 @@ def test_empty_node_creates_no_store_beside_an_outdated_one_nor_after_it_stops(v
             new.event("joined", peer=old.peer)
             for words in ("kv", "put", "key", "new"), ("kv", "status"), ("ls",):
                 assert REMEDIES in output_of(new_env, *words, "--peer", new.address), words
+            assert "may lack 'peering'" in output_of(new_env, "ls", "--peer", new.address)
             assert REMEDIES in new.event("warning")["message"]
             ww(new_env, "stop", old.peer)
             new.event("left", peer=old.peer)

@@ -168,9 +168,9 @@ class StoreService(Generic[K]):
         self._holders.add(holder)
         return StoreHandle(self, holder)
 
-    async def require_version(self, needs: Version, feature: str) -> None:
+    async def require_version(self, needs: Version | None, feature: str) -> None:
         """Raise `OutdatedNodesError` unless the cluster has the version that a feature needs."""
-        if self.operations is not None:
+        if needs is not None and self.operations is not None:
             await self.operations.require_version(needs, feature)
 
     def peer_handle(self) -> StoreHandle:

@@ -44,12 +44,14 @@ class Registry:
     async def add_token(self, record: TokenRecord) -> None:
         """Store a token's record."""
         _check_name(record.name)
-        await self._records.put(_TOKENS + record.id, plain_data.encode(asdict(record)))
+        await self._records.require_version(record.needs, "an option of this token")
+        stored = with_version(asdict(record), record.needs)
+        await self._records.put(_TOKENS + record.id, plain_data.encode(stored))
 
     async def find_tokens(self, ids: Sequence[str]) -> list[TokenRecord]:
         """Return the records of those tokens that exist."""
         return [
-            _read_token(item.value)
+            TokenRecord(**readable_fields(plain_data.decode(item.value)))
             for first in range(0, len(ids), MAX_TRANSACTION_KEYS)
             for item in await self._records.get_all(
                 _TOKENS + each for each in ids[first : first + MAX_TRANSACTION_KEYS]
@@ -57,8 +59,8 @@ class Registry:
         ]
 
     async def tokens(self) -> list[TokenRecord]:
-        """Return the records of all tokens."""
-        return [_read_token(item.value) async for item in self._records.items(_TOKENS)]
+        """Return the records of all tokens, even of too new ones: they can be revoked, but not used."""
+        return [_listed_token(item.value) async for item in self._records.items(_TOKENS)]
 
     async def remove_token(self, token: str) -> bool:
         """Remove a token by its id, and return whether it existed."""
@@ -70,6 +72,7 @@ class Registry:
         template = Template.parse(table)
         # Not in `parse`, which also has to read the templates that are already stored.
         check_packages_and_imports(cast("Mapping[str, Sequence[str]]", template.run_spec))
+        await self._records.require_version(template.needs, f"a setting of the template {name!r}")
         # A node that is too old for the template must still retain its blobs, and know who may list it.
         visible = {key: table[key] for key in ("dirs", "accounts") if key in table}
         stored = with_version(dict(table), template.needs) | visible
@@ -138,8 +141,10 @@ class Registry:
         return BUILT_IN_TEMPLATE if DEFAULT_TEMPLATE in names else None
 
 
-def _read_token(content: bytes) -> TokenRecord:
-    return TokenRecord(**readable_fields(plain_data.decode(content)))
+def _listed_token(content: bytes) -> TokenRecord:
+    stored = plain_data.decode(content)
+    found = stored.get("record", stored)
+    return TokenRecord(**{name: found[name] for name in found.keys() & TokenRecord.__dataclass_fields__})
 
 
 def _listed_table(stored: Mapping[str, object]) -> Mapping[str, object]:

@@ -16,13 +16,16 @@ from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.services.blobs.client import Blobs, blobs_of
 from wetware.spawn.node_support import check_node_provides
-from wetware.work.core.records import WORK_PREFIX
+from wetware.work.core.records import WORK_PREFIX, needed_version
 from wetware.work.core.replicas import RUN_PREFIX, SERVICE_KEY
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import Awaitable, Callable, Collection, Mapping
 
+    from wetware.kv.client import HeldLease
+    from wetware.kv.core.transaction import Committed
     from wetware.kv.server import StoreService
+    from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.work.sessions import NodeSession, RequestSender
 
     _Check = Callable[[str, Mapping[str, Any]], Awaitable[str]]
@@ -32,6 +35,7 @@ __all__ = [
     "Access",
     "ClientAccess",
     "NodeAccess",
+    "VersionedStore",
     "list_queues_and_services",
     "require_version",
 ]
@@ -89,6 +93,34 @@ async def require_version(node: NodeSession, needs: Version, feature: str) -> No
         raise OutdatedNodesError(reason)
 
 
+class VersionedStore(Store):
+    """Refuses a record that needs a later version than the cluster has, unless its key already needs it."""
+
+    def __init__(self, store: Store, require: Callable[[Version, str], Awaitable[None]]) -> None:
+        super().__init__(store.capability, scope=store.scope)
+        self._require = require
+
+    def narrowed(self, prefix: str = "", *, read_only: bool = False) -> Store:
+        return VersionedStore(super().narrowed(prefix, read_only=read_only), self._require)
+
+    async def _send_commit(
+        self,
+        expect: Mapping[str, int],
+        values: Mapping[str, bytes],
+        delete: Collection[str],
+        lease: HeldLease | None,
+        blobs: Collection[BlobCid | str],
+    ) -> Committed:
+        confirmed = PREVIOUS_VERSION
+        for key, value in values.items():
+            if (needs := needed_version(value)) > confirmed:
+                stored = await self.get(key)
+                if stored is None or needed_version(stored.value) < needs:
+                    await self._require(needs, f"an option of this work ({key})")
+                    confirmed = needs
+        return await super()._send_commit(expect, values, delete, lease, blobs)
+
+
 class ClientAccess:
     """An `Access` through a client, which fails over to another node."""
 
@@ -96,7 +128,9 @@ class ClientAccess:
         self._client = client
 
     async def call_with_record_store(self, request: Callable[[Store], Awaitable[T]], /) -> T:
-        return await self._client.repeat(lambda node: request(node.work))
+        return await self._client.repeat(
+            lambda node: request(VersionedStore(node.work, self.require_version))
+        )
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
         return await self._client.repeat(lambda node: request(blobs_of(node.session)))
@@ -138,7 +172,7 @@ class NodeAccess:
         self._service = service
 
     async def call_with_record_store(self, request: Callable[[Store], Awaitable[T]], /) -> T:
-        return await request(self._work)
+        return await request(VersionedStore(self._work, self.require_version))
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
         return await request(self._blobs)

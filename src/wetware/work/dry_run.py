@@ -9,10 +9,12 @@ import asyncio
 import tempfile
 from typing import TYPE_CHECKING, TypeVar
 
+from wetware.base.versions import PREVIOUS_VERSION
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import Committed
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.local_files import scan
+from wetware.work.core.records import needed_version
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Mapping
@@ -38,9 +40,14 @@ class DryRunAccess:
         self.writes: list[tuple[str, bytes]] = []
 
     async def call_with_record_store(self, request: Callable[[Store], Awaitable[T]], /) -> T:
-        return await self._access.call_with_record_store(
+        first = len(self.writes)
+        result = await self._access.call_with_record_store(
             lambda store: request(_DryRunStore(store.narrowed(read_only=True), self.writes))
         )
+        for key, value in self.writes[first:]:
+            if (needs := needed_version(value)) > PREVIOUS_VERSION:
+                await self.require_version(needs, f"an option of this work ({key})")
+        return result
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
         return await self._access.blobs(lambda blobs: request(_DryRunBlobs(blobs.capability)))

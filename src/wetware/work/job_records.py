@@ -8,7 +8,14 @@ from typing import TYPE_CHECKING
 
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Trapped
-from wetware.work.core.records import DONE_PREFIX, JOB_PREFIX, AttemptHistory, Job, QueueConfig
+from wetware.work.core.records import (
+    DONE_PREFIX,
+    JOB_PREFIX,
+    AttemptHistory,
+    Job,
+    QueueConfig,
+    ignoring_damage,
+)
 from wetware.work.core.waiting import WaitingReason
 from wetware.work.job_types import Attempt, JobResult, JobState
 from wetware.work.results import unpack
@@ -31,7 +38,7 @@ __all__ = [
 
 def read_retention(use: Item | None) -> float | None:
     """Return a queue's result retention time (`keep`), or None if its configuration cannot be read."""
-    with contextlib.suppress(LocalError):
+    with ignoring_damage():
         return QueueConfig.read(use.value).keep if use else None
     return None
 

@@ -17,13 +17,11 @@ Tests: `tests/work/test_jobs.py`.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 import time
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack
 
 from wetware.base.keyword_arguments import to_seconds
@@ -51,6 +49,8 @@ from wetware.work.core.records import (
     Job,
     QueueConfig,
     Task,
+    check_not_too_new,
+    ignoring_damage,
     needs_newer_node,
 )
 from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
@@ -91,6 +91,7 @@ from wetware.work.trace_links import trace_submission
 if TYPE_CHECKING:
     import datetime as dt
     from collections.abc import AsyncIterator, Callable, Iterable
+    from pathlib import Path
     from zoneinfo import ZoneInfo
 
     from wetware.capnp.runtime import Server
@@ -431,6 +432,7 @@ class Jobs(PausableQueue, JobOutputs):
             if (not wanted or key in wanted) and not (
                 done := read_result(item.key, item.version, item.value)
             ).ok:
+                check_not_too_new(item, runs.get(key))
                 before = read_attempt_history(runs.get(key), item.version)
                 job = Job(item=done.item, priority=before.priority, files=before.files, group=before.group)
                 if job.files:
@@ -547,7 +549,7 @@ class Jobs(PausableQueue, JobOutputs):
         while True:
             found = (await self._get(at)).get(at)
             content = times.content()
-            with contextlib.suppress(LocalError):  # a record that cannot be read is replaced
+            with ignoring_damage():  # a record that cannot be read is replaced
                 content = (
                     times.keeping_next_run_of(Timetable.read(found.value)).content() if found else content
                 )

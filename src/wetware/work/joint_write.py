@@ -44,7 +44,7 @@ class JointWriteAccess:
 
 
 class _Store(Store):
-    """The part of `root` under `prefix`. A joint write goes through `root`, which reaches all of its keys."""
+    """The part of `root` under `prefix`. Writes go through `root`, which reaches all keys."""
 
     def __init__(self, store: Store, root: Store, prefix: str, joint: JointWriteAccess) -> None:
         super().__init__(store.capability, scope=store.scope)
@@ -64,11 +64,11 @@ class _Store(Store):
     ) -> Committed:
         prefix = self._prefix
         put = {prefix + key: value for key, value in values.items()}
-        if put.keys().isdisjoint(self._joint.keys):
-            return await super()._send_commit(expect, values, delete, lease, blobs)
+        if not put.keys().isdisjoint(self._joint.keys):
+            put.update(self._joint.records)
         outcome = await self._root.commit(
             expect={prefix + key: version for key, version in expect.items()},
-            put={**put, **self._joint.records},
+            put=put,
             delete=[prefix + key for key in delete],
             lease=lease,
             blobs=blobs,

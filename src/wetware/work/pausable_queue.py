@@ -8,15 +8,22 @@ Tests: `tests/work/test_paused_queues.py` and `test_limits_simulation.py`.
 
 from __future__ import annotations
 
-import contextlib
 import time
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from wetware.base.versions import TooNewError
 from wetware.errors import LocalError
 from wetware.kv.client import Store
-from wetware.work.core.records import JOB_PREFIX, PAUSED_REASON, PROGRAM_KEY, QUEUE_CONFIG_KEY, QueueConfig
+from wetware.work.core.records import (
+    JOB_PREFIX,
+    PAUSED_REASON,
+    PROGRAM_KEY,
+    QUEUE_CONFIG_KEY,
+    QueueConfig,
+    ignoring_damage,
+)
 from wetware.work.core.replicas import SERVICE_KEY
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable
 from wetware.work.core.waiting import WaitingReason
@@ -35,7 +42,7 @@ __all__ = ["PausableQueue", "is_paused"]
 def is_paused(records: Mapping[str, Item]) -> bool:
     """Return whether a queue is paused, given the records of its program by key."""
     if item := records.get(QUEUE_CONFIG_KEY) or records.get(PROGRAM_KEY):
-        with contextlib.suppress(LocalError):
+        with ignoring_damage():
             return QueueConfig.read(item.value).paused
     return False
 
@@ -67,7 +74,11 @@ class PausableQueue(QueueRecords):
 
     async def is_paused(self) -> bool:
         """Return whether the queue is paused. Each of the `schedules` has its own attribute `paused`."""
-        return is_paused(await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY))
+        try:
+            return is_paused(await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY))
+        except TooNewError as error:  # one queue must not fail a listing
+            self.warn(str(error))
+            return False
 
     async def waiting(self) -> list[WaitingReason]:
         """Return why this queue's jobs or schedules do not start: a pause, and what nodes have reported."""

@@ -25,6 +25,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
 from wetware.base.renamed import renamed_keywords
+from wetware.base.versions import TooNewError
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.client import Store
 from wetware.pool.core.placement import Condition
@@ -40,7 +41,7 @@ from wetware.work.core.health import (
     Readiness,
     drain_seconds,
 )
-from wetware.work.core.records import PROGRAM_KEY, QUEUE_CONFIG_KEY, needs_newer_node
+from wetware.work.core.records import PROGRAM_KEY, QUEUE_CONFIG_KEY, ignoring_damage, needs_newer_node
 from wetware.work.core.replicas import (
     PLACEMENT_KEY,
     REPLICA_PREFIX,
@@ -259,7 +260,7 @@ class Service:
 
         def change(wished: DesiredState, found: Records) -> _Change:
             current = None
-            with contextlib.suppress(LocalError, KeyError):  # an update must be able to replace a damaged one
+            with ignoring_damage(KeyError):  # an update must be able to replace a damaged one
                 current = Version.read(found[f"{VERSION_PREFIX}{wished.version}"][0])
             new = replace(version, max_surge=current.max_surge) if keep_surge and current else version
             count = wished.copies if replicas is None else replicas
@@ -531,16 +532,15 @@ class Service:
 
 
 def _scaling(found: Records) -> Scaling:
-    with contextlib.suppress(KeyError, LocalError):
+    with ignoring_damage(KeyError):
         return Scaling.read(found[SCALING_KEY][0])
     return Scaling()
 
 
 def _fallback(wished: DesiredState, found: Records) -> int:
-    try:
+    with ignoring_damage():  # a damaged replica must not prevent an update
         return fallback_version(wished, [Replica.read(each) for each, _ in replicas_by_slot(found).values()])
-    except LocalError:  # a damaged replica must not prevent an update
-        return fallback_version(wished, [])
+    return fallback_version(wished, [])
 
 
 def _check_replicas(replicas: int) -> None:
@@ -560,5 +560,8 @@ async def services(access: Access) -> list[ServiceState]:
     states = []
     for name in (await access.call_with_record_store(list_queues_and_services))[1]:
         with contextlib.suppress(LocalError):  # it was removed meanwhile
-            states.append(await Service(access, name).state())
+            try:
+                states.append(await Service(access, name).state())
+            except TooNewError as error:
+                _log.warning("cannot list the service %r: %s", name, error)
     return states

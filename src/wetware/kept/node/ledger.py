@@ -375,6 +375,8 @@ class Ledger:
     ) -> Entry | None:
         """Replace a record, and with `cid` the saved state. Return None if `entry` is no longer current."""
         address = entry.address
+        if record.needs and (record.needs != entry.record.needs or not entry.version):
+            await self.store.require_version(record.needs, "an option of this sandbox")
         if record.expires and (record.expires != entry.record.expires or not entry.version):
             uptime = await self.timeouts.uptime_after(record.timeout or 0.0)
             record = replace(record, expires_at_uptime=min(uptime, _MAX_UNIX_TIME))

@@ -22,9 +22,9 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import LimitError, LocalError
+from wetware.errors import LimitError
 from wetware.work.core.functions import idempotency_key_of
-from wetware.work.core.records import Record
+from wetware.work.core.records import Record, ignoring_damage
 
 if TYPE_CHECKING:
     from wetware.work.core.functions import PendingWaitsReport
@@ -81,7 +81,7 @@ class CallKeys:
     def __init__(self, identity: RecordKey, step: int, stored: bytes | None, interrupted: float) -> None:
         self._identity, self._step, self._seconds = identity, step, interrupted
         self._counts = Counter[bytes]()
-        with contextlib.suppress(LocalError, struct.error):  # the account can write the record
+        with ignoring_damage(struct.error):  # the account can write the record
             found = CarriedKeys.read(stored) if stored else None
             if found is not None and 0 <= found.step < step and 0 < found.seconds < 1e11:
                 counts = found.counts[: MAX_CARRIED_CALLS * _COUNT.size]

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base import plain_data
 from wetware.errors import LocalError
-from wetware.work.core.records import Record
+from wetware.work.core.records import Record, ignoring_damage
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -90,7 +90,7 @@ class History(Record):
     @classmethod
     def of(cls, content: bytes | None, *, started: float | None = None, ended: float = 0.0) -> History:
         """Decode the history of the execution that started or ended at the given time, within all bounds."""
-        with contextlib.suppress(LocalError):
+        with ignoring_damage():
             found = cls.read(content or b"")
             if found.ended == ended and started in (None, found.started):
                 tail = slice(-MAX_UNSAVED_OUTPUT_BYTES, None)

@@ -26,17 +26,28 @@ Tests: `tests/work/test_work_records.py`.
 from __future__ import annotations
 
 import math
+import re
 import sys
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, fields
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
 
 from wetware.base import plain_data
-from wetware.base.versions import Version, readable_fields, with_version
+from wetware.base.versions import (
+    CURRENT_VERSION,
+    PREVIOUS_VERSION,
+    TooNewError,
+    Version,
+    readable_fields,
+    with_version,
+)
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+
+    from wetware.kv.core.transaction import Item
 
 __all__ = [
     "DONE_PREFIX",
@@ -53,7 +64,14 @@ __all__ = [
     "WORK_PREFIX",
 ]
 __all__ += ["Job", "QueueClaim", "QueueConfig", "Record", "RecordKey", "Task", "needs_newer_node"]
-__all__ += ["ATTEMPT_HISTORY_PREFIX", "AttemptHistory", "DamagedRecordError"]
+__all__ += [
+    "ATTEMPT_HISTORY_PREFIX",
+    "AttemptHistory",
+    "DamagedRecordError",
+    "check_not_too_new",
+    "ignoring_damage",
+    "needed_version",
+]
 
 JOBS_GRANT: Final = "jobs"
 """The name of the grant and of the session capability that give access to an account's work records."""
@@ -70,11 +88,22 @@ ITEM_PREFIX: Final = "item/"
 ATTEMPT_HISTORY_PREFIX: Final = "runs/"
 PAUSED_REASON: Final = "the queue is paused: resume it with `ww job resume`"
 
+_VERSIONED_RECORD: Final = re.compile(rb'\{"needs":"(\d{1,4})\.(\d{1,4})","record":\{"form":')
 _ACCEPTED_TYPES: Final[dict[type, tuple[type, ...]]] = {float: (int, float), type(None): (object,)}
 
 
 class DamagedRecordError(LocalError):
     """A record is corrupt. A record that merely has a newer format raises a plain `LocalError`."""
+
+
+class ignoring_damage(AbstractContextManager["ignoring_damage"]):  # noqa: N801 - like `contextlib.suppress`
+    """Suppress `LocalError` and `others`, but not `TooNewError`. Use it if the fallback leads to a write."""
+
+    def __init__(self, *others: type[Exception]) -> None:
+        self._suppressed: tuple[type[Exception], ...] = LocalError, *others
+
+    def __exit__(self, _kind: object, error: object, _traceback: object) -> bool:
+        return isinstance(error, self._suppressed) and not isinstance(error, TooNewError)
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,6 +152,19 @@ class Record:
             if type(value) is int and float in allowed[name] and abs(value) > sys.float_info.max:
                 found[name] = math.inf if value > 0 else -math.inf  # or arithmetic with it would raise
         return cls(**found)
+
+
+def needed_version(content: bytes) -> Version:
+    """Return the version that an encoded record or result needs, without decoding it."""
+    found = _VERSIONED_RECORD.match(content)
+    return Version(int(found[1]), int(found[2])) if found else PREVIOUS_VERSION
+
+
+def check_not_too_new(*items: Item | None) -> None:
+    """Raise `TooNewError` if this version must leave one of these records alone."""
+    for item in filter(None, items):
+        if (needs := needed_version(item.value)) > CURRENT_VERSION:
+            raise TooNewError(f"the record {item.key!r} needs wetware {needs}: upgrade wetware")
 
 
 @cache
@@ -255,7 +297,7 @@ class QueueConfig(Record):
 
         A record that uses newer settings is stored under a different key, which older nodes do not read.
         """
-        if self.group_at_once or self.group_rate or self.paused or self.blob:
+        if self.group_at_once or self.group_rate or self.paused or self.blob or self.needs:
             return PROGRAM_KEY
         if self.job_api or self.backoff is not None or self.max_backoff is not None:
             return PROGRAM_KEY

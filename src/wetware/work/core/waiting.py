@@ -14,6 +14,7 @@ from enum import Enum, auto
 from hashlib import blake2b
 from typing import Final
 
+from wetware.base.versions import TooNewError
 from wetware.errors import BrokenError, ClosedError, LimitError, RemoteError
 from wetware.work.core.records import Record, RecordKey
 
@@ -53,7 +54,7 @@ def classify_start_error(error: BaseException) -> StartError:
     """Classify an error that was raised before the program started."""
     from wetware.services.blobs.store import NoBlobError  # clients read these records, and need no blob store
 
-    if isinstance(error, RefusedError):
+    if isinstance(error, RefusedError | TooNewError):
         return StartError.REFUSED
     if isinstance(error, LimitError):
         # `run` checks the size of the files itself, and does so in the same way on every node.

@@ -5,9 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import LocalError
 from wetware.process.reasons import NodeLost
-from wetware.work.core.records import AttemptHistory
+from wetware.work.core.records import AttemptHistory, ignoring_damage
 
 if TYPE_CHECKING:
     from wetware.kv.core.transaction import Item
@@ -34,10 +33,9 @@ def read_stored_attempts(item: Item | None) -> AttemptHistory:
 
     Validation is needed because accounts can write records.
     """
-    try:
-        runs = AttemptHistory() if item is None else AttemptHistory.read(item.value)
-    except LocalError:
-        runs = AttemptHistory()
+    runs = AttemptHistory()
+    with ignoring_damage():
+        runs = runs if item is None else AttemptHistory.read(item.value)
     attempts = [a for a in runs.attempts if isinstance(a, list) and len(a) == 5 and isinstance(a[0], int)]
     return AttemptHistory(attempts, trace=runs.trace)
 

@@ -22,6 +22,7 @@ from itertools import starmap
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from wetware.base.cpus import usable_cpus
+from wetware.base.versions import TooNewError
 from wetware.errors import NodeLostError, WetwareError
 from wetware.process.reasons import Limit, Trapped
 from wetware.sandbox import tracing
@@ -309,6 +310,8 @@ class FunctionRunner(TaskRunner[Function]):
                 await step.run()
         except NodeLostError:  # this node is stopping, and another one takes over the function
             return
+        except TooNewError as error:
+            await step.handle_start_error(error)
         except WetwareError as error:
             await step.end(Trapped(str(error)))
         except Exception as error:  # noqa: BLE001 - an unusable record must fail alone, and visibly

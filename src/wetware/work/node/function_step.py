@@ -22,7 +22,6 @@ from wetware.errors import BrokenError, ClosedError, LimitError, NodeLostError, 
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS
-from wetware.sandbox.result import Result
 from wetware.wasm.limits import Limits
 from wetware.work.core.function_history import Origin
 from wetware.work.core.functions import (
@@ -49,6 +48,7 @@ from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
+    from wetware.sandbox.result import Result
     from wetware.work.node.names import AccountSession
 
 __all__ = ["FunctionExecutionStep"]
@@ -101,7 +101,7 @@ class FunctionExecutionStep(StepRecords):
             except NodeLostError:
                 raise
             except (WetwareError, OSError) as error:  # none of the function's code has run
-                await self._handle_start_error(error)
+                await self.handle_start_error(error)
                 return
             self._runner.on_task_started(self._place)
             try:
@@ -388,7 +388,7 @@ class FunctionExecutionStep(StepRecords):
             delay = exponential_delay(attempt, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
             await self._wait_until_runnable(PendingWaitsReport(), delay)
 
-    async def _handle_start_error(self, error: Exception) -> None:
+    async def handle_start_error(self, error: Exception) -> None:
         """Give up the claim on the function so that another node can run it, and record the start error."""
         if self._must_end():
             await self.end(Killed())

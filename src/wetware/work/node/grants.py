@@ -12,7 +12,7 @@ from wetware.errors import LocalError
 from wetware.sandbox.replies import served_account
 from wetware.services.blobs.client import blobs_of
 from wetware.spawn.host_objects import exported
-from wetware.work.access import require_version
+from wetware.work.access import VersionedStore, require_version
 from wetware.work.core.functions import FUNCTIONS_QUEUE
 from wetware.work.functions import Functions
 from wetware.work.guest_objects import FunctionsObject, QueueObject, StoreObject
@@ -39,7 +39,7 @@ class _SessionAccess:
 
     def __init__(self, node: AccountSession) -> None:
         self._node = node
-        self._work = node.work
+        self._work = VersionedStore(node.work, self.require_version)
         self.account = self.served_account = served_account(node)
 
     async def call_with_record_store(self, question: Callable[[Store], Awaitable[T]], /) -> T:

@@ -29,6 +29,7 @@ import re
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.versions import TooNewError
 from wetware.cluster.keys.cluster_key import KEY_BYTES, NONCE_BYTES, ClusterKey, KeyRing, SealError
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.client import Store
@@ -37,7 +38,7 @@ from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.access import Principal
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.rights import BlobRights
-from wetware.work.core.records import Record
+from wetware.work.core.records import Record, ignoring_damage
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Mapping
@@ -143,7 +144,7 @@ class SecretStore:
         records, blob = self._revision_records(account), Envelope.read(secret.value).blob
         while True:
             found, kept = await records.get(name), _Revision()
-            with contextlib.suppress(LocalError):  # a damaged record is replaced
+            with ignoring_damage():  # a damaged record is replaced
                 kept = _Revision.read(found.value) if found else kept
             if blob not in kept.blobs:
                 if kept.revision > secret.version:  # the secret has a newer value by now
@@ -173,12 +174,13 @@ class SecretStore:
                 allowed=MAX_SECRETS,
             )
         if (old := await records.get(name)) is not None:
-            with contextlib.suppress(WetwareError, SealError):  # an unreadable secret must be replaceable
+            with ignoring_damage(WetwareError, SealError):  # an unreadable secret must be replaceable
                 current = await self._decrypt(str(account), name, Envelope.read(old.value))
                 if hmac.compare_digest(current, content):
                     self._rotated.set()  # in case it is still sealed with an earlier key
                     return
         envelope = await self._encrypt(str(account), name, content)
+        await self._service.require_version(envelope.needs, f"the secret {name!r}")
         await records.put(name, envelope.content(), blobs=[envelope.blob])
         await self._delete_blob(str(account), old)
 
@@ -241,7 +243,10 @@ class SecretStore:
         count = 0
         async for item in Store(self._service.internal_handle(RECORD_PREFIX)).items():
             with contextlib.suppress(LocalError):  # no key opens a damaged record
-                count += Envelope.read(item.value).sealer in keys
+                try:
+                    count += Envelope.read(item.value).sealer in keys
+                except TooNewError:  # it may need any key
+                    count += bool(keys)
         return count
 
     async def check_after_restore(self) -> list[str]:

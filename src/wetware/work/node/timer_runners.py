@@ -13,7 +13,14 @@ from typing import TYPE_CHECKING, ClassVar, TypeVar
 from wetware.errors import LimitError
 from wetware.kv.core.transaction import Space
 from wetware.work.core.job_logs import LOGS_PREFIX
-from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, EXPIRY_PREFIX, JOB_PREFIX, Task
+from wetware.work.core.records import (
+    ATTEMPT_HISTORY_PREFIX,
+    DONE_PREFIX,
+    EXPIRY_PREFIX,
+    JOB_PREFIX,
+    Task,
+    check_not_too_new,
+)
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable
 from wetware.work.node.task_runner import Claim, TaskRunner
@@ -86,6 +93,9 @@ class ExpiryRunner(_TimerRunner[Task]):
 
     def check_queue(self, queue: str) -> None:
         """Accept every queue, so that results expire even if their owner may no longer run work here."""
+
+    async def check_task(self, place: RecordKey, task: Task) -> None:
+        check_not_too_new(await self.worker.read_record(place.sibling(DONE_PREFIX)))
 
     def claim(self, place: RecordKey, task: Task) -> tuple[dict[str, bytes], list[str]]:
         return {}, [

@@ -6,12 +6,11 @@ answered therefore decides (`work/core/functions.py`). Tests: `tests/work/test_a
 
 from __future__ import annotations
 
-import contextlib
 import logging
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import LocalError
 from wetware.work.core.functions import ANSWER_PREFIX, ANSWERER_PREFIX, Answerer
+from wetware.work.core.records import ignoring_damage
 
 if TYPE_CHECKING:
     from wetware.kv.core.transaction import Item
@@ -39,7 +38,7 @@ async def read_verified_answer(
     answerer = await worker.read_record(answerer_key)
     if answerer is None:  # an earlier version stored the answer, unless both were deleted between the reads
         return answer if await worker.read_record(key) == answer else None
-    with contextlib.suppress(LocalError):  # a damaged record vouches for nothing
+    with ignoring_damage():  # a damaged record vouches for nothing
         if Answerer.read(answerer.value).digest == task.answer_digest(number, answer.value):
             return answer
     if asks_person:  # an answer to an unknown wait stays until the function has reported that wait
