@@ -57,19 +57,44 @@ async def value_of(jobs, key):
     return result.value
 
 
+async def with_auto_isolation(client):
+    return [
+        (await client.jobs("queue")).use("item", isolation="auto"),
+        client.functions.start("def f(): return 2", name="f", isolation="auto"),
+        (await client.service("sleeper")).run(SLEEP, isolation="auto"),
+        TokenAdmin(await client.reached()).set_template("auto", {"accounts": "all", "isolation": "auto"}),
+    ]
+
+
+@NEEDS_PYTHON_GUESTS
 async def test_feature_is_refused_through_either_node_until_the_previous_release_has_left(tmp_path):
     old_env, new_env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path), environment(ROOT, tmp_path)
     ww(new_env, "whoami", "--id")
-    with NodeProcess(old_env, *LOOPBACK) as old, NodeProcess(new_env, *LOOPBACK) as new:
+    with (
+        NodeProcess(old_env, *LOOPBACK) as old,
+        NodeProcess(new_env, *LOOPBACK, "--data", tmp_path / "new") as new,
+    ):
         new.event("joined", peer=old.peer)
         for node in old, new:
             async with client_of(node, tmp_path) as client:
                 with pytest.raises(OutdatedNodesError, match=f"magic needs .*upgrade {old.peer}"):
                     await ClientAccess(client).require_version(CURRENT_VERSION, "magic")
+        async with client_of(new, tmp_path) as client:
+            for submit in await with_auto_isolation(client):
+                with pytest.raises(WetwareError, match=f"needs wetware 0.3.*upgrade {old.peer}"):
+                    await submit
         assert old.stop() == 0
         new.event("left", peer=old.peer)
         async with client_of(new, tmp_path) as client:
             await ClientAccess(client).require_version(CURRENT_VERSION, "magic")
+            for submit in await with_auto_isolation(client):
+                await submit
+            await (jobs := await client.jobs("queue")).add({"job": 1})
+            assert await value_of(jobs, "job") == 1
+            assert (await client.functions.wait("f")).value == 2
+            await (await client.service("sleeper")).ready()
+            sandboxes = (await client.reached()).sandboxes
+            assert (await sandboxes[(await sandboxes.create("auto")).id].run("3")).value == 3
 
 
 @NEEDS_PYTHON_GUESTS

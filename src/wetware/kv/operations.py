@@ -123,6 +123,8 @@ class Operations:
             reachable = {row.get("member") for row in rows if row.get("reachable")}
             if reachable.issuperset(best.voters):  # a recovery would not help
                 advice = ", although all voters are reachable: see their warnings, or wait for the election"
+            elif neighbours.outdated_replicas():
+                advice = ", because other voters run an outdated version: upgrade them"
             problems.append(f"the store has no leader{advice}")
         for row, raft in answers:
             row["role"] = roles.pop(row.get("member", 0), "spare")

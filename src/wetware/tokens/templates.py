@@ -20,6 +20,7 @@ from wetware.wasm.python.data_package import (
     usual_imports,
 )
 from wetware.wasm.python.index_wheels import check_requirements
+from wetware.work.core.records import version_for_spec
 from wetware.work.job_types import JobSpec
 from wetware.work.stored_spec import stored_spec
 
@@ -130,7 +131,7 @@ class Template:
     @property
     def needs(self) -> Version | None:
         """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
-        return None
+        return version_for_spec(self.run_spec)
 
     def permits(self, account: str, policy: Policy) -> bool:
         """Return whether an account may use this template."""

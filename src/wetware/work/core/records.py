@@ -71,6 +71,7 @@ __all__ += [
     "check_not_too_new",
     "ignoring_damage",
     "needed_version",
+    "version_for_spec",
 ]
 
 JOBS_GRANT: Final = "jobs"
@@ -113,7 +114,7 @@ class Record:
     @property
     def needs(self) -> Version | None:
         """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
-        return None
+        return version_for_spec(getattr(self, "spec", {}))
 
     def content(self) -> bytes:
         """Encode the record."""
@@ -152,6 +153,11 @@ class Record:
             if type(value) is int and float in allowed[name] and abs(value) > sys.float_info.max:
                 found[name] = math.inf if value > 0 else -math.inf  # or arithmetic with it would raise
         return cls(**found)
+
+
+def version_for_spec(spec: Mapping[str, object]) -> Version | None:
+    """Return the version that the stored options of a spawn need; None if 0.2.0 has them all."""
+    return Version(0, 3) if spec.get("isolation") == "auto" else None
 
 
 def needed_version(content: bytes) -> Version:
