@@ -5469,6 +5469,14 @@ func (s SpawnRequest) SetReuseLabel(v string) error {
 	return capnp.Struct(s).SetText(14, v)
 }
 
+func (s SpawnRequest) MayShare() bool {
+	return capnp.Struct(s).Bit(72)
+}
+
+func (s SpawnRequest) SetMayShare(v bool) {
+	capnp.Struct(s).SetBit(72, v)
+}
+
 // SpawnRequest_List is a list of SpawnRequest.
 type SpawnRequest_List = capnp.StructList[SpawnRequest]
 

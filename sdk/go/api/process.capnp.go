@@ -5498,12 +5498,12 @@ type Info capnp.Struct
 const Info_TypeID = 0xc3153fa5a13d8a26
 
 func NewInfo(s *capnp.Segment) (Info, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 8})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 56, PointerCount: 8})
 	return Info(st), err
 }
 
 func NewRootInfo(s *capnp.Segment) (Info, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 8})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 56, PointerCount: 8})
 	return Info(st), err
 }
 
@@ -5762,13 +5762,20 @@ func (s Info) NewWaiting(n int32) (WaitingChild_List, error) {
 	err = capnp.Struct(s).SetPtr(7, l.ToPtr())
 	return l, err
 }
+func (s Info) SlowedAt() float64 {
+	return math.Float64frombits(capnp.Struct(s).Uint64(48))
+}
+
+func (s Info) SetSlowedAt(v float64) {
+	capnp.Struct(s).SetUint64(48, math.Float64bits(v))
+}
 
 // Info_List is a list of Info.
 type Info_List = capnp.StructList[Info]
 
 // NewInfo creates a new list of Info.
 func NewInfo_List(s *capnp.Segment, sz int32) (Info_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 48, PointerCount: 8}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 56, PointerCount: 8}, sz)
 	return capnp.StructList[Info](l), err
 }
 
