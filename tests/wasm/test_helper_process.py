@@ -94,6 +94,14 @@ def test_helper_starts_if_the_executable_is_a_server_that_embeds_python(probe, m
     assert evaluate(probe, "sys.version") == sys.version
 
 
+def test_helper_gets_signals_that_the_starting_thread_blocks(probe):
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
+    try:
+        assert evaluate(probe, "len(sys.modules['signal'].pthread_sigmask(0, ()))") == 0
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+
+
 def test_helper_outlives_the_thread_that_started_it(probe):
     def start():
         helper = probe("echo", str(reads), descriptors=[reads])

@@ -28,7 +28,6 @@ CTYPES_USERS = {
     **dict.fromkeys(
         ("base/linux.py", "cli/checks.py", "host/heap.py", "wasm/wasi2/kernel_stat.py"), PLAIN_CTYPES
     ),
-    "wasm/isolation/confinement.py": PLAIN_CTYPES,
     "wasm/linux_capabilities.py": PLAIN_CTYPES | {"PyDLL"},
     # These two take the address of the host's own data, for the kernel and for a comparison.
     "wasm/isolation/system_calls.py": PLAIN_CTYPES | {"addressof"},

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import signal
 import sys
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
@@ -25,6 +26,10 @@ class _PackageFinder:
 
 
 def _main() -> None:
+    # Signals stay blocked or ignored across `exec`, and the threads of some servers block them all.
+    signal.pthread_sigmask(signal.SIG_SETMASK, ())
+    for number in signal.SIGALRM, signal.SIGCHLD, signal.SIGTERM, signal.SIGXCPU:
+        signal.signal(number, signal.SIG_DFL)
     # Without `site`, the prefix would not be that of a virtual environment, where pip looks for `pip.conf`.
     node, sys.prefix, site_folders, packages = json.loads(os.environ.pop(SETTINGS_VARIABLE))
     sys.path += site_folders

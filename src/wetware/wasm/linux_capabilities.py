@@ -7,15 +7,16 @@ import os
 import struct
 from typing import Final
 
-__all__ = ["CapabilitySets", "read_capabilities", "set_capabilities"]
+__all__ = ["CapabilitySets", "forbid_new_privileges", "read_capabilities", "set_capabilities"]
 
 CapabilitySets = tuple[int, ...]
 """Six bit masks: the effective, permitted and inheritable capabilities below 32, and then the others."""
 
 _HEADER: Final = struct.pack("Ii", 0x2008_0522, 0)  # version 3, this thread
+_PR_SET_NO_NEW_PRIVS: Final = 38
 _SETS: Final = struct.Struct("6I")
 _libc: Final = ctypes.PyDLL(None, use_errno=True)  # releasing the GIL would cost more than these calls
-_capget, _capset = _libc.capget, _libc.capset
+_capget, _capset, _prctl = _libc.capget, _libc.capset, _libc.prctl
 
 
 def read_capabilities() -> CapabilitySets:
@@ -28,6 +29,12 @@ def read_capabilities() -> CapabilitySets:
 def set_capabilities(sets: CapabilitySets) -> None:
     """Replace this thread's capabilities. Raises `OSError`."""
     if _capset(_HEADER, _SETS.pack(*sets)):
+        raise _last_error()
+
+
+def forbid_new_privileges() -> None:
+    """Set `no_new_privs`, which Landlock and seccomp require. Raises `OSError`."""
+    if _prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0):
         raise _last_error()
 
 

@@ -16,7 +16,6 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import gc
 import logging
 import math
@@ -37,7 +36,7 @@ from wetware.wasm.isolation.system_calls import (
     has_seccomp,
     restrict_system_calls,
 )
-from wetware.wasm.linux_capabilities import read_capabilities, set_capabilities
+from wetware.wasm.linux_capabilities import forbid_new_privileges, read_capabilities, set_capabilities
 from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
 from wetware.wasm.unsafe.memory import make_code_read_only
 from wetware.wasm.wasi2.host_locks import HOST_LOCKS
@@ -51,7 +50,6 @@ if TYPE_CHECKING:
 __all__ = ["MAX_REUSED_CPU_SECONDS", "confine", "max_worker_bytes", "missing_isolation_layers", "prepare"]
 __all__ += ["warn_of_missing_layer"]
 
-_PR_SET_NO_NEW_PRIVS: Final = 38
 _WORKER_OVERHEAD_BYTES: Final = 1024 * 1024 * 1024
 """The memory that a worker may use besides the guest's, for its interpreter and thread stacks."""
 _MAX_RLIMIT: Final = 1 << 60
@@ -66,9 +64,6 @@ _HOST_DESCRIPTORS_PER_FILE: Final = 4
 _MAX_PENDING_SIGNALS: Final = 64
 
 _CAP_DAC_OVERRIDE, _CAP_DAC_READ_SEARCH, _CAP_FOWNER = 1 << 1, 1 << 2, 1 << 3
-
-_libc: Final = ctypes.CDLL(None, use_errno=True)
-_prctl = _libc.prctl
 
 
 def missing_isolation_layers() -> list[str]:
@@ -121,7 +116,7 @@ def confine(
     with _step("limiting its resources"):
         images = revoke_descriptors()
         _set_rlimits(task, interpreted=interpreted)
-        _check(_prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
+        forbid_new_privileges()
     pagemap = None
     if task.scans_pages:
         with _step("dropping its Linux capabilities"):  # first, or the map would show physical addresses
@@ -147,11 +142,6 @@ def _step(action: str) -> Iterator[None]:
             f"the program was not started, because its worker could not be confined: {action} failed "
             f"({error}); check the restrictions of the container or service that runs the node"
         ) from error
-
-
-def _check(result: int) -> None:
-    if result:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
 def _drop_capabilities(*, files: bool, writable: bool) -> None:

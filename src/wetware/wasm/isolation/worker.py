@@ -490,8 +490,6 @@ def _confine_for(fiber: Fiber, task: Task, lasting: _Lasting) -> None:
 
 def run(engines: Engines, connection: socket.socket) -> None:
     """Run the guests that the node sends, until one is the last."""
-    signal.signal(signal.SIGALRM, signal.SIG_DFL)  # the embedding program may have ignored or blocked it
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGALRM])
     lasting = _Lasting()
     following: socket.socket | None = connection
     while following is not None:

@@ -15,7 +15,6 @@ Tests: `tests/wasm/test_compiler_confinement.py`.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import sys
 from importlib import import_module
@@ -25,11 +24,10 @@ from typing import Final
 
 from wetware.wasm.isolation.files import restrict_files
 from wetware.wasm.isolation.system_calls import can_apply_seccomp, restrict_compiler_system_calls
-from wetware.wasm.linux_capabilities import read_capabilities, set_capabilities
+from wetware.wasm.linux_capabilities import forbid_new_privileges, read_capabilities, set_capabilities
 
 __all__ = ["confine_compiler"]
 
-_PR_SET_NO_NEW_PRIVS: Final = 38
 _READING_CAPABILITIES: Final = 0b110
 """DAC_OVERRIDE and DAC_READ_SEARCH, with which root reads an installation that belongs to another user."""
 _MODULES_WITH_LIBRARIES: Final = ("_bz2", "hashlib", "_lzma", "zlib", "blake3", "wetware.wasm.unsafe.capi")
@@ -43,8 +41,8 @@ def confine_compiler() -> None:
         with contextlib.suppress(ImportError):  # a request that needs it reports that
             import_module(name)
     readable = [*_code_paths(), *_CPU_DESCRIPTIONS]
-    ctypes.CDLL(None).prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
     with contextlib.suppress(OSError):
+        forbid_new_privileges()
         restrict_files((), readable)
     with contextlib.suppress(OSError):
         if any(held := read_capabilities()):  # a service's own filter may forbid `capset`
