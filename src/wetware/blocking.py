@@ -1,8 +1,8 @@
 """Provides `wetware.run` for synchronous programs and notebooks, using a node in a background thread.
 
-Ctrl-C can raise `KeyboardInterrupt` almost anywhere in the calling thread, so callers wait only on plain
-locks. `threading.Condition`, `Event` and `concurrent.futures.Future` are written in Python: an interrupt
-inside them can turn into a `RuntimeError`, or leave a lock held that then blocks the node's thread.
+Ctrl-C can raise `KeyboardInterrupt` almost anywhere in the calling thread, so callers wait only on a
+`SimpleQueue`. `threading.Condition`, `Event` and `concurrent.futures.Future` are written in Python: an
+interrupt inside them can turn into a `RuntimeError`, or leave a lock held that then blocks the node's thread.
 """
 
 from __future__ import annotations
@@ -13,10 +13,12 @@ import os
 import sys
 import threading
 from concurrent.futures import CancelledError
+from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack
 
 from wetware.errors import ClosedError, LocalError
 from wetware.node import Node
+from wetware.sandbox.call_places import WAITER, BlockedThread
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -36,20 +38,17 @@ SIGNAL_POLL_INTERVAL_SECONDS: Final = 0.1
 """How often a waiting caller lets Python run pending signal handlers."""
 
 
-class _Latch:
-    """A one-shot event for a single waiter, which may be interrupted at any point."""
-
-    def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._lock.acquire()
-
-    def set(self) -> None:
-        self._lock.release()
-
-    def wait(self) -> None:
-        # A signal does not wake this thread if it arrives just before the wait, or in another thread.
-        while not self._lock.acquire(timeout=SIGNAL_POLL_INTERVAL_SECONDS):
-            pass
+def _serve_calls(calls: SimpleQueue[Callable[[], None] | None]) -> None:
+    """Run the functions that arrive, until None does."""
+    while True:
+        try:
+            # A signal does not wake this thread if it arrives just before the wait, or in another thread.
+            call = calls.get(timeout=SIGNAL_POLL_INTERVAL_SECONDS)
+        except Empty:
+            continue
+        if call is None:
+            return
+        call()
 
 
 class _BackgroundLoop(asyncio.SelectorEventLoop):
@@ -75,12 +74,12 @@ class _BackgroundNode:
         self.closed = False
         self._running: tuple[Node, asyncio.AbstractEventLoop] | None = None
         self._start_error: BaseException | None = None
-        self._started = _Latch()
+        self._started: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         self._ended = asyncio.Event()
         self._thread = threading.Thread(target=self._run, name="wetware", daemon=True)
         try:
             self._thread.start()
-            self._started.wait()
+            _serve_calls(self._started)
         except BaseException:  # such as Ctrl-C; nothing else would ever close this node
             self._request_shutdown()
             raise
@@ -95,12 +94,12 @@ class _BackgroundNode:
             if self._running is not None:
                 raise
             self._start_error = error
-            self._started.set()
+            self._started.put(None)
 
     async def _serve(self) -> None:
         async with Node() as node:
             self._running = node, asyncio.get_running_loop()
-            self._started.set()
+            self._started.put(None)
             if not self.closed:  # an earlier shutdown request had no event loop to notify
                 await self._ended.wait()
 
@@ -108,17 +107,18 @@ class _BackgroundNode:
         """Run `work(node)` as a task and return its result. Cancel the task if the caller is interrupted."""
         if threading.get_ident() == self._thread.ident:
             raise LocalError(
-                "a blocking call such as wetware.run would deadlock in the node's own thread: make the "
-                "calling function async, and use `await asyncio.to_thread(wetware.run, source)`"
+                "a blocking call such as wetware.run would deadlock in the node's own thread: pass "
+                'call_in="caller", or in an async function use `await asyncio.to_thread(wetware.run, source)`'
             )
         assert self._running is not None  # the constructor waited for it
         node, loop = self._running
         task: asyncio.Task[T] | None = None
         results: list[T] = []
         errors: list[BaseException] = []
-        finished = _Latch()
+        caller = BlockedThread(loop)
 
         async def run_work() -> T:
+            WAITER.set(caller)
             return await work(node)  # inside the task, so that the caller also gets errors in arguments
 
         def start() -> None:
@@ -129,21 +129,25 @@ class _BackgroundNode:
         def finish(done: asyncio.Task[T]) -> None:
             nonlocal task
             task = None  # freeing it in the caller would run a weakref callback, which can swallow Ctrl-C
+            caller.has_left = True
             if done.cancelled():
                 errors.append(CancelledError())  # asyncio's would look as if the caller were cancelled
             elif (error := done.exception()) is not None:
                 errors.append(error)
             else:
                 results.append(done.result())
-            finished.set()
+            caller.calls.put(None)
 
         def cancel() -> None:
             if task is not None:  # callbacks run in order, so `start` cannot still be pending
                 task.cancel()
+            caller.has_left = True
+            caller.calls.put(None)
+            _serve_calls(caller.calls)  # the waiting calls now only fail
 
         try:
             loop.call_soon_threadsafe(start)
-            finished.wait()
+            _serve_calls(caller.calls)
         except BaseException:  # such as Ctrl-C; the process must not keep running
             self._schedule_if_running(cancel)
             raise
@@ -202,6 +206,6 @@ def run_on_background_node(work: Callable[[Node], Coroutine[Any, Any, T]]) -> T:
 def run(source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result:
     """Run Python source or a program to completion: the blocking form of `Node.run`.
 
-    Functions passed as `capabilities` are called in the node's background thread.
+    Functions passed as `capabilities` are called in the node's background thread, unless `call_in` is given.
     """
     return run_on_background_node(lambda node: node.run(source, **spec))

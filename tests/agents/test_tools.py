@@ -107,10 +107,8 @@ async def test_tool_runs_in_the_context_of_each_step():
     user, tools = contextvars.ContextVar("user"), Tools()
     tools.define({"who": lambda: [user.get(), tools.is_calling]})
     for name in ("ada", "bob"):
-        context = contextvars.Context()
-        context.run(user.set, name)
-        with tools.step(context):
-            assert await tools.capabilities["_call_tool"]("who", [], {}) == [name, True]
+        user.set(name)
+        assert (await tools.step(tools.capabilities["_call_tool"]("who", [], {})))[0] == [name, True]
     assert not tools.is_calling
 
 

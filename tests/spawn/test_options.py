@@ -152,6 +152,7 @@ async def samples(world, path, seen):
         "isolation_label": ("alice", lambda plan: plan.get("isolated") and plan.get("reuse_label")),
         "dirs": ({"/data": blob if stored else folder}, has("dirs")),
         "capabilities": (objects, has("capabilities", "shop")),
+        "call_in": ("thread", sent("('thread',)")),
         "call_timeout": ("77s", sent("77.0)"), ("capabilities", objects)),
         "http": (["a.test"], has("capabilities", "http")),
         "tcp": (["a.test:1"], has("capabilities", "tcp")),
@@ -193,6 +194,8 @@ def seen(monkeypatch):
     monkeypatch.setattr(packages, "program_with_packages", plain_program)
     for module, name in (run, "initial_request"), (interpreter, "initial_request"), (run, "ActiveRun"):
         spy(module, name)
+    spy(run, "CallPlace")
+    spy(interpreter, "CallPlace")
     spy(RemoteProcess, "link")
     spy(names, "NamedObject")
     return calls

@@ -14,7 +14,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-from contextvars import copy_context
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Final, Self, TypedDict, TypeVar, Unpack
@@ -118,7 +117,7 @@ class AsyncSession:
         spec = with_default_isolation(spec)
         self._spec = with_defaults(spec, node)
         self._is_kept = keep is not None
-        self._tools = Tools(reported_errors=spec.pop("reported_errors", ()))
+        self._tools = Tools(reported_errors=spec.pop("reported_errors", ()), call_in=spec.get("call_in"))
         create: Callable[..., Interpreter] = node.interpreter
         if keep is not None:
             create = partial(create, keep=keep)
@@ -240,8 +239,7 @@ class AsyncSession:
 
     async def _run(self, step: Callable[[Interpreter], Awaitable[Result]]) -> Step:
         python = await self._interpreter()
-        with self._tools.step(copy_context()) as calls:
-            result = await step(python)
+        result, calls = await self._tools.step(step(python))
         if not result.ok:
             result = _with_last_line(result, calls.report())
         is_killed = not python.alive and result.exit_code is None and result.error is None
@@ -334,8 +332,7 @@ class AsyncSession:
     async def _run_setup(self, python: Interpreter, source: str, values: Mapping[str, object] | None) -> None:
         # A step's deadline may be too short for the start of the interpreter.
         seconds = max(DEFAULT_DEADLINE_SECONDS, limits_of_single_run(self._spec).deadline or 0)
-        with self._tools.step(copy_context()):
-            result = await python.run(source, values=values, timeout=seconds)
+        result, _ = await self._tools.step(python.run(source, values=values, timeout=seconds))
         if not result.ok:
             self._setup_failure = truncate_middle(describe_failure(result), 1000)
             _log.warning("the setup of a session failed: %r", self._setup_failure)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from contextvars import copy_context
 from typing import TYPE_CHECKING, Self, TypeVar, Unpack
 
 from wetware.agents.answers import MAX_PROMPT_CHARACTERS, describe_failure, format_result, truncate_middle
@@ -11,6 +12,7 @@ from wetware.agents.async_session import DEFAULT_IDLE_SECONDS, AsyncSession
 from wetware.agents.call_order import CallOrder
 from wetware.blocking import run_on_background_node
 from wetware.errors import LocalError
+from wetware.sandbox.call_places import WAITER
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
@@ -81,9 +83,7 @@ class Session:
         self, source: str, *, order: Sequence[str] = (), **given: Unpack[StepInput]
     ) -> Result:
         """Like `run`, from any event loop. Cancelling the call stops the snippet."""
-        self._check_process()
-        running = asyncio.run_coroutine_threadsafe(self._run(source, order, given), self._loop)
-        return await asyncio.wrap_future(running)
+        return await self._call_async(lambda: self._run(source, order, given))
 
     def run_command(self, command: str, **given: Unpack[CommandInput]) -> Result:
         """Run a shell command; see `Commands.run`. A restart is reported as by `run`."""
@@ -91,9 +91,8 @@ class Session:
 
     async def run_command_async(self, command: str, **given: Unpack[CommandInput]) -> Result:
         """Like `run_command`, from any event loop. Cancelling the call kills the command."""
-        self._check_process()
-        running = asyncio.run_coroutine_threadsafe(self._session.run_command(command, **given), self._loop)
-        return (await asyncio.wrap_future(running)).result_with_notice()
+        step = await self._call_async(lambda: self._session.run_command(command, **given))
+        return step.result_with_notice()
 
     def with_files(self, use: Callable[[Files], Awaitable[_T]]) -> _T:
         """Use the session's files, as in `session.with_files(lambda files: files.read("a.csv"))`."""
@@ -106,6 +105,11 @@ class Session:
     def _call(self, work: Callable[[], Coroutine[object, None, _T]]) -> _T:
         self._check_process()
         return run_on_background_node(lambda _node: work())
+
+    async def _call_async(self, work: Callable[[], Coroutine[object, None, _T]]) -> _T:
+        self._check_process()
+        (context := copy_context()).run(WAITER.set, asyncio.get_running_loop())
+        return await asyncio.wrap_future(context.run(asyncio.run_coroutine_threadsafe, work(), self._loop))
 
     def _check_process(self) -> None:
         if os.getpid() != self._pid:

@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. A tool runs in a thread, in a copy of the context of the step's caller. An async tool gets its own event
-   loop, so that it cannot block the node's, and is cancelled with its call.
+1. A tool runs where `call_in` says (`sandbox/call_places.py`), in a copy of the context of the step's caller.
+   An async tool is cancelled with its call.
 2. The model learns of wrong arguments, and of the errors that are meant for it. Others are only logged
    (`spawn/host_objects.py`).
 3. A function is called before its arguments are judged, because it may accept more than it declares.
@@ -18,24 +18,28 @@ import contextlib
 import inspect
 import logging
 import threading
-from concurrent.futures import Future
-from contextvars import Context, ContextVar, copy_context
-from functools import cache
+from contextvars import ContextVar
+from functools import cache, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final, TypeVar, cast
 
 from wetware.agents.tool_signatures import LangChainTool, ToolSignature, is_langchain_tool
 from wetware.base import plain_data
 from wetware.base.call_log import CallLog
 from wetware.base.plain_values import pack_image, to_sendable, unpack_images
 from wetware.errors import LocalError
-from wetware.spawn.host_objects import REPORTED_ERRORS
+from wetware.sandbox.call_places import CallIn, CallPlace
+from wetware.spawn.host_objects import REPORTED_ERRORS, run_in_context
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 
 __all__ = ["Tools"]
 
+_T = TypeVar("_T")
+
+MAX_TOOL_THREADS: Final = 32
+"""The maximum number of plain tools that one step runs at a time."""
 MAX_IMAGE_PIXELS: Final = 1 << 24
 _MIN_PIXELS_PER_IMAGE: Final = 4096
 """What a smaller image counts as, since it also takes memory that is not pixels."""
@@ -90,12 +94,15 @@ class Tools:
 
     Args:
         reported_errors: Further exception classes whose messages reach the model.
+        call_in: See `SandboxSpec`.
     """
 
-    def __init__(self, *, reported_errors: Iterable[type[Exception]] = ()) -> None:
+    def __init__(
+        self, *, reported_errors: Iterable[type[Exception]] = (), call_in: CallIn | None = None
+    ) -> None:
         self._tools: dict[str, tuple[object, ToolSignature]] = {}
         self._reported_errors = tuple(reported_errors)
-        self._context: Context | None = None
+        self._call_in, self._place = call_in, CallPlace(call_in or "thread", MAX_TOOL_THREADS)
         self._calls = CallLog()
         self._pixels = 0
         self._pixels_lock = threading.Lock()
@@ -128,68 +135,68 @@ class Tools:
         """Return a line for each tool, with its parameters and its purpose."""
         return [signature.description for _, signature in self._tools.values()]
 
-    @contextlib.contextmanager
-    def step(self, context: Context) -> Iterator[CallLog]:
-        """Log the calls of tools meanwhile, and give them the context variables of a step's caller."""
-        self._context, self._calls = context, CallLog()
+    async def step(self, running: Awaitable[_T]) -> tuple[_T, CallLog]:
+        """Await a step for the current task's caller. Also return the calls of tools that it has made."""
+        self._calls = calls = CallLog()
+        # With `call_in`, capabilities get this context too, and could wait for this session like a tool.
+        before = _callers.set((*_callers.get(), self) if self._call_in else _callers.get())
         try:
-            yield self._calls
+            return await self._place.step(running), calls
         finally:
-            self._context = None
+            _callers.reset(before)
 
     async def _call(self, name: str, args: list[object], named: dict[str, object]) -> object:
         if name not in self._tools:
             raise LookupError(
                 f"there is no tool {name[:80]!r}; there are: {', '.join(self._tools) or 'none'}"
             )
-        context = copy_context() if self._context is None else self._context.copy()
-        abandoned: Future[None] = Future()
-        try:
-            with self._calls.call(name, args, named):
-                return await asyncio.to_thread(
-                    context.run, self._call_in_thread, name, args, named, abandoned
-                )
-        finally:
-            abandoned.set_result(None)
+        step = self._place.current
+        (context := step.context.copy()).run(lambda: _callers.set((*_callers.get(), self)))
+        with self._calls.call(name, args, named):
+            return await run_in_context(context, step.call(partial(self._start, name, args, named)))
 
-    def _call_in_thread(
-        self, name: str, args: list[object], named: dict[str, object], abandoned: Future[None]
-    ) -> object:
-        _callers.set((*_callers.get(), self))
+    _call.stays_on_node = True  # type: ignore[attr-defined]  # it chooses the place of each tool itself
+
+    def _start(self, name: str, args: list[object], named: dict[str, object]) -> object:
+        """Call a tool. Return its converted result, or for an async tool a coroutine that returns that."""
         tool, signature = self._tools[name]
         with contextlib.ExitStack() as held:
             unpack_images([args, named], lambda count: held.enter_context(self._reserved_pixels(count)))
             signature.restore(args, named)
-            try:
-                if is_langchain_tool(tool):
-                    result: object = tool.ainvoke(_to_langchain_input(tool, signature, args, named))
-                else:
-                    result = cast("Callable[..., object]", tool)(*args, **named)
-                if inspect.iscoroutine(result):
-                    result = asyncio.run(_await_unless_abandoned(result, abandoned))
-            except REPORTED_ERRORS:
-                raise
-            except BaseException as error:
-                raise self._explain(error, signature, args, named) from error
-            result = to_sendable(result, pack_image)
-        try:
-            plain_data.encode(result)
-        except LocalError as error:
-            raise _ReportedTypeError(f"{name} has run, but its result cannot be returned: {error}") from None
-        return result
+            held.enter_context(self._explaining(signature, args, named))
+            if is_langchain_tool(tool):
+                # `ainvoke` would move a plain function to a thread.
+                is_plain = self._place.call_in != "thread" and _is_plain_langchain_tool(tool)
+                invoke = getattr(tool, "invoke" if is_plain else "ainvoke")
+                result: object = invoke(_to_langchain_input(tool, signature, args, named))
+            else:
+                result = cast("Callable[..., object]", tool)(*args, **named)
+            if inspect.iscoroutine(result):
+                return _finish(name, result, held.pop_all())
+            return _converted(name, result)
 
-    def _explain(
-        self, error: BaseException, signature: ToolSignature, args: list[object], named: dict[str, object]
-    ) -> Exception:
-        """Return the exception with which a call fails if its tool has raised `error`."""
-        is_reported = isinstance(error, self._reported_errors)
-        if isinstance(error, TypeError | AttributeError) and (mistake := signature.find_mistake(args, named)):
-            _log.warning("a tool failed with arguments that it does not declare", exc_info=error)
-            return _ReportedTypeError(f"{mistake}; call {signature.text}")
-        if is_reported:
-            return _ReportedRuntimeError(f"{type(error).__name__}: {error}")
-        # Never `error` itself: a future cannot hold `StopIteration`, and `SystemExit` would stop the node.
-        return RuntimeError(f"the tool raised {type(error).__name__}")
+    @contextlib.contextmanager
+    def _explaining(
+        self, signature: ToolSignature, args: list[object], named: dict[str, object]
+    ) -> Iterator[None]:
+        """Replace a tool's exception by the one with which its call fails."""
+        try:
+            yield
+        except REPORTED_ERRORS:
+            raise
+        except (Exception, SystemExit, KeyboardInterrupt) as error:
+            is_caller = self._call_in == "caller" and threading.current_thread() is threading.main_thread()
+            if is_caller and not isinstance(error, Exception):
+                raise  # from a signal, for the caller
+            if isinstance(error, TypeError | AttributeError) and (
+                wrong := signature.find_mistake(args, named)
+            ):
+                _log.warning("a tool failed with arguments that it does not declare", exc_info=error)
+                raise _ReportedTypeError(f"{wrong}; call {signature.text}") from error
+            if isinstance(error, self._reported_errors):
+                raise _ReportedRuntimeError(f"{type(error).__name__}: {error}") from error
+            # Never `error` itself: `SystemExit` would stop the node.
+            raise RuntimeError(f"the tool raised {type(error).__name__}") from error
 
     @contextlib.contextmanager
     def _reserved_pixels(self, count: int) -> Iterator[None]:
@@ -228,12 +235,24 @@ def _to_langchain_input(
     return positional | named
 
 
-async def _await_unless_abandoned(work: Awaitable[object], abandoned: Future[None]) -> object:
-    task = asyncio.ensure_future(work)
+def _is_plain_langchain_tool(tool: LangChainTool) -> bool:
+    if hasattr(tool, "coroutine"):
+        return tool.coroutine is None
+    return getattr(getattr(tool, "_arun", None), "__qualname__", "") == "BaseTool._arun"
 
-    def cancel(_abandoned: object) -> None:
-        with contextlib.suppress(RuntimeError):  # the tool has returned, and its loop is closed
-            task.get_loop().call_soon_threadsafe(task.cancel)
 
-    abandoned.add_done_callback(cancel)
-    return await task
+async def _finish(name: str, work: Awaitable[object], held: contextlib.ExitStack[bool | None]) -> object:
+    with held:
+        result = await work
+    return await asyncio.to_thread(_converted, name, result)  # images and figures take long
+
+
+def _converted(name: str, result: object) -> object:
+    try:
+        plain_data.encode(result := to_sendable(result, pack_image))
+    except Exception as error:  # noqa: BLE001 - a model would otherwise repeat the call
+        if not isinstance(error, LocalError):
+            _log.exception("cannot convert the result of the tool %s", name)
+        why = error if isinstance(error, LocalError) else "see the host's log"
+        raise _ReportedTypeError(f"{name} has run, but its result cannot be returned: {why}") from None
+    return result

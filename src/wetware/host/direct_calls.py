@@ -64,6 +64,8 @@ class _Call:
 
     __slots__ = ("arguments", "is_cancelled", "method", "name", "number", "pending", "sender", "target")
 
+    tag = None
+
     def __init__(self, number: int, name: str, target: Any, method: str, arguments: bytes) -> None:
         self.number = number
         self.name = name

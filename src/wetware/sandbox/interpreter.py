@@ -32,6 +32,7 @@ from wetware.errors import ClosedError, LocalError, WetwareError
 from wetware.process.reasons import Killed, Limit
 from wetware.sandbox import background_work
 from wetware.sandbox.agent_limits import with_agent_defaults
+from wetware.sandbox.call_places import CallPlace
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
     encode_inputs,
@@ -188,6 +189,7 @@ class Interpreter(StepRunner):
             from wetware.sandbox.installer import CAPABILITY_NAME, Installer  # slow to import
 
             self._own_capabilities[CAPABILITY_NAME] = Installer(installable)
+        self._place = CallPlace(call_in) if (call_in := spec.get("call_in")) else None
         self._calls: TracedCalls | None = None
         self._is_starting = False
         self._startup: Result | None = None  # of the empty snippet, until the first real one reports it
@@ -216,6 +218,9 @@ class Interpreter(StepRunner):
         options: dict[str, Any] = {**self._spec}
         options.pop("step_limits", None)
         options.pop("installable", None)
+        options.pop("call_in", None)
+        if self._place is not None:
+            options["capabilities"] = self._place.apply(options.get("capabilities"))
         apply_pool_processes(options)
         start = None if self._start is None else await self._node.sessions.find(self._start)
         self._is_new = start is None or not start.has_memory
@@ -396,9 +401,10 @@ class Interpreter(StepRunner):
                 else:
                     encoded = _snippet_request(source, name)
                 with traced_snippet(self._node, self._calls) as traced:
-                    result = await (self._run_first_snippet if self._is_starting else self._run)(
+                    running = (self._run_first_snippet if self._is_starting else self._run)(
                         encoded, seconds, self._step_limits.cpu
                     )
+                    result = await (self._place.step(running) if self._place else running)
                     if QUEUES and result.ok and self._spec.get("capabilities"):
                         await wait_for_delivery(self._process, min(seconds, DEFAULT_DEADLINE_SECONDS))
                     if traced is not None:

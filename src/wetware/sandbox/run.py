@@ -23,6 +23,7 @@ from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, Limit
+from wetware.sandbox.call_places import CallIn, CallPlace
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
     SNIPPET_RUNNER_PROGRAM,
@@ -94,6 +95,8 @@ class SandboxSpec(CommonSpec, HostSpec, total=False):
             first run or by `Node.prepare`, in a process without capabilities.
         pool_processes: Gives `multiprocessing.Pool` and `ProcessPoolExecutor` subprocesses instead of
             threads. The number is their default size.
+        call_in: Where host functions and tools run: where the "caller" would have called them, in a "thread",
+            or on the event loop of the "node". The default is "node", and for tools "thread".
     """
 
     values: Mapping[str, object] | None
@@ -101,6 +104,7 @@ class SandboxSpec(CommonSpec, HostSpec, total=False):
     packages: Sequence[str | Path]
     imports: Sequence[str]
     pool_processes: int | None
+    call_in: CallIn | None
 
 
 class RunSpec(SandboxSpec, total=False):
@@ -139,8 +143,12 @@ async def run_observed(
     check_arguments(spec, RunSpec, "run")
     options: dict[str, Any] = {**spec}
     label_with_grants(options)
+    place = CallPlace(call_in) if (call_in := options.pop("call_in", None)) else None
+    if place is not None:
+        options["capabilities"] = place.apply(options.get("capabilities"))
     with traced_run(node, options) as traced:
-        result = await _run(node, source, options, on_start)
+        running = _run(node, source, options, on_start)
+        result = await (place.step(running, is_last=True) if place else running)
         if traced is not None:
             traced.ended(result.reason, ok=result.ok)
     return result

@@ -147,6 +147,7 @@ OPTIONS: Final[Mapping[str, Option]] = {
     "isolation_label": _TEXT,
     "dirs": Option("a mapping of guest paths to directories, or a list of `Dir`", _is_dirs),
     "capabilities": Option("a mapping of names to capabilities", _is_named),
+    "call_in": Option("'caller', 'thread' or 'node'", ("caller", "thread", "node", None).__contains__),
     "call_timeout": _object_or("a duration, or None for no limit", str, int, float),
     "http": _HOSTS,
     "tcp": _HOSTS,

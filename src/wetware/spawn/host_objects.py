@@ -24,11 +24,15 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
+import re
+import sys
 from collections.abc import Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from contextvars import Context, ContextVar, copy_context
+from functools import lru_cache, partial
+from time import monotonic
 from types import FunctionType, coroutine
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
 from wetware.base import plain_data
 from wetware.base.allowance import UsageLimiter
@@ -57,9 +61,11 @@ __all__ = [
     "REPORTED_ERRORS",
     "as_capability",
     "call_number",
+    "called_by",
     "exported",
     "exported_method_names",
     "idempotency_key",
+    "run_in_context",
     "unlimited_functions",
 ]
 
@@ -69,10 +75,26 @@ MAX_ARGUMENT_BYTES: Final = 4 << 20
 MAX_DECODED_BYTES: Final = 64 << 20
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
 REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
+SLOW_CALL_SECONDS: Final = 0.2
+"""The time for which a function may block the event loop without a warning."""
+_IS_GUEST: Final = sys.platform == "wasi"
+_clock: Final[Callable[[], float]] = float if _IS_GUEST else monotonic  # a guest blocks only itself
 
 _T = TypeVar("_T")
 _log = logging.getLogger(__name__)
 _idempotency_key: Final[ContextVar[str]] = ContextVar("idempotency_key", default="")
+
+
+class Caller(Protocol):
+    """Calls functions where the option `call_in` says (`sandbox/call_places.py`)."""
+
+    context: Context
+
+    async def call(self, function: Callable[[], object]) -> object:
+        """Call a function with the current context variables, and await its result if it is awaitable."""
+
+    def view_of(self, held: Server) -> Client | Server:
+        """Return the result of `called_by` for this caller, which is the same each time."""
 
 
 def idempotency_key() -> str:
@@ -96,8 +118,8 @@ def exported(
     """Turn a function, an object, or a new instance of a class into a capability.
 
     Args:
-        what: The function, object or class. A synchronous function runs on the event loop, so it should
-            return quickly.
+        what: The function, object or class. Unless a run has `call_in`, a synchronous function runs on the
+            event loop, so it should return quickly.
         only: The names of the methods that can be called; by default all public methods.
         max_calls: The maximum number of calls, in total or per method: `{"email": 5}`. Further calls raise
             `PermissionError` in the guest.
@@ -159,6 +181,13 @@ def as_capability(given: object) -> Client | Server:
     return found if isinstance(found, Client | Server) else exported(given)
 
 
+def called_by(held: Client | Server, caller: Callable[[], Caller]) -> Client | Server:
+    """Return a form of an exported object whose calls `caller()` makes. Return other capabilities as is."""
+    if not isinstance(held, _ExportedObject):
+        return held
+    return _ExportedObject(dict(held.functions), held.allowances, caller)
+
+
 def exported_method_names(held: Client | Server) -> Collection[str] | None:
     """Return the method names of an exported host object, or None for any other kind of capability.
 
@@ -175,11 +204,17 @@ def unlimited_functions(held: object) -> dict[str, object] | None:
 class _ExportedObject(HostObject_Server):
     """The RPC server for an exported object or function. A function is served as a method named ""."""
 
-    __slots__ = ("_context", "_decoded", "_methods", "_semaphore", "allowances")
+    __slots__ = ("_caller", "_context", "_decoded", "_methods", "_semaphore", "allowances")
 
     HANDOFF = True
 
-    def __init__(self, methods: dict[str, Callable[..., Any]], allowances: Collection[UsageLimiter]) -> None:
+    def __init__(
+        self,
+        methods: dict[str, Callable[..., Any]],
+        allowances: Collection[UsageLimiter],
+        caller: Callable[[], Caller] | None = None,
+    ) -> None:
+        self._caller = caller
         self._methods = methods
         self.allowances = allowances
         self._context = copy_context()
@@ -192,14 +227,20 @@ class _ExportedObject(HostObject_Server):
         return self._methods
 
     async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:
+        if (caller := getattr(context, "tag", None)) is not None and self._caller is None:
+            # With this object's own limits, one run's waiting calls would hold up all other runs.
+            return await caller.view_of(self).call(
+                method=method, arguments=arguments, number=number, context=context
+            )
         return await self.in_own_context(self.invoke(method, arguments, number, context))
 
     def in_own_context(self, handler: Coroutine[Any, Any, Any]) -> Awaitable[Any]:
-        """Run `handler` in a copy of the `contextvars` context in which this object was exported.
+        """Run `handler` in a copy of the `contextvars` context of its `Caller`, or else of the export.
 
         A handler otherwise inherits the context of some earlier call, and would see that caller's variables.
         """
-        return _run_in_context(self._context.copy(), handler)
+        context = self._context if self._caller is None else self._caller().context
+        return run_in_context(context.copy(), handler)
 
     async def invoke(self, method: str, arguments: Any, number: str, call: object = None) -> Any:
         """Call a method in the current context, and return the fields of the reply."""
@@ -210,6 +251,7 @@ class _ExportedObject(HostObject_Server):
         if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)):
             return _error_reply(ValueError(f"the arguments are larger than {limit} bytes"))
         sender: Sender | None = getattr(call, "sender", None)
+        caller, has_run = None if self._caller is None else self._caller(), False
         if QUEUES:  # the calls that hold the semaphore may only be waiting behind a large one
             with postponing_cancellation(call):
                 await self._semaphore.acquire()
@@ -237,7 +279,12 @@ class _ExportedObject(HostObject_Server):
                 return _error_reply(TypeError(str(error)))
             if number:
                 _idempotency_key.set(number)
-            result = function(*args, **kwargs)
+            if caller is None:
+                started, result = _clock(), function(*args, **kwargs)
+                if _clock() - started > SLOW_CALL_SECONDS:
+                    _warn_of_blocking(getattr(function, "__qualname__", method))
+            else:
+                result = caller.call(partial(function, *args, **kwargs))
             if inspect.isawaitable(result):
                 if size:
                     held = self._decoded = self._decoded or DecodedArguments()
@@ -245,6 +292,7 @@ class _ExportedObject(HostObject_Server):
                         result = await result
                 else:
                     result = await result
+            has_run = True
             if type(result) in _SCALAR_TYPES:
                 return {"result": plain_data.encode_converted(result)}
             if isinstance(copied := encode_or_copy(result), bytes):
@@ -253,13 +301,8 @@ class _ExportedObject(HostObject_Server):
             held = self._decoded = self._decoded or DecodedArguments()
             with closing(Place(sender)), held.holding(copied[1], sender):
                 return {"result": await in_steps_for(call, *copied)}
-        except REPORTED_ERRORS as error:
-            return _error_reply(error)
-        except Exception:  # noqa: BLE001 - the function may raise anything
-            _log.exception("a host function called by a guest failed")
-            return _error_reply(
-                RuntimeError("the host's function has failed; see the host's log for the cause")
-            )
+        except Exception as error:  # noqa: BLE001 - the function may raise anything
+            return _error_reply(_error_for_guest(error, has_run=has_run))
         finally:
             self._semaphore.release()
 
@@ -276,6 +319,28 @@ class _ExportedObject(HostObject_Server):
                 return await in_steps_for(call, steps, size)
 
 
+@lru_cache(1024)  # once for each function
+def _warn_of_blocking(name: str) -> None:
+    _log.warning(
+        "the host function %s has blocked the node's event loop, and so all other runs: pass "
+        'call_in="caller" to the run or session, or make the function async',
+        name,
+    )
+
+
+def _error_for_guest(error: Exception, *, has_run: bool) -> Exception:
+    """Return the error that a guest may see, and log any other."""
+    if isinstance(error, REPORTED_ERRORS) and not has_run:
+        return error
+    problem, hint = "has run, but its result cannot be returned" if has_run else "has failed", ""
+    with suppress(Exception):  # from the error's `__str__`
+        # No common class marks these errors of sqlite3, Django, asyncio and others.
+        if not _IS_GUEST and re.search(r"\bthread\b|(event|different) loop", f"{error} {error.__cause__}"):
+            hint = """ (if it needs its owner's thread or event loop, pass call_in="caller")"""
+    _log.error("a host function called by a guest %s%s", problem, hint, exc_info=error)
+    return RuntimeError(f"the host's function {problem}; see the host's log for the cause{hint}")
+
+
 def _reading(function: Callable[..., Any], arguments: bytes | memoryview) -> Steps[tuple[Arguments, int]]:
     """Return a call's checked arguments, and their memory beyond what their message pays for."""
     sent = yield from decoding(arguments)
@@ -284,7 +349,7 @@ def _reading(function: Callable[..., Any], arguments: bytes | memoryview) -> Ste
 
 
 @coroutine
-def _run_in_context(context: Context, handler: Coroutine[Any, Any, Any]) -> Generator[Any, None, Any]:
+def run_in_context(context: Context, handler: Coroutine[Any, Any, Any]) -> Generator[Any, None, Any]:
     """Run each step of `handler` in `context`. A task would do the same, but takes two loop iterations."""
     try:
         awaited = context.run(handler.send, None)

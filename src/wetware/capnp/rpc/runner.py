@@ -136,7 +136,7 @@ class Runner:
         # Untyped, or compiled code would reject the stand-in for a message that `host/direct_calls.py` sends.
         content: Any = params
         reader = content.reader()
-        call.sender = reader.sender
+        call.sender, call.tag = reader.sender, reader.tag
         handler: Coroutine[Any, Any, Any] = method[1](server, reader, call)
         call.params = None
         loop = self.loop

@@ -105,6 +105,7 @@ class MessageReader:
         "nesting",
         "segments",
         "sender",
+        "tag",
     )
 
     base = 0
@@ -130,6 +131,7 @@ class MessageReader:
         self.budget = budget if budget >= size >> 2 else size >> 2  # noqa: FURB136 - twice as fast as max()
         self._seen: set[tuple[int, int]] | None = None
         self.sender: Sender | None = None
+        self.tag: object = None  # from a proxy in this program, for the handler of a call; never sent
         self.elements = 0
 
     def root(self, kind: type[R]) -> R:

@@ -94,12 +94,22 @@ class LocalCall(QueuedAnswer):
         cap: the object called; None once the call has settled.
         params: the parameters; None once the handler has them, or the call has settled.
         origin: the answer table entry, if the call came over a connection and has not settled.
-        sender: the `sender` of the parameters, once the handler has them.
+        sender, tag: those of the parameters, once the handler has them.
         postpones_cancel: if set, returns whether a cancellation must wait, and then repeats it later.
         stop: cancels the handler; set by the host while the handler is suspended.
     """
 
-    __slots__ = ("cap", "interface_id", "method_id", "origin", "params", "postpones_cancel", "sender", "stop")
+    __slots__ = (
+        "cap",
+        "interface_id",
+        "method_id",
+        "origin",
+        "params",
+        "postpones_cancel",
+        "sender",
+        "stop",
+        "tag",
+    )
 
     def __init__(
         self, agenda: CallbackQueue, cap: LocalCap, interface_id: int, method_id: int, params: Content
@@ -114,6 +124,7 @@ class LocalCall(QueuedAnswer):
         self.params: Content | None = params
         self.origin: TailCaller | None = None
         self.sender: Sender | None = None
+        self.tag: object = None
         self.postpones_cancel: Callable[[LocalCall], bool] | None = None
         self.stop: Callable[[], object] | None = None
 

@@ -46,7 +46,7 @@ class RpcMessage(MessageReader):
         budget = limits.traversal_words
         self.budget = budget if budget >= size >> 2 else size >> 2  # noqa: FURB136 - twice as fast as max()
         self._seen = None
-        self.sender = None
+        self.sender = self.tag = None
         self.elements = 0
         self.pointer = 0
         self._prepared: list[MessageBuilder | WetwareError] | None = None

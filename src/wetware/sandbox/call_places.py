@@ -1,0 +1,238 @@
+"""Decides where the host functions and tools of a run or a session are called: the option `call_in`.
+
+Invariants:
+
+1. A call belongs to the step during which it arrives, even if several runs share its object. It uses no
+   other step's thread, event loop or context variables.
+2. Calls start in the order of arrival, and plain functions of one step do not overlap, unless they are tools.
+3. A thread keeps its slot until its function returns, so a guest that cancels calls cannot queue up more.
+4. With "caller", a step ends only after its plain functions, and a run after its async ones too: the caller
+   may close their transaction next.
+
+Tests: `tests/sandbox/test_call_places.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextvars import Context, ContextVar, copy_context
+from queue import SimpleQueue
+from typing import TYPE_CHECKING, Final, Literal, TypeVar
+
+from wetware.capnp.client import Client, hook_of
+from wetware.capnp.rpc.core.capability import Cap
+from wetware.capnp.rpc.membrane import Membrane, unwrap_membranes
+from wetware.capnp.rpc.runner import server_of
+from wetware.errors import ClosedError
+from wetware.spawn.host_objects import as_capability, called_by, exported_method_names
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from wetware.capnp.hooks import Content
+    from wetware.capnp.rpc.core.capability import Answer
+    from wetware.capnp.runtime import Server
+
+__all__ = ["WAITER", "BlockedThread", "CallIn", "CallPlace"]
+
+CallIn = Literal["caller", "thread", "node"]
+_T = TypeVar("_T")
+
+
+class BlockedThread:
+    """A thread that waits for work on `loop`, and meanwhile runs what it finds in `calls`, until None."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.loop = loop
+        self.calls: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        self.has_left = False
+
+
+WAITER: Final[ContextVar[BlockedThread | asyncio.AbstractEventLoop | None]] = ContextVar(
+    "waiter", default=None
+)
+"""The thread or the other event loop for which the current task works, if any."""
+
+
+class CallPlace:
+    """Where the functions of one run or session are called. At most `threads` plain ones run at a time."""
+
+    def __init__(self, call_in: CallIn, threads: int = 1) -> None:
+        self.call_in, self._threads = call_in, threads
+        # The session's creator may be a request that has ended since.
+        context = Context() if call_in == "caller" else copy_context()
+        self.current = self._between_steps = _Step(call_in, context, None, threads)
+
+    def apply(self, capabilities: Mapping[str, object] | None) -> dict[str, object]:
+        """Return capabilities whose Python functions are called here, also behind leashes."""
+        placed: dict[str, object] = {}
+        for name, given in (capabilities or {}).items():
+            if inspect.ismethod(given) and hasattr(given, "stays_on_node"):
+                placed[name] = given
+                continue
+            placed[name] = held = called_by(as_capability(given), lambda: self.current)
+            if isinstance(held, Client) and isinstance(hook := hook_of(held), Cap):
+                server = server_of(unwrap_membranes(hook.resolved()))
+                if exported_method_names(server) is not None:
+                    placed[name] = _StepTagger(self).wrap(held)
+        return placed
+
+    async def step(self, running: Awaitable[_T], *, is_last: bool = False) -> _T:
+        """Await a step, and serve the calls that arrive meanwhile for the current task's caller."""
+        loop, waiter = asyncio.get_running_loop(), WAITER.get()
+        # A task that a function has started inherits the variable, and may outlast the wait.
+        if waiter is None or (
+            isinstance(waiter, BlockedThread) and (waiter.has_left or waiter.loop is not loop)
+        ):
+            waiter = self._between_steps.waiter = loop
+        self.current = step = _Step(self.call_in, copy_context(), waiter, self._threads)
+        try:
+            try:
+                result = await running
+            finally:
+                self.current = self._between_steps
+            if self.call_in == "caller":
+                await step.finish(is_last=is_last)
+        finally:
+            step.release()
+        return result
+
+
+class _StepTagger(Membrane):
+    """Tags each call with its step, for an exported object that other runs reach through the same leash."""
+
+    def __init__(self, place: CallPlace) -> None:
+        super().__init__()
+        self._place = place
+
+    def send(
+        self, cap: Cap, interface_id: int, method_id: int, content: Content, hints: int, inward: bool
+    ) -> Answer:
+        params = content.reader()
+        params.tag = self._place.current
+        return super().send(cap, interface_id, method_id, params, hints, inward)
+
+
+class _Step:
+    """Calls the functions of one step. It implements `Caller` (`spawn/host_objects.py`)."""
+
+    def __init__(
+        self,
+        call_in: CallIn,
+        context: Context,
+        waiter: BlockedThread | asyncio.AbstractEventLoop | None,
+        threads: int,
+    ) -> None:
+        context.run(WAITER.set, None)  # a run that a function starts has its own caller
+        self.context, self.waiter, self._call_in = context, waiter, call_in
+        self._blocked = waiter if call_in == "caller" and isinstance(waiter, BlockedThread) else None
+        self._slot_count = 1 if self._blocked else threads
+        self._slots = asyncio.Semaphore(self._slot_count)
+        self._pool: ThreadPoolExecutor | None = None
+        self._awaited: set[asyncio.Future[None]] = set()
+        self._views: dict[Server, Client | Server] = {}
+
+    def view_of(self, held: Server) -> Client | Server:
+        if held not in self._views:
+            self._views[held] = called_by(held, lambda: self)
+        return self._views[held]
+
+    async def call(self, function: Callable[[], object]) -> object:
+        if self._call_in == "node" or inspect.iscoroutinefunction(function):
+            async with self._slots:  # or it would overtake an earlier call
+                result = function()
+        else:
+            result = await self._in_thread(function)
+        return await self._on_loop(result) if inspect.isawaitable(result) else result
+
+    async def _on_loop(self, work: Awaitable[object]) -> object:
+        loop, waiter = asyncio.get_running_loop(), self.waiter
+        if self._call_in != "node" and waiter is not loop:
+            if isinstance(waiter, asyncio.AbstractEventLoop):
+                return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(_awaiting(work), waiter))
+            if self._call_in == "thread":
+                abandoned: Future[None] = Future()
+                try:
+                    return await self._in_thread(lambda: asyncio.run(_awaiting(work, abandoned)))
+                finally:
+                    abandoned.set_result(None)
+        self._awaited.add(ended := loop.create_future())
+        try:
+            return await work
+        finally:
+            self._awaited.remove(ended)
+            ended.set_result(None)
+
+    async def _in_thread(self, function: Callable[[], object]) -> object:
+        await self._slots.acquire()
+        loop, context, blocked = asyncio.get_running_loop(), copy_context(), self._blocked
+        outcome: asyncio.Future[tuple[object, Exception | None]] = loop.create_future()
+
+        def settle(result: object, error: Exception | None) -> None:
+            if not outcome.cancelled():
+                outcome.set_result((result, error))  # `set_exception` refuses `StopIteration`
+            self._slots.release()
+
+        def work() -> None:
+            result, failure = None, None
+            try:
+                if outcome.cancelled() or (blocked and blocked.has_left):
+                    raise ClosedError("the function was not called, because its step was interrupted")
+                result = context.run(function)
+            except Exception as error:  # noqa: BLE001 - it is for the guest
+                failure = error
+            except BaseException as error:  # such as Ctrl-C, which is for a blocked caller
+                failure = RuntimeError(f"the function raised {type(error).__name__}")
+                raise
+            finally:
+                with contextlib.suppress(RuntimeError):  # the node's loop is closed
+                    loop.call_soon_threadsafe(settle, result, failure)
+
+        if blocked is None:
+            # In the loop's own few threads, functions that wait would hold up each other, and the node.
+            self._pool = self._pool or ThreadPoolExecutor(self._slot_count, "wetware-call")
+            try:
+                self._pool.submit(work)
+            except RuntimeError as error:  # the system has refused a thread
+                self._pool.shutdown(wait=False, cancel_futures=True)
+                self._pool = None
+                settle(None, error)
+        elif blocked.has_left:
+            work()
+        else:
+            blocked.calls.put(work)
+        result, raised = await outcome
+        if raised is not None:
+            raise raised
+        return result
+
+    async def finish(self, *, is_last: bool) -> None:
+        """Wait for the calls that have arrived. An async one may span several steps of a session."""
+        async with contextlib.AsyncExitStack() as slots:
+            for _ in range(self._slot_count):
+                await slots.enter_async_context(self._slots)
+            self._blocked = None  # for a call that still waits for approval
+        if is_last and self._awaited:  # the end of the process cancels them
+            await asyncio.wait(self._awaited)
+
+    def release(self) -> None:
+        self._views.clear()  # a reference cycle
+        if self._pool is not None:
+            self._pool.shutdown(wait=False)
+            self._pool = None
+
+
+async def _awaiting(work: Awaitable[object], abandoned: Future[None] | None = None) -> object:
+    """Await `work` on this loop, and cancel it once `abandoned` is set."""
+    task = asyncio.ensure_future(work)
+
+    def cancel(_abandoned: object) -> None:
+        with contextlib.suppress(RuntimeError):  # it has returned, and its loop is closed
+            task.get_loop().call_soon_threadsafe(task.cancel)
+
+    if abandoned is not None:
+        abandoned.add_done_callback(cancel)
+    return await task

@@ -1,0 +1,231 @@
+"""`call_in` decides the thread, the event loop and the context of host functions and tools."""
+
+import asyncio
+import contextvars
+import sqlite3
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from memory_cluster import Cluster
+
+import wetware
+from wetware import Node, exported, leash
+from wetware.agents.async_session import AsyncSession
+from wetware.agents.session import Session
+from wetware.base import plain_data
+from wetware.blocking import run_on_background_node
+from wetware.capnp.client import hook_of
+from wetware.sandbox.call_places import WAITER, BlockedThread, CallPlace
+from wetware.schema.host_object_capnp import HostObject
+from wetware.spawn import host_objects
+
+pytestmark = PYTHON_GUESTS
+
+CAP = 120
+PATIENT = {"deadline": CAP}
+PLACES = "caller", "thread", "node"
+USER = contextvars.ContextVar("user", default="nobody")
+
+
+def where():
+    name = threading.current_thread().name
+    return {"wetware": "node", "wetware-call": "thread"}.get(name.partition("_")[0], "caller")
+
+
+async def where_async():
+    return where()
+
+
+FUNCTIONS = {"plain": where, "native": where_async, "wrapped": lambda: where_async()}  # noqa: PLW0108 - not async
+ASK_ALL = "[await plain(), await native(), await wrapped()]"
+
+
+def client_of(place, function):
+    return HostObject(hook_of(place.apply({"f": function})["f"]))
+
+
+async def call(client, *arguments, number=""):
+    reply = await client.call(method="", arguments=plain_data.encode([arguments, {}]), number=number)
+    return reply.message or plain_data.decode(bytes(reply.result))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("kind", "call_in", "blocking", "awaited"),
+    [
+        ("capability", None, "node node node", "node node node"),
+        ("tool", None, "thread thread thread", "thread caller caller"),
+        *(
+            (kind, *row)
+            for kind in ("capability", "tool")
+            for row in (
+                ("caller", "caller node node", "thread caller caller"),
+                ("thread", "thread thread thread", "thread caller caller"),
+                ("node", "node node node", "node node node"),
+            )
+        ),
+    ],
+)
+async def test_functions_run_where_the_reference_says(kind, call_in, blocking, awaited):
+    with Session(capabilities=FUNCTIONS if kind == "capability" else {}, call_in=call_in) as session:
+        session.define(FUNCTIONS if kind == "tool" else {})
+        assert session.run(ASK_ALL).value == blocking.split()
+        assert (await session.run_async(ASK_ALL)).value == awaited.split()
+
+
+@pytest.mark.slow
+async def test_async_tool_runs_on_the_loop_of_an_async_session():
+    async with Node() as node, AsyncSession(node) as session:
+        await session.define(FUNCTIONS)
+        assert (await session.run(ASK_ALL)).result.value == ["thread", "caller", "caller"]
+
+
+def test_function_shares_the_callers_transaction_and_may_start_a_run(caplog):
+    with closing(sqlite3.connect(":memory:")) as database:
+        database.execute("create table t (n)")
+        database.execute("insert into t values (7)")
+        given = {"read": lambda: database.execute("select n from t").fetchone()[0]}
+        given["nested"] = lambda: wetware.run("await read()", capabilities=given, call_in="caller").value
+        assert wetware.run("await read() * await nested()", capabilities=given, call_in="caller").value == 49
+        assert 'call_in="caller"' in wetware.run("await read()", capabilities=given).stderr
+        assert 'call_in="caller"' in caplog.text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("share", [exported, leash, lambda f: leash(leash(f), ask=lambda _: True)])
+def test_requests_that_share_an_object_wait_together_in_their_own_threads(share):
+    def meet():
+        everybody.wait(CAP)
+        return threading.get_ident(), USER.get()
+
+    def request(name):
+        USER.set(name)
+        result = wetware.run("await meet()", capabilities={"meet": shared}, call_in="caller", limits=PATIENT)
+        assert result.value == [threading.get_ident(), name], result.stderr
+
+    everybody = threading.Barrier(8)
+    shared = run_on_background_node(lambda _: asyncio.sleep(0, share(meet)))
+    with ThreadPoolExecutor(8) as requests:
+        list(requests.map(request, "abcdefgh"))
+
+
+@pytest.mark.slow
+async def test_remote_runs_that_share_a_leash_keep_their_contexts():
+    async def request(name):
+        USER.set(name)
+        return (await remote.run("await who()", capabilities={"who": who}, call_in="caller")).value
+
+    who = leash(lambda: f"{USER.get()} {where()}")
+    async with Cluster() as cluster:
+        remote = (await cluster.client()).node
+        assert await asyncio.gather(*map(request, "ab")) == ["a thread", "b thread"]
+
+
+@pytest.mark.parametrize("call_in", PLACES)
+@pytest.mark.parametrize("restrict", [exported, leash])
+async def test_order_limits_and_idempotency_keys_hold_in_each_place(call_in, restrict):
+    def note(delay):
+        time.sleep(delay)
+        seen.append(wetware.idempotency_key())
+
+    async def note_async():
+        seen.append(wetware.call_number())
+
+    async def send():
+        calls = [call(plain, (5 - each) / 1000, number=str(each)) for each in range(5)]
+        return await asyncio.gather(*calls, call(other, number="last"))
+
+    seen, place = [], CallPlace(call_in)
+    plain, other = client_of(place, restrict(note, max_calls=4)), client_of(place, note_async)
+    assert [bool(refusal) for refusal in await place.step(send())] == [0, 0, 0, 0, 1, 0]
+    assert seen == [*"0123", "last"]
+
+
+async def test_call_between_steps_gets_nothing_of_a_request():
+    USER.set("ada")
+    WAITER.set(request := BlockedThread(asyncio.get_running_loop()))
+    client = client_of(place := CallPlace("caller"), lambda: [where(), USER.get()])
+    await place.step(asyncio.sleep(0))
+    assert await call(client) == ["thread", "nobody"]
+    assert request.calls.empty()
+
+
+async def test_cancelled_calls_never_pile_up_for_a_busy_thread():
+    async def flood():
+        for _ in range(5):
+            task = asyncio.create_task(place.current.call(lambda: ran.append(1)))
+            await asyncio.sleep(0)
+            task.cancel()
+            await asyncio.wait([task])
+        assert request.calls.qsize() == 1
+        request.calls.get()()
+
+    ran, place = [], CallPlace("caller")
+    WAITER.set(request := BlockedThread(asyncio.get_running_loop()))
+    await place.step(flood())
+    assert not ran
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [1, 300_000], ids=["direct", "rpc"])
+@pytest.mark.parametrize("is_async", [False, True])
+async def test_ended_run_returns_after_its_function_and_starts_no_further_one(is_async, size):
+    async def work(_text):
+        process = node.find(node.ps()[-1].pid)
+        try:
+            process.kill()
+            await (asyncio.Event().wait() if is_async else process.monitor())
+        finally:
+            await asyncio.sleep(0.1)
+            finished.append(True)
+
+    def plain(text):
+        asyncio.run_coroutine_threadsafe(work(text), loop).result()
+
+    finished, loop = [], asyncio.get_running_loop()
+    source = (
+        f"import asyncio\nawait asyncio.gather(*[f('x' * {size}) for _ in range({1 if is_async else 3})])"
+    )
+    async with Node() as node:
+        result = await node.run(source, capabilities={"f": work if is_async else plain}, call_in="caller")
+        assert (result.reason.kind, finished) == ("killed", [True])
+
+
+@pytest.mark.slow
+def test_interrupt_in_a_function_reaches_the_caller_and_the_session_continues(caplog):
+    def interrupt():
+        raise KeyboardInterrupt
+
+    given = {"interrupt": interrupt, "where": where, "again": lambda: session.run("1")}
+    with Session(capabilities=given, call_in="caller") as session:
+        with pytest.raises(KeyboardInterrupt):
+            session.run("x = 1\nawait interrupt()")
+        assert session.run("x, await where()").value == [1, "caller"]
+        assert not session.run("await again()").ok
+        assert "use a second session" in caplog.text
+
+
+def test_function_that_blocks_the_node_by_default_gets_one_warning(monkeypatch, caplog):
+    monkeypatch.setattr(host_objects, "SLOW_CALL_SECONDS", -1)
+    host_objects._warn_of_blocking.cache_clear()
+    for call_in, count in ("node", 0), (None, 1), (None, 1):
+        assert wetware.run("await where()", capabilities={"where": where}, call_in=call_in).ok
+        assert caplog.text.count("where has blocked") == caplog.text.count("call_in=") == count
+
+
+def test_snippet_learns_that_a_function_with_an_unusable_result_has_run():
+    result = wetware.run("await f()", capabilities={"f": lambda: [object()]})
+    assert "has run, but its result cannot be returned" in result.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore")
+def test_plain_tool_of_langchain_runs_in_the_calling_thread():
+    tools = pytest.importorskip("langchain_core.tools", reason="`make.py integration` installs it")
+    with Session(call_in="caller") as session:
+        session.define({each.__name__: tools.tool(each, description="a") for each in (where, where_async)})
+        assert session.run("where(), where_async()").value == ["caller", "node"]
