@@ -1,8 +1,8 @@
 """Provides `wetware.run` for synchronous programs and notebooks, using a node in a background thread.
 
-Ctrl-C can raise `KeyboardInterrupt` almost anywhere in the calling thread, so callers wait only on a
-`SimpleQueue`. `threading.Condition`, `Event` and `concurrent.futures.Future` are written in Python: an
-interrupt inside them can turn into a `RuntimeError`, or leave a lock held that then blocks the node's thread.
+Ctrl-C can raise `KeyboardInterrupt` almost anywhere in the calling thread, so callers wait only on plain
+locks. `threading.Condition`, `Event` and `concurrent.futures.Future` are written in Python: an interrupt
+inside them can turn into a `RuntimeError`, or leave a lock held that then blocks the node's thread.
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ import contextlib
 import os
 import sys
 import threading
+from collections import deque
 from concurrent.futures import CancelledError
-from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack
 
 from wetware.errors import ClosedError, LocalError
@@ -38,17 +38,28 @@ SIGNAL_POLL_INTERVAL_SECONDS: Final = 0.1
 """How often a waiting caller lets Python run pending signal handlers."""
 
 
-def _serve_calls(calls: SimpleQueue[Callable[[], None] | None]) -> None:
-    """Run the functions that arrive, until None does."""
-    while True:
-        try:
+class _Mailbox:
+    """A queue of functions for a single waiter, which may be interrupted at any point."""
+
+    def __init__(self) -> None:
+        self._calls: deque[Callable[[], None] | None] = deque()
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def put(self, call: Callable[[], None] | None) -> None:
+        self._calls.append(call)
+        if self._lock.locked():  # only the node's thread releases it
+            self._lock.release()
+
+    def serve(self) -> None:
+        """Run the functions that arrive, until None does."""
+        while True:
             # A signal does not wake this thread if it arrives just before the wait, or in another thread.
-            call = calls.get(timeout=SIGNAL_POLL_INTERVAL_SECONDS)
-        except Empty:
-            continue
-        if call is None:
-            return
-        call()
+            while not self._calls:
+                self._lock.acquire(timeout=SIGNAL_POLL_INTERVAL_SECONDS)
+            if (call := self._calls.popleft()) is None:
+                return
+            call()
 
 
 class _BackgroundLoop(asyncio.SelectorEventLoop):
@@ -74,12 +85,12 @@ class _BackgroundNode:
         self.closed = False
         self._running: tuple[Node, asyncio.AbstractEventLoop] | None = None
         self._start_error: BaseException | None = None
-        self._started: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        self._started = _Mailbox()
         self._ended = asyncio.Event()
         self._thread = threading.Thread(target=self._run, name="wetware", daemon=True)
         try:
             self._thread.start()
-            _serve_calls(self._started)
+            self._started.serve()
         except BaseException:  # such as Ctrl-C; nothing else would ever close this node
             self._request_shutdown()
             raise
@@ -115,7 +126,8 @@ class _BackgroundNode:
         task: asyncio.Task[T] | None = None
         results: list[T] = []
         errors: list[BaseException] = []
-        caller = BlockedThread(loop)
+        calls = _Mailbox()
+        caller = BlockedThread(loop, calls.put)
 
         async def run_work() -> T:
             WAITER.set(caller)
@@ -136,18 +148,18 @@ class _BackgroundNode:
                 errors.append(error)
             else:
                 results.append(done.result())
-            caller.calls.put(None)
+            calls.put(None)
 
         def cancel() -> None:
             if task is not None:  # callbacks run in order, so `start` cannot still be pending
                 task.cancel()
             caller.has_left = True
-            caller.calls.put(None)
-            _serve_calls(caller.calls)  # the waiting calls now only fail
+            calls.put(None)
+            calls.serve()  # the waiting calls now only fail
 
         try:
             loop.call_soon_threadsafe(start)
-            _serve_calls(caller.calls)
+            calls.serve()
         except BaseException:  # such as Ctrl-C; the process must not keep running
             self._schedule_if_running(cancel)
             raise

@@ -58,13 +58,13 @@ async def call(client, *arguments, number=""):
     ("kind", "call_in", "blocking", "awaited"),
     [
         ("capability", None, "node node node", "node node node"),
+        ("capability", "thread", "thread node node", "thread caller caller"),
         ("tool", None, "thread thread thread", "thread caller caller"),
         *(
             (kind, *row)
             for kind in ("capability", "tool")
             for row in (
                 ("caller", "caller node node", "thread caller caller"),
-                ("thread", "thread thread thread", "thread caller caller"),
                 ("node", "node node node", "node node node"),
             )
         ),
@@ -147,11 +147,46 @@ async def test_order_limits_and_idempotency_keys_hold_in_each_place(call_in, res
 
 async def test_call_between_steps_gets_nothing_of_a_request():
     USER.set("ada")
-    WAITER.set(request := BlockedThread(asyncio.get_running_loop()))
+    WAITER.set(BlockedThread(asyncio.get_running_loop(), (submitted := []).append))
     client = client_of(place := CallPlace("caller"), lambda: [where(), USER.get()])
     await place.step(asyncio.sleep(0))
     assert await call(client) == ["thread", "nobody"]
-    assert request.calls.empty()
+    assert not submitted
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+async def test_step_waits_for_its_running_function_and_refuses_the_queued(is_cancelled):
+    def work():
+        loop.call_soon_threadsafe(started.set)
+        return release.wait(CAP)
+
+    async def snippet():
+        calls.extend(asyncio.create_task(call(client)) for _ in range(70))
+        await started.wait()
+        if is_cancelled:
+            raise asyncio.CancelledError
+
+    calls, loop, started, release = [], asyncio.get_running_loop(), asyncio.Event(), threading.Event()
+    client = client_of(place := CallPlace("caller"), work)
+    step = asyncio.create_task(place.step(snippet()))
+    await started.wait()
+    assert not (await asyncio.wait([step], timeout=0.05))[0]
+    release.set()
+    first, *others = await asyncio.gather(*calls)
+    assert first is True
+    assert all("step has ended" in each for each in others)
+    await asyncio.wait([step])
+
+
+@pytest.mark.slow
+async def test_tool_may_exit_or_close_its_session():
+    async def leave():
+        raise SystemExit
+
+    with Session(call_in="caller") as session:
+        session.define({"leave": leave, "close": session.close})
+        assert "has failed" in (await session.run_async("leave()")).stderr
+        assert session.run("close()").reason.kind == "killed"
 
 
 async def test_cancelled_calls_never_pile_up_for_a_busy_thread():
@@ -161,11 +196,11 @@ async def test_cancelled_calls_never_pile_up_for_a_busy_thread():
             await asyncio.sleep(0)
             task.cancel()
             await asyncio.wait([task])
-        assert request.calls.qsize() == 1
-        request.calls.get()()
+        assert len(submitted) == 1
+        submitted.pop()()
 
     ran, place = [], CallPlace("caller")
-    WAITER.set(request := BlockedThread(asyncio.get_running_loop()))
+    WAITER.set(BlockedThread(asyncio.get_running_loop(), (submitted := []).append))
     await place.step(flood())
     assert not ran
 

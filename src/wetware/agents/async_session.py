@@ -353,7 +353,8 @@ class AsyncSession:
             self._hold_files(None)
             if python is not None:
                 await python.close()
-        await self.wait_until_idle()
+        if not self._tools.is_calling:  # the step may be waiting for that tool
+            await self.wait_until_idle()
 
 
 def installer_source(spec: SessionSpec, command: str, cwd: str) -> str:

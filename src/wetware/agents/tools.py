@@ -38,8 +38,6 @@ __all__ = ["Tools"]
 
 _T = TypeVar("_T")
 
-MAX_TOOL_THREADS: Final = 32
-"""The maximum number of plain tools that one step runs at a time."""
 MAX_IMAGE_PIXELS: Final = 1 << 24
 _MIN_PIXELS_PER_IMAGE: Final = 4096
 """What a smaller image counts as, since it also takes memory that is not pixels."""
@@ -102,7 +100,8 @@ class Tools:
     ) -> None:
         self._tools: dict[str, tuple[object, ToolSignature]] = {}
         self._reported_errors = tuple(reported_errors)
-        self._call_in, self._place = call_in, CallPlace(call_in or "thread", MAX_TOOL_THREADS)
+        self._call_in = call_in
+        self._place = CallPlace(call_in or "thread", is_parallel=call_in in (None, "thread"))
         self._calls = CallLog()
         self._pixels = 0
         self._pixels_lock = threading.Lock()
@@ -165,9 +164,8 @@ class Tools:
             signature.restore(args, named)
             held.enter_context(self._explaining(signature, args, named))
             if is_langchain_tool(tool):
-                # `ainvoke` would move a plain function to a thread.
-                is_plain = self._place.call_in != "thread" and _is_plain_langchain_tool(tool)
-                invoke = getattr(tool, "invoke" if is_plain else "ainvoke")
+                # `ainvoke` would move a plain function to another thread.
+                invoke = getattr(tool, "invoke" if _is_plain_langchain_tool(tool) else "ainvoke")
                 result: object = invoke(_to_langchain_input(tool, signature, args, named))
             else:
                 result = cast("Callable[..., object]", tool)(*args, **named)

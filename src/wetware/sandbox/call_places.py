@@ -4,10 +4,10 @@ Invariants:
 
 1. A call belongs to the step during which it arrives, even if several runs share its object. It uses no
    other step's thread, event loop or context variables.
-2. Calls start in the order of arrival, and plain functions of one step do not overlap, unless they are tools.
+2. Calls start in the order of arrival, and plain functions do not overlap, unless the place `is_parallel`.
 3. A thread keeps its slot until its function returns, so a guest that cancels calls cannot queue up more.
-4. With "caller", a step ends only after its plain functions, and a run after its async ones too: the caller
-   may close their transaction next.
+4. With "caller", a step ends only after its running plain functions, and a run after its async ones too. Its
+   other calls are refused: the caller may close their transaction next.
 
 Tests: `tests/sandbox/test_call_places.py`.
 """
@@ -19,14 +19,14 @@ import contextlib
 import inspect
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import Context, ContextVar, copy_context
-from queue import SimpleQueue
+from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, TypeVar
 
+from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.membrane import Membrane, unwrap_membranes
 from wetware.capnp.rpc.runner import server_of
-from wetware.errors import ClosedError
 from wetware.spawn.host_objects import as_capability, called_by, exported_method_names
 
 if TYPE_CHECKING:
@@ -41,13 +41,16 @@ __all__ = ["WAITER", "BlockedThread", "CallIn", "CallPlace"]
 CallIn = Literal["caller", "thread", "node"]
 _T = TypeVar("_T")
 
+MAX_PARALLEL_THREADS: Final = 32
+CLEANUP_SECONDS: Final = 30.0
+"""How long a run waits for async functions. A process to which it has passed one could keep that busy."""
+
 
 class BlockedThread:
-    """A thread that waits for work on `loop`, and meanwhile runs what it finds in `calls`, until None."""
+    """A thread that waits for work on `loop`, and meanwhile runs the calls that it gets by `submit`."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
-        self.loop = loop
-        self.calls: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+    def __init__(self, loop: asyncio.AbstractEventLoop, submit: Callable[[Callable[[], None]], None]) -> None:
+        self.loop, self.submit = loop, submit
         self.has_left = False
 
 
@@ -58,13 +61,17 @@ WAITER: Final[ContextVar[BlockedThread | asyncio.AbstractEventLoop | None]] = Co
 
 
 class CallPlace:
-    """Where the functions of one run or session are called. At most `threads` plain ones run at a time."""
+    """Where the functions of one run or session are called.
 
-    def __init__(self, call_in: CallIn, threads: int = 1) -> None:
-        self.call_in, self._threads = call_in, threads
+    With `is_parallel`, each call gets its own thread, and there an event loop unless the caller awaits.
+    """
+
+    def __init__(self, call_in: CallIn, *, is_parallel: bool = False) -> None:
+        slots = asyncio.Semaphore(MAX_PARALLEL_THREADS if is_parallel else 1)
+        self._new_step = partial(_Step, call_in, slots, is_parallel)
         # The session's creator may be a request that has ended since.
         context = Context() if call_in == "caller" else copy_context()
-        self.current = self._between_steps = _Step(call_in, context, None, threads)
+        self.current = self._between_steps = self._new_step(context, None)
 
     def apply(self, capabilities: Mapping[str, object] | None) -> dict[str, object]:
         """Return capabilities whose Python functions are called here, also behind leashes."""
@@ -88,17 +95,12 @@ class CallPlace:
             isinstance(waiter, BlockedThread) and (waiter.has_left or waiter.loop is not loop)
         ):
             waiter = self._between_steps.waiter = loop
-        self.current = step = _Step(self.call_in, copy_context(), waiter, self._threads)
+        self.current = step = self._new_step(copy_context(), waiter)
         try:
-            try:
-                result = await running
-            finally:
-                self.current = self._between_steps
-            if self.call_in == "caller":
-                await step.finish(is_last=is_last)
+            return await running
         finally:
-            step.release()
-        return result
+            self.current = self._between_steps
+            await step.end(is_last=is_last)
 
 
 class _StepTagger(Membrane):
@@ -122,15 +124,17 @@ class _Step:
     def __init__(
         self,
         call_in: CallIn,
+        slots: asyncio.Semaphore,
+        is_parallel: bool,
         context: Context,
         waiter: BlockedThread | asyncio.AbstractEventLoop | None,
-        threads: int,
     ) -> None:
         context.run(WAITER.set, None)  # a run that a function starts has its own caller
         self.context, self.waiter, self._call_in = context, waiter, call_in
         self._blocked = waiter if call_in == "caller" and isinstance(waiter, BlockedThread) else None
-        self._slot_count = 1 if self._blocked else threads
-        self._slots = asyncio.Semaphore(self._slot_count)
+        # Ctrl-C can make a blocked thread drop a call, whose slot later steps would lack.
+        self._slots = asyncio.Semaphore() if self._blocked else slots
+        self._is_parallel, self._is_refusing, self._is_in_thread = is_parallel, False, False
         self._pool: ThreadPoolExecutor | None = None
         self._awaited: set[asyncio.Future[None]] = set()
         self._views: dict[Server, Client | Server] = {}
@@ -143,17 +147,22 @@ class _Step:
     async def call(self, function: Callable[[], object]) -> object:
         if self._call_in == "node" or inspect.iscoroutinefunction(function):
             async with self._slots:  # or it would overtake an earlier call
+                self._check_open()
                 result = function()
         else:
             result = await self._in_thread(function)
         return await self._on_loop(result) if inspect.isawaitable(result) else result
+
+    def _check_open(self) -> None:
+        if self._is_refusing:
+            raise PermissionError("the function was not called, because its step has ended: await it there")
 
     async def _on_loop(self, work: Awaitable[object]) -> object:
         loop, waiter = asyncio.get_running_loop(), self.waiter
         if self._call_in != "node" and waiter is not loop:
             if isinstance(waiter, asyncio.AbstractEventLoop):
                 return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(_awaiting(work), waiter))
-            if self._call_in == "thread":
+            if self._is_parallel:
                 abandoned: Future[None] = Future()
                 try:
                     return await self._in_thread(lambda: asyncio.run(_awaiting(work, abandoned)))
@@ -168,19 +177,24 @@ class _Step:
 
     async def _in_thread(self, function: Callable[[], object]) -> object:
         await self._slots.acquire()
+        if self._is_refusing:
+            self._slots.release()
+            self._check_open()
+        self._is_in_thread = True
         loop, context, blocked = asyncio.get_running_loop(), copy_context(), self._blocked
         outcome: asyncio.Future[tuple[object, Exception | None]] = loop.create_future()
 
         def settle(result: object, error: Exception | None) -> None:
             if not outcome.cancelled():
                 outcome.set_result((result, error))  # `set_exception` refuses `StopIteration`
+            self._is_in_thread = False
             self._slots.release()
 
         def work() -> None:
             result, failure = None, None
             try:
                 if outcome.cancelled() or (blocked and blocked.has_left):
-                    raise ClosedError("the function was not called, because its step was interrupted")
+                    raise PermissionError("the function was not called, because its step was interrupted")
                 result = context.run(function)
             except Exception as error:  # noqa: BLE001 - it is for the guest
                 failure = error
@@ -193,41 +207,43 @@ class _Step:
 
         if blocked is None:
             # In the loop's own few threads, functions that wait would hold up each other, and the node.
-            self._pool = self._pool or ThreadPoolExecutor(self._slot_count, "wetware-call")
+            self._pool = self._pool or ThreadPoolExecutor(
+                MAX_PARALLEL_THREADS if self._is_parallel else 1, "wetware-call"
+            )
             try:
                 self._pool.submit(work)
             except RuntimeError as error:  # the system has refused a thread
-                self._pool.shutdown(wait=False, cancel_futures=True)
-                self._pool = None
-                settle(None, error)
+                if not self._pool._threads:  # noqa: SLF001 - else another takes it
+                    self._pool = None
+                    settle(None, error)
         elif blocked.has_left:
             work()
         else:
-            blocked.calls.put(work)
+            blocked.submit(work)
         result, raised = await outcome
         if raised is not None:
             raise raised
         return result
 
-    async def finish(self, *, is_last: bool) -> None:
-        """Wait for the calls that have arrived. An async one may span several steps of a session."""
-        async with contextlib.AsyncExitStack() as slots:
-            for _ in range(self._slot_count):
-                await slots.enter_async_context(self._slots)
-            self._blocked = None  # for a call that still waits for approval
-        if is_last and self._awaited:  # the end of the process cancels them
-            await asyncio.wait(self._awaited)
-
-    def release(self) -> None:
+    async def end(self, *, is_last: bool) -> None:
         self._views.clear()  # a reference cycle
-        if self._pool is not None:
-            self._pool.shutdown(wait=False)
-            self._pool = None
+        self._pool = None  # its threads exit once they are idle
+        self._is_refusing = self._call_in == "caller"
+        if self._is_refusing and not (self._blocked and self._blocked.has_left):
+            if self._is_in_thread:
+                await (self._wait_for_thread() if self._blocked else uninterrupted(self._wait_for_thread()))
+            if is_last and self._awaited:  # the end of the process cancels them; a session's can continue
+                await asyncio.wait(self._awaited, timeout=CLEANUP_SECONDS)
+
+    async def _wait_for_thread(self) -> None:
+        async with self._slots:
+            pass
 
 
 async def _awaiting(work: Awaitable[object], abandoned: Future[None] | None = None) -> object:
     """Await `work` on this loop, and cancel it once `abandoned` is set."""
-    task = asyncio.ensure_future(work)
+    task = asyncio.current_task()
+    assert task is not None
 
     def cancel(_abandoned: object) -> None:
         with contextlib.suppress(RuntimeError):  # it has returned, and its loop is closed
@@ -235,4 +251,7 @@ async def _awaiting(work: Awaitable[object], abandoned: Future[None] | None = No
 
     if abandoned is not None:
         abandoned.add_done_callback(cancel)
-    return await task
+    try:
+        return await work
+    except SystemExit as error:  # it would stop this loop
+        raise RuntimeError("the function raised SystemExit") from error

@@ -401,17 +401,20 @@ class Interpreter(StepRunner):
                 else:
                     encoded = _snippet_request(source, name)
                 with traced_snippet(self._node, self._calls) as traced:
-                    running = (self._run_first_snippet if self._is_starting else self._run)(
-                        encoded, seconds, self._step_limits.cpu
-                    )
+                    running = self._run_and_deliver(encoded, seconds)
                     result = await (self._place.step(running) if self._place else running)
-                    if QUEUES and result.ok and self._spec.get("capabilities"):
-                        await wait_for_delivery(self._process, min(seconds, DEFAULT_DEADLINE_SECONDS))
                     if traced is not None:
                         traced.ended(result.reason, ok=result.ok)
                 return result
             finally:
                 self._start_idle_timer()
+
+    async def _run_and_deliver(self, message: bytes, seconds: float) -> Result:
+        run = self._run_first_snippet if self._is_starting else self._run
+        result = await run(message, seconds, self._step_limits.cpu)
+        if QUEUES and result.ok and self._spec.get("capabilities"):
+            await wait_for_delivery(self._process, min(seconds, DEFAULT_DEADLINE_SECONDS))
+        return result
 
     async def _run_first_snippet(self, message: bytes, seconds: float, max_cpu: float | None) -> Result:
         """Run a process's first snippet.
