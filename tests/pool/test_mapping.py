@@ -28,8 +28,8 @@ async def test_map_returns_a_result_for_each_item():
         ]
         found = pool.map("item ** power", range(5), ordered=False, values={"power": 3})
         assert {result.item: result.value async for result in found} == {0: 0, 1: 1, 2: 8, 3: 27, 4: 64}
-        with pytest.raises(LocalError, match="set is not plain data"):
-            await anext(pool.map(total, [{1, 2}]))
+        with pytest.raises(LocalError, match="object is not plain data"):
+            await anext(pool.map(total, [object()]))
         assert node.ps() == []
 
 

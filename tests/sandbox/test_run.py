@@ -1,6 +1,7 @@
 """`Node.run` with source and programs, and its results."""
 
 import asyncio
+import dataclasses
 from pathlib import Path
 
 import pytest
@@ -57,8 +58,20 @@ async def test_value_passed_into_a_snippet_is_returned_unchanged(node, value):
 async def test_non_plain_value_is_returned_as_repr(node):
     result = await node.run("{1, 2}")
     assert (result.value, result.value_repr) == (None, "{1, 2}")
-    with pytest.raises(LocalError, match="set is not plain data"):
-        await node.run("x", values={"x": {1}})
+    with pytest.raises(LocalError, match="object is not plain data"):
+        await node.run("x", values={"x": object()})
+
+
+async def test_records_and_sets_cross_in_values_arguments_and_results(node):
+    @dataclasses.dataclass
+    class Basket:
+        codes: set[int]
+
+    def add(basket: Basket, more: set[int]):
+        return Basket(basket.codes | more)
+
+    result = await node.run("await add(x, {2})", values={"x": Basket({1})}, capabilities={"add": add})
+    assert result.value == {"codes": [1, 2]}
 
 
 async def test_exit_code_reflects_an_uncaught_exception_or_a_call_of_sys_exit(node):

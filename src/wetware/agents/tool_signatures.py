@@ -8,6 +8,7 @@ import re
 import typing
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeGuard
 
+from wetware.base.plain_values import conversion_of, mentions
 from wetware.spawn.typed import convert_value, is_sent_converted
 
 if TYPE_CHECKING:
@@ -74,6 +75,10 @@ class ToolSignature:
         summary = " ".join(str(documentation).strip().partition("\n\n")[0].split())
         if is_sent_converted(self._hints.get("return")):
             summary += " (Dates and decimals are returned as str, arrays as list.)"
+        if mentions(self._hints.get("return"), lambda kind: conversion_of(kind) is not None):
+            summary += (
+                " (Records are returned as dict, sets as list, enums by value, UUIDs and paths as str.)"
+            )
         self.description = f"{self.text}: {summary.strip()}" if summary else self.text
 
     def _hinted(self, args: list[object], named: dict[str, object]) -> Iterator[tuple[Any, int | str, str]]:

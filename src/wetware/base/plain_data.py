@@ -56,7 +56,7 @@ def encode(value: object, *, large_numbers: bool = False) -> bytes:
 
 
 def encode_converted(value: object) -> bytes:
-    """Like `encode`, but convert dates, decimals, arrays and images (`plain_values.py`)."""
+    """Like `encode`, but convert dates, arrays, records and the like (`plain_values.py`)."""
     try:  # the usual case, without the cost of a further call
         return "".join(_encode_json(_to_json_value(value), 0)).encode()
     except (LocalError, RecursionError, ValueError):

@@ -11,7 +11,7 @@ import contextlib
 import io
 import re
 from itertools import islice
-from typing import TYPE_CHECKING, Final, NoReturn, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base import plain_data
 from wetware.base.steps import BRIEF_VALUES
@@ -19,6 +19,7 @@ from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
+    from types import NotImplementedType
 
     from wetware.base.steps import Steps
 
@@ -186,7 +187,9 @@ def _encoding_of_copy(value: object) -> tuple[Steps[bytes], int] | None:
     import pickle  # most programs never get here
 
     class BuiltinsPickler(pickle.Pickler):
-        def reducer_override(self, _value: object) -> NoReturn:
+        def reducer_override(self, value: object) -> NotImplementedType:
+            if value is bytearray or type(value) is bytearray:
+                return NotImplemented  # type: ignore[no-any-return]  # the stubs derive it from Any
             raise pickle.PicklingError
 
     def steps() -> Steps[bytes]:
@@ -195,7 +198,7 @@ def _encoding_of_copy(value: object) -> tuple[Steps[bytes], int] | None:
         return (yield from encoding(copied, large_numbers=False))
 
     try:
-        BuiltinsPickler(file := io.BytesIO(), 5).dump(value)
+        BuiltinsPickler(file := io.BytesIO(), 3).dump(value)  # later protocols would let sets pass
     except (pickle.PicklingError, RecursionError):
         return None
     return steps(), file.tell()

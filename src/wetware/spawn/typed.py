@@ -1,9 +1,9 @@
 """Validates plain-data arguments against a function's type hints, and converts them.
 
 Supported are `Any`, the plain data types, parameterised `list`, `tuple`, `set` and `dict`, unions, `Literal`,
-enums (by value), and dataclasses and `TypedDict` (as mappings of their fields). A parameter without a type
-hint accepts anything. Dates, times, decimals and numeric arrays are restored from what `base/plain_values.py`
-makes of them. The work is divided into steps (`base/steps.py`), because the caller chooses its size.
+`TypedDict`, named tuples, and the types that `base/plain_values.py` converts, except images. A parameter
+without a type hint accepts anything. The work is divided into steps (`base/steps.py`), because the caller
+chooses its size.
 """
 
 from __future__ import annotations
@@ -20,6 +20,8 @@ from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
+from wetware.base.plain_data import collision_counter
+from wetware.base.plain_values import conversion_of, mentions, sent_fields, to_sendable
 from wetware.base.steps import finish
 
 if TYPE_CHECKING:
@@ -30,6 +32,7 @@ if TYPE_CHECKING:
     Arguments = tuple[Sequence[Any], Mapping[str, Any]]
 
 __all__ = ["are_exact_arguments", "bind", "convert_value", "converting_arguments", "is_sent_converted"]
+__all__ += ["with_built_size"]
 
 
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes})
@@ -37,12 +40,20 @@ _SCALARS_PER_VALUE: Final = 32
 """So many scalars of the right type count as one value of a step."""
 _MAX_COLLISIONS_PER_ITEM: Final = 128
 _MAX_DECIMAL_DIGITS: Final = 4300
+_BYTES_PER_BUILT_VALUE: Final = 256
+_MAX_TEXT_LENGTH: Final = 4096
+_MAX_MODEL_VALUES: Final = 1 << 14
+"""pydantic validates a model in one step, and may create an error for each of its values."""
 _CONVERTED_TYPES: Final = {
     "datetime": ("date", "datetime", "time"),
     "decimal": ("Decimal",),
     "numpy": ("ndarray",),
 }
 """By name, so that their modules need not be imported."""
+
+
+class _BuiltValues(int):
+    """The work of a step that builds an object, which keeps about `_BYTES_PER_BUILT_VALUE` for each value."""
 
 
 class _SignatureAndHints(NamedTuple):
@@ -93,6 +104,17 @@ def converting_arguments(function: Callable[..., Any], sent: Any) -> Steps[Argum
         return converted, named
     bound = yield from _binding(function, positional, named)
     return bound.args, bound.kwargs
+
+
+def with_built_size(steps: Steps[Arguments]) -> Steps[tuple[Arguments, int]]:
+    """Add the estimated bytes of the models, paths and UUIDs, which are much larger than their plain data."""
+    size = 0
+    try:
+        while True:
+            yield (work := next(steps))
+            size += work * _BYTES_PER_BUILT_VALUE if type(work) is _BuiltValues else 0
+    except StopIteration as stop:
+        return stop.value, size
 
 
 def bind(
@@ -177,27 +199,32 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
     concrete = origin or kind
     if not isinstance(concrete, type):
         raise TypeError(f"the host's function declares {name} as {kind!r}, which is not a plain data type")
-    if typing.is_typeddict(concrete) or dataclasses.is_dataclass(concrete):
+    if hasattr(concrete, "__required_keys__") or dataclasses.is_dataclass(concrete):
         return (yield from _convert_fields(value, concrete, name))
     if issubclass(concrete, enum.Enum):
         try:
             return concrete(value)
         except ValueError:
+            for member in concrete:
+                if type(member.value) not in _SCALAR_TYPES and to_sendable(member) == value:
+                    return member
             raise TypeError(f"{name} must be one of {', '.join(repr(m.value) for m in concrete)}") from None
     if concrete is float and isinstance(value, int) and not isinstance(value, bool):
         return float(value)
     if type(value) is not concrete and _is_converted_type(concrete):
         return (yield from _restore_converted(value, concrete, name))
+    if type(value) is not concrete and _is_built_type(concrete):
+        return (yield from _build(value, concrete, name))
     if isinstance(value, list):
         return (yield from _convert_items(value, concrete, inner, name))
     if (isinstance(value, bool) and concrete is not bool) or not isinstance(value, concrete):
         raise _type_error(value, kind, name)
     if isinstance(value, dict) and inner:
-        converted = {}
+        converted, count_collisions = {}, collision_counter(len(value))
         for key, item in value.items():
             fitted = key if inner[0] is type(key) else (yield from _convert_to_type(key, inner[0], name))
             converted[fitted] = yield from _convert_to_type(item, inner[1], name)
-            yield 1
+            yield 1 if fitted is key else count_collisions(fitted)  # a UUID has the hash of its number
         return converted
     return value
 
@@ -226,10 +253,63 @@ def _is_converted_type(kind: type) -> bool:
 
 def is_sent_converted(hint: object) -> bool:
     """Return whether a type hint mentions dates, times, decimals or arrays."""
-    kind: Any = typing.get_origin(hint) or hint
-    return (type(kind) is type and _is_converted_type(kind)) or any(
-        map(is_sent_converted, typing.get_args(hint))
-    )
+    return mentions(hint, _is_converted_type)
+
+
+def _is_built_type(kind: type) -> bool:
+    return conversion_of(kind) in {"text", "model"} or (issubclass(kind, tuple) and hasattr(kind, "_fields"))
+
+
+def _build(value: object, kind: Any, name: str) -> Steps[object]:
+    """Build a pydantic model, a UUID, a path or a named tuple."""
+    if conversion_of(kind) == "model":
+        return (yield from _build_model(value, kind, name))
+    if conversion_of(kind) == "text":
+        if isinstance(value, str) and len(value) <= _MAX_TEXT_LENGTH:
+            yield _BuiltValues(1 + len(value) // _SCALARS_PER_VALUE)
+            with contextlib.suppress(ValueError):
+                return kind(value)
+        raise TypeError(f"{name} must be the text of a {kind.__name__}, up to {_MAX_TEXT_LENGTH} characters")
+    if not isinstance(value, list | tuple) or len(value) > len(kind._fields):
+        raise TypeError(f"{name} must be a list of {', '.join(kind._fields)}")
+    hints = [_field_types(kind).get(field, Any) for field in kind._fields]
+    items = yield from _convert_each(value, hints, name)
+    return kind(*items)
+
+
+def _build_model(value: object, kind: Any, name: str) -> Steps[object]:
+    """Convert a model's fields before it validates them, because pydantic does not bound what it builds."""
+    seen = [value]
+    for each in seen:
+        if isinstance(each, list | tuple | dict):
+            if len(seen) + len(each) > _MAX_MODEL_VALUES:
+                raise TypeError(f"{name} has more than {_MAX_MODEL_VALUES} values: send it in parts")
+            seen.extend(each.values() if isinstance(each, dict) else each)
+            yield 1 + len(each)
+    declared = dict(sent_fields(kind).values())
+    is_root = getattr(kind, "__pydantic_root_model__", False) or "__root__" in declared
+    if declared and is_root:
+        value = {min(declared): value}
+    if not isinstance(value, dict) or not value.keys() <= declared.keys():
+        raise TypeError(f"{name} must be a mapping with the keys {', '.join(declared)}")
+    fitted = value.copy()
+    for key, item in value.items():
+        is_address = isinstance(item, str) and mentions(declared[key], _is_address_type)
+        if not is_address or len(item) > _MAX_TEXT_LENGTH or is_sent_converted(declared[key]):
+            fitted[key] = yield from _convert_to_type(item, declared[key], f"{name}.{key}")
+    yield _BuiltValues(1 + len(declared))
+    try:
+        validate: Any = getattr(kind, "model_validate", None)
+        if not is_root and "by_name" in (getattr(validate, "__kwdefaults__", None) or ()):
+            return validate(fitted, by_alias=True, by_name=True)  # an `AliasPath` is sent by name
+        return kind(**fitted)
+    except ValueError as error:  # its whole text could show the defaults of hidden fields
+        first: Any = error.errors()[0] if hasattr(error, "errors") else {"loc": (), "msg": error}
+        raise TypeError(f"{'.'.join(map(str, (name, *first['loc'])))} is invalid: {first['msg']}") from None
+
+
+def _is_address_type(kind: type) -> bool:
+    return kind.__module__ in {"pydantic.networks", "pydantic.v1.networks"}
 
 
 def _restore_converted(value: Any, kind: Any, name: str) -> Steps[object]:
@@ -278,13 +358,15 @@ def _convert_union(value: Any, kinds: tuple[Any, ...], union: Any, name: str) ->
 
 def _plain_types_first(kinds: tuple[Any, ...]) -> Iterator[object]:
     """Order a union's members so that `ndarray | list[float]` leaves a list as it is."""
-    later = []
+    later, last = [], []
     for kind in kinds:
-        if _is_converted_type(kind) if type(kind) is type else is_sent_converted(kind):
+        if _is_built_type(kind) if type(kind) is type else mentions(kind, _is_built_type):
+            last.append(kind)  # any text is a path
+        elif _is_converted_type(kind) if type(kind) is type else is_sent_converted(kind):
             later.append(kind)
         else:
             yield kind
-    yield from later
+    yield from later + last
 
 
 def _convert_items(value: list[Any], concrete: type, inner: tuple[Any, ...], name: str) -> Steps[Any]:
@@ -321,6 +403,8 @@ _field_types: Final = lru_cache(256)(typing.get_type_hints)
 
 def _convert_fields(value: Any, concrete: Any, name: str) -> Steps[Any]:
     declared = _field_types(concrete)
+    if hasattr(concrete, "__pydantic_fields__"):
+        declared = dict(sent_fields(concrete).values()) | declared  # with the aliases
     if not isinstance(value, dict) or not value.keys() <= declared.keys():
         raise TypeError(f"{name} must be a mapping with the keys {', '.join(declared)}")
     fitted = value.copy()
