@@ -103,6 +103,15 @@ async def test_tool_gets_arguments_that_differ_from_its_hints():
     assert await call(echo, 7, "today") == [7, "today"]
 
 
+@pytest.mark.parametrize(("call_in", "expected"), [(None, "list"), ("caller", "set")])
+async def test_tool_gets_all_annotated_types_only_with_call_in(call_in, expected):
+    def kind(names: set[str]):
+        return type(names).__name__
+
+    (tools := Tools(call_in=call_in)).define({"kind": kind})
+    assert await tools.capabilities["_call_tool"]("kind", [["a"]], {}) == expected
+
+
 async def test_tool_runs_in_the_context_of_each_step():
     user, tools = contextvars.ContextVar("user"), Tools()
     tools.define({"who": lambda: [user.get(), tools.is_calling]})

@@ -17,7 +17,8 @@ from wetware.base.plain_data import decode, encode_converted
 from wetware.base.plain_steps import encode_or_copy
 from wetware.base.steps import finish
 from wetware.errors import LocalError
-from wetware.spawn.typed import convert_value, converting_arguments, with_built_size
+from wetware.spawn.host_objects import _reading
+from wetware.spawn.typed import convert_value
 
 pydantic = pytest.importorskip("pydantic")
 ID = UUID(int=7)
@@ -171,7 +172,7 @@ def test_invalid_or_costly_arguments_are_refused(value, hint, message):
 def test_built_size_covers_a_model_with_defaults():
     def take(order: Order): ...
 
-    ([order], _), size = finish(with_built_size(converting_arguments(take, ([{}], {}))))
+    ([order], _), size = finish(_reading(take, b"[[{}],{}]"))
     assert size >= sum(map(sys.getsizeof, (order, vars(order), order.model_fields_set, order.codes)))
 
 

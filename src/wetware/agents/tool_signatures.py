@@ -91,10 +91,10 @@ class ToolSignature:
             elif index < len(args) and each.kind is not each.KEYWORD_ONLY:
                 yield args, index, each.name
 
-    def restore(self, args: list[object], named: dict[str, object]) -> None:
-        """Turn arguments back into dates, decimals and arrays, in place, if their hints ask for that."""
+    def restore(self, args: list[object], named: dict[str, object], *, every_type: bool = False) -> None:
+        """Convert arguments to their hints, in place: by default, only to dates, decimals and arrays."""
         for values, key, name in self._hinted(args, named):
-            if is_sent_converted(self._hints[name]):
+            if every_type or is_sent_converted(self._hints[name]):
                 with contextlib.suppress(TypeError):  # the tool may accept more than it declares
                     values[key] = convert_value(values[key], self._hints[name], name)
 

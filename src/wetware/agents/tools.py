@@ -161,7 +161,8 @@ class Tools:
         tool, signature = self._tools[name]
         with contextlib.ExitStack() as held:
             unpack_images([args, named], lambda count: held.enter_context(self._reserved_pixels(count)))
-            signature.restore(args, named)
+            # Tools that were written before `call_in` existed expect records and paths as plain data.
+            signature.restore(args, named, every_type=self._call_in is not None)
             held.enter_context(self._explaining(signature, args, named))
             if is_langchain_tool(tool):
                 # `ainvoke` would move a plain function to another thread.

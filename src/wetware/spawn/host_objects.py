@@ -46,7 +46,7 @@ from wetware.errors import LimitError, LocalError
 from wetware.schema.host_object_capnp import HostObject_Server
 from wetware.spawn.decoded_arguments import DecodedArguments, measuring
 from wetware.spawn.spec import capability_of
-from wetware.spawn.typed import are_exact_arguments, converting_arguments
+from wetware.spawn.typed import are_exact_arguments, converting_arguments, with_built_size
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Coroutine, Generator
@@ -345,7 +345,8 @@ def _reading(function: Callable[..., Any], arguments: bytes | memoryview) -> Ste
     """Return a call's checked arguments, and their memory beyond what their message pays for."""
     sent = yield from decoding(arguments)
     size = (yield from measuring(sent)) if len(arguments) > SMALL_BYTES else 0
-    return (yield from converting_arguments(function, sent)), max(0, size - len(arguments))
+    converted, built = yield from with_built_size(converting_arguments(function, sent))
+    return converted, max(0, size + built - len(arguments))
 
 
 @coroutine
