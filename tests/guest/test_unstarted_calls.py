@@ -72,8 +72,57 @@ async def test_job_fails_with_the_line_that_never_ran_but_a_plain_run_only_warns
         result = await node.run(source, env={JOB_VARIABLE: "1"}, **given)
         assert not result.ok, source
         assert " line 2 of " in result.stderr.splitlines()[-1]
-    result = await node.run("1 if pay() else 0", **given)
+    result = await node.run("pay()\n1", **given)
     assert (result.ok, "never awaited" in result.stderr) == (True, True)
+
+
+class Door:
+    def allows(self, user):
+        return False
+
+
+GUARDS = {"allowed": lambda user: False, "door": Door()}
+
+
+async def test_host_call_as_a_condition_raises_in_runs_and_sessions(node):
+    async with node.interpreter(capabilities=GUARDS) as python:
+        for line in (
+            "if allowed('ada'): print('in')",
+            "print(not door.allows('ada'))",
+            "print([user for user in 'ab' if allowed(user)])",
+            "assert door.allows('ada')",
+            "warnings.simplefilter('ignore'); print(1 if allowed('ada') else 0)",
+        ):
+            source = f"import warnings\n{line}"
+            for result in (await node.run(source, capabilities=GUARDS), await python.run(source)):
+                assert (result.ok, result.stdout) == (False, ""), line
+                assert "not awaited: add `await` in line 2" in result.stderr
+        assert (await python.run("await allowed('ada')")).value is False
+
+
+@pytest.mark.slow
+async def test_host_call_as_a_condition_raises_in_a_python_guest(node, tmp_path):
+    (program := tmp_path / "guest.py").write_text("""
+import asyncio
+from wetware.guest import connect
+async def main():
+    async with connect() as host:
+        if host.capability("allowed")("ada"): print("in")
+asyncio.run(main())
+""")
+    result = await node.run(program, capabilities=GUARDS)
+    assert (result.ok, result.stdout) == (False, "")
+    assert "not awaited: add `await` in line 6" in result.stderr
+
+
+async def test_plain_run_may_test_its_own_coroutines_and_stored_host_calls(node):
+    source = """import sys
+async def own(): pass
+if own(): call = allowed('ada')
+[call and await call, sys.monitoring.get_tool(4), sys.get_coroutine_origin_tracking_depth()]"""
+    result = await node.run(source, capabilities=GUARDS)
+    assert result.value == [False, None, 0]
+    assert ":3: RuntimeWarning: coroutine 'own' was never awaited" in result.stderr
 
 
 async def test_job_may_close_or_cancel_a_call(node):

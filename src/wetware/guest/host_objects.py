@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from wetware.base.call_log import CallLog
 
-__all__ = ["CALL_LOGS", "GrantedObject", "ObjectClient", "resolve_granted_object"]
+__all__ = ["CALL_CODES", "CALL_LOGS", "GrantedObject", "ObjectClient", "resolve_granted_object"]
 
 MAX_DIRECT_ARGUMENT_BYTES: Final = 128 << 10
 """Larger arguments are sent over the RPC connection, which has flow control."""
@@ -114,6 +114,12 @@ async def _call_host_object(
             "this capability is not a Python function or object: pass its interface class, as in "
             "`host.capability(name, Journal)`"
         ) from None
+
+
+CALL_CODES: Final = tuple(
+    f.__code__ for f in (ObjectClient.__call__, GrantedObject.__call__, _call_host_object)
+)
+"""The code of each coroutine that a proxy returns."""
 
 
 def _loop_for_direct_call(method: str, arguments: bytes) -> GuestLoop | None:

@@ -5,6 +5,7 @@ for the program's author, and no security check.
 
 A truth test raises only if it also discards the call. A call that is stored anywhere may still be awaited.
 A task runs without `await`, so testing it raises only if it can wait for an answer, such as an approval.
+Other programs get one check only: the truth test of a call to a granted function or object.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Reversible
     from types import FrameType
 
-__all__ = ["first_problem", "note_ignored_exit", "note_result", "refuse_as_condition", "watch"]
+__all__ = ["first_problem", "install", "note_ignored_exit", "note_result", "refuse_as_condition", "watch"]
 
 _RUNTIME_FOLDERS: Final = ("/wetware/", "/asyncio/")
 _ORIGIN_FRAMES: Final = 2
@@ -68,9 +69,35 @@ class _Watch:
     problem: str | int = ""
     main_task: object = None
     questions: tuple[object, ...] = ()
+    host_calls: tuple[CodeType, ...] = ()
 
 
 _watch: Final = _Watch()
+
+
+def install(host_calls: tuple[CodeType, ...]) -> None:
+    """Refuse truth tests of these coroutines in every program. It costs nothing until a call is dropped."""
+    _watch.host_calls = host_calls
+    # CPython calls this by name. `showwarning` would miss the calls of a program that filters warnings.
+    vars(warnings)["_warn_unawaited_coroutine"] = _on_dropped_call
+
+
+def _on_dropped_call(call: CoroutineType[object, object, object]) -> None:
+    if type(call.__name__) is _ExcusedName:
+        return
+    frame = sys._getframe().f_back  # noqa: SLF001 - as `inspect` does
+    # Only one thread tracks origins. In others, the line that drops the call usually made it too.
+    dropped_at = [(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name)] if frame else []
+    origin = call.cr_origin
+    is_problem = _note_call(origin or dropped_at) if _watch.is_active else call.cr_code in _watch.host_calls
+    if is_problem and frame is not None and frame.f_code.co_code[frame.f_lasti] == _TRUTH_TEST:
+        _raise_at_next_instruction(frame)
+    # Called from here, Python's own function would blame this line instead of the program's.
+    message = f"coroutine '{call.__qualname__}' was never awaited"
+    if origin is not None:
+        lines = traceback.format_list([(*each, None) for each in reversed(origin)])
+        message += f"\nCoroutine created at (most recent call last)\n{''.join(lines)}"
+    warnings.warn(message.rstrip("\n"), RuntimeWarning, stacklevel=2, source=call)
 
 
 def watch(main_task: object = None, questions: tuple[object, ...] = ()) -> None:
@@ -83,24 +110,9 @@ def watch(main_task: object = None, questions: tuple[object, ...] = ()) -> None:
         return
     _watch.is_active = True
     sys.set_coroutine_origin_tracking_depth(_ORIGIN_FRAMES)
-    # CPython calls this by name. `showwarning` would miss the calls of a program that filters warnings.
-    warn = vars(warnings)["_warn_unawaited_coroutine"]
-
-    def note_and_warn(call: CoroutineType[object, object, object]) -> None:
-        if type(call.__name__) is _ExcusedName:
-            return
-        frame = sys._getframe().f_back  # noqa: SLF001 - as `inspect` does
-        # Only this thread tracks origins. In others, the line that drops the call usually made it too.
-        dropped_at = [(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name)] if frame else []
-        is_problem = _note_call(call.cr_origin or dropped_at)
-        if is_problem and frame is not None and frame.f_code.co_code[frame.f_lasti] == _TRUTH_TEST:
-            _raise_at_next_instruction(frame)
-        warn(call)
-
-    vars(warnings)["_warn_unawaited_coroutine"] = note_and_warn
     _watch_gather()
     if sys.version_info >= (3, 12):  # always, in a guest
-        sys.monitoring.use_tool_id(_MONITORING_TOOL, "wetware")
+        _claim_monitoring_tool()
         sys.monitoring.register_callback(_MONITORING_TOOL, sys.monitoring.events.RAISE, _on_exception)
         sys.monitoring.set_events(_MONITORING_TOOL, sys.monitoring.events.RAISE)
         # Replacing these functions would miss earlier imports of them.
@@ -109,6 +121,11 @@ def watch(main_task: object = None, questions: tuple[object, ...] = ()) -> None:
             sys.monitoring.set_local_events(
                 _MONITORING_TOOL, function.__code__, sys.monitoring.events.PY_RETURN
             )
+
+
+def _claim_monitoring_tool() -> None:
+    if sys.version_info >= (3, 12) and sys.monitoring.get_tool(_MONITORING_TOOL) != "wetware":
+        sys.monitoring.use_tool_id(_MONITORING_TOOL, "wetware")
 
 
 def _on_new_future(_code: CodeType, _offset: int, future: asyncio.Future[object]) -> None:
@@ -150,6 +167,7 @@ def _raise_at_next_instruction(frame: FrameType) -> None:
     if sys.version_info >= (3, 12):  # always, in a guest
         monitoring, code = sys.monitoring, frame.f_code
         error = _tested_without_await(frame)
+        _claim_monitoring_tool()
 
         def stop(_code: CodeType, _offset: int) -> None:
             if sys._getframe(1) is frame:  # noqa: SLF001 - as `inspect` does

@@ -169,7 +169,7 @@ import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
 from wetware.base.process_calls import RUN_AS_COMMAND  # noqa: E402
 from wetware.base.snippet_request import FILES_VARIABLE, JOB_VARIABLE  # noqa: E402
-from wetware.guest import host, job, loop, threads, unstarted  # noqa: E402
+from wetware.guest import host, host_objects, job, loop, threads, unstarted  # noqa: E402
 from wetware.guest.processes import import_order, pool_size, python_command, signals, spawning  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
     cpu_clocks,
@@ -204,6 +204,7 @@ _SOURCE_PLACEHOLDER = b"\0"
 
 loop.install()
 watch_warnings()
+unstarted.install(host_objects.CALL_CODES)
 cpu_clocks.install()
 key_derivation.install()
 os_functions.install()
