@@ -31,6 +31,7 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from wetware.base.backoff import ExponentialBackoff
+from wetware.base.eager_tasks import exempt_own_tasks
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
@@ -462,6 +463,7 @@ async def connect(
         UnreachableError: no node was reached; the message lists the attempts.
         RemoteError: a node was reached, but rejects the account.
     """
+    exempt_own_tasks()
     found = addresses_of(peers) or (addresses_of(default_peers()) if runtime is None else ())
     ns, timeout = default_namespace() if ns is None else ns, default_timeout() if timeout is None else timeout
     trust = NodeTrust(trusted_nodes or (default_trusted_nodes() if runtime is None else ()))

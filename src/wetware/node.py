@@ -11,6 +11,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Final, Self, Unpack, cast
 
+from wetware.base.eager_tasks import exempt_own_tasks
 from wetware.base.private_paths import keep_private, mark_private
 from wetware.base.records import record
 from wetware.base.renamed import renamed_keywords
@@ -210,6 +211,7 @@ class Node(WorkMethods):
     async def __aenter__(self) -> Self:
         if self._parts is not None:
             raise LocalError("this node is already running; create another Node")
+        exempt_own_tasks()
         warn_if_gil_is_off()
         bucket = None
         if self._blob_store:
@@ -289,6 +291,7 @@ class Node(WorkMethods):
     def _running_components(self) -> tuple[Engine, Linkage, Executor, Loader]:
         if self._parts is None:
             raise ClosedError("this node is not running; use it inside `async with Node() as node:`")
+        exempt_own_tasks()  # the application may have set its factory after starting the node
         return self._parts
 
     @property

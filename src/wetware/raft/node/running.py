@@ -23,6 +23,7 @@ import os
 import random
 from typing import TYPE_CHECKING, Any, Final, Self
 
+from wetware.base.eager_tasks import exempt_own_tasks
 from wetware.errors import LocalError, WetwareError
 from wetware.raft.core import ReadMode, Snapshot
 from wetware.raft.node.applier import Applier
@@ -148,6 +149,7 @@ class MemberRuntime:
                 "the member was already started; to restart, create a new member on the same log"
             )
         started = asyncio.Event()
+        exempt_own_tasks()
         self._main = asyncio.create_task(self._run(started), name=f"raft member {self.id}")
         await started.wait()
 
