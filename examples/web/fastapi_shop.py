@@ -1,0 +1,82 @@
+"""A FastAPI application in which a customer's script places orders, through an async SQLAlchemy session.
+
+    uvicorn fastapi_shop:app
+    curl localhost:8000/ada/script -d 'await orders.add("tea", 2); print(await orders.all())'
+
+A real application takes the customer from its login, and not from the URL.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+from fastapi import FastAPI, Request
+from fastapi.responses import JSONResponse
+from sqlalchemy import select
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
+
+import wetware
+
+# SQLite has one writer at a time.
+engine = create_async_engine("sqlite+aiosqlite:///shop.db", connect_args={"timeout": 30})
+
+
+class Base(DeclarativeBase):
+    pass
+
+
+class Order(Base):
+    __tablename__ = "orders"
+
+    id: Mapped[int] = mapped_column(primary_key=True)
+    customer: Mapped[str]
+    product: Mapped[str]
+    count: Mapped[int]
+
+
+class Orders:
+    """One customer's orders. A script can call the public methods, and nothing else."""
+
+    def __init__(self, customer: str, session: AsyncSession) -> None:
+        self._customer, self._session = customer, session
+        self._lock = asyncio.Lock()  # a script can make several calls at once; a session serves only one
+
+    async def add(self, product: str, count: int) -> None:
+        if not 1 <= count <= 100:
+            raise ValueError(f"count must be from 1 to 100, not {count}")
+        async with self._lock:
+            self._session.add(Order(customer=self._customer, product=product, count=count))
+            await self._session.flush()
+
+    async def all(self) -> list[dict[str, object]]:
+        query = select(Order.product, Order.count).filter_by(customer=self._customer).order_by(Order.id)
+        async with self._lock:
+            return [dict(row) for row in (await self._session.execute(query)).mappings()]
+
+
+@asynccontextmanager
+async def lifespan(app: FastAPI) -> AsyncIterator[None]:
+    async with engine.begin() as connection:
+        await connection.run_sync(Base.metadata.create_all)
+    async with wetware.Node() as app.state.node:
+        yield
+    await engine.dispose()
+
+
+app = FastAPI(lifespan=lifespan)
+
+
+@app.post("/{customer}/script")
+async def run_script(customer: str, request: Request) -> JSONResponse:
+    async with AsyncSession(engine) as session:
+        result = await app.state.node.run(
+            (await request.body()).decode(errors="replace"),
+            capabilities={"orders": Orders(customer, session)},
+            call_in="caller",
+            isolation="auto",
+        )
+        await (session.commit() if result.ok else session.rollback())
+    if not result.ok:
+        return JSONResponse({"error": result.stderr or str(result.reason)}, status_code=422)
+    return JSONResponse({"output": result.stdout})
