@@ -13,6 +13,7 @@ from contextlib import asynccontextmanager
 from fastapi import FastAPI, Request
 from fastapi.responses import JSONResponse
 from sqlalchemy import select
+from sqlalchemy.exc import PendingRollbackError
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
@@ -76,7 +77,12 @@ async def run_script(customer: str, request: Request) -> JSONResponse:
             call_in="caller",
             isolation="auto",
         )
-        await (session.commit() if result.ok else session.rollback())
+        try:
+            await (session.commit() if result.ok else session.rollback())
+        except PendingRollbackError:  # the end of a script cancels the calls that it has not awaited
+            return JSONResponse(
+                {"error": "a call failed or was not awaited; nothing was saved"}, status_code=422
+            )
     if not result.ok:
         return JSONResponse({"error": result.stderr or str(result.reason)}, status_code=422)
     return JSONResponse({"output": result.stdout})

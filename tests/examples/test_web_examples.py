@@ -48,7 +48,7 @@ def post(request, tmp_path_factory):
         address, fd = listener.getsockname(), listener.fileno()
         if request.param == "django":
             subprocess.run([sys.executable, WEB / "django_shop.py"], check=True, **place)
-            command = ["gunicorn", "--threads=8", f"--bind=fd://{fd}"]
+            command = ["gunicorn", "--threads=8", "--no-control-socket", f"--bind=fd://{fd}"]
         else:
             command = ["uvicorn", f"--fd={fd}"]
         server = subprocess.Popen([sys.executable, "-m", *command, "served:app"], pass_fds=[fd], **place)

@@ -9,7 +9,10 @@ from guests_fixtures import PYTHON_GUESTS
 from wetware import Node
 from wetware.testing import LocalCluster
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.skipif(sys.version_info < (3, 12), reason="eager tasks need Python 3.12")]
+pytestmark = [
+    *PYTHON_GUESTS,
+    pytest.mark.skipif(sys.version_info < (3, 12), reason="eager tasks need Python 3.12"),
+]
 
 
 def start_tasks_eagerly():
