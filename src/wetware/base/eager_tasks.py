@@ -8,8 +8,11 @@ import sys
 from collections.abc import Callable
 from functools import partial
 from types import FunctionType
+from typing import TypeVar
 
 __all__ = ["exempt_own_tasks"]
+
+_T = TypeVar("_T")
 
 
 def exempt_own_tasks() -> None:
@@ -25,7 +28,7 @@ def exempt_own_tasks() -> None:
                 )
 
 
-def _new_task(kind: Callable[..., object], work: object, /, **options: object) -> object:
+def _new_task(kind: Callable[..., _T], work: object, /, **options: object) -> _T:
     creator = sys._getframe(1)  # noqa: SLF001 - as `inspect` does
     while creator.f_back and creator.f_globals.get("__package__") == "asyncio":
         creator = creator.f_back
