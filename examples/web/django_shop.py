@@ -72,7 +72,7 @@ def run_script(request: HttpRequest, customer: str) -> JsonResponse:
     if not result.ok:
         transaction.set_rollback(True)
         return JsonResponse({"error": result.stderr or str(result.reason)}, status=422)
-    return JsonResponse({"output": result.stdout})
+    return JsonResponse({"output": result.stdout + result.stderr})
 
 
 urlpatterns = [path("<customer>/script", run_script)]

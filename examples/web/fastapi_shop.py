@@ -85,4 +85,4 @@ async def run_script(customer: str, request: Request) -> JSONResponse:
             )
     if not result.ok:
         return JSONResponse({"error": result.stderr or str(result.reason)}, status_code=422)
-    return JSONResponse({"output": result.stdout})
+    return JSONResponse({"output": result.stdout + result.stderr})
