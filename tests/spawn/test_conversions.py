@@ -2,26 +2,34 @@
 
 import dataclasses
 import enum
+import re
 import sys
-from datetime import date
+from collections.abc import Awaitable
+from datetime import date, timedelta
 from decimal import Decimal
+from fractions import Fraction
+from functools import partial
+from ipaddress import IPv4Address
 from pathlib import Path
-from typing import Annotated, NamedTuple
+from typing import Annotated, Any, Generic, NamedTuple, NewType, NotRequired, TypeVar
 from uuid import UUID
 
 import pytest
 from typing_extensions import TypedDict
 
 from wetware.agents.tool_signatures import ToolSignature
+from wetware.agents.tools import Tools
 from wetware.base.plain_data import decode, encode_converted
 from wetware.base.plain_steps import encode_or_copy
 from wetware.base.steps import finish
 from wetware.errors import LocalError
-from wetware.spawn.host_objects import _reading
+from wetware.sandbox.call_places import CallPlace
+from wetware.spawn.host_objects import _reading, called_by, exported
 from wetware.spawn.typed import convert_value
 
 pydantic = pytest.importorskip("pydantic")
 ID = UUID(int=7)
+T = TypeVar("T")
 
 
 class Size(enum.Enum):
@@ -40,8 +48,14 @@ class Parcel:
 
 
 @pydantic.dataclasses.dataclass
+class Crate:
+    labels: list["Label"]
+
+
+@pydantic.dataclasses.dataclass
 class Label:
     full_name: str = pydantic.Field(alias="fullName")
+    is_admin: bool = pydantic.Field(default=False, exclude=True)
 
 
 class Order(pydantic.BaseModel, extra="allow"):
@@ -153,6 +167,10 @@ def test_unconvertible_records_are_refused():
     [
         ({"is_paid": True}, Order, "with the keys itemCount, price, codes, link$"),
         ({"more": 1}, Order, "with the keys"),
+        ({"fullName": "a", "is_admin": True}, Label, "with the keys fullName$"),
+        ({"itemCount": 1, "item_count": 2}, Order, "both"),
+        ({"itemCount": 0}, Order | None, "x.itemCount is invalid"),
+        ({"itemCount": "a"}, Order | None, "x.itemCount must be int"),
         ({"itemCount": 0}, Order, "x.itemCount is invalid"),
         ({"price": "1e999999999"}, Order, "finite"),
         ({"codes": [0] * 20_000}, Order, "more than 16384 values"),
@@ -162,7 +180,7 @@ def test_unconvertible_records_are_refused():
         (7, UUID, "text of a UUID"),
         (["2020-01-02", "s", 1], Stop, "list of day, size"),
     ],
-    ids=range(10),
+    ids=range(14),
 )
 def test_invalid_or_costly_arguments_are_refused(value, hint, message):
     with pytest.raises((TypeError, ValueError), match=message):
@@ -183,3 +201,122 @@ def test_tool_keeps_its_plain_arguments_and_describes_its_result():
     signature.restore(args, {})
     assert args == ["a", ["s"]]
     assert "Records are returned as dict" in signature.description
+
+
+async def reply_of(function, *args, call_in="caller", is_tool=False):
+    """Return the result or the error message that a guest would get."""
+    if is_tool:
+        (tools := Tools(call_in=call_in)).define({"f": function})
+        held, args = exported(tools.capabilities["_call_tool"]), ("f", args, {})
+    else:
+        held = called_by(exported(function), lambda: CallPlace(call_in or "node").current)
+    reply = await held.invoke("", encode_converted([args, {}]), "")
+    return reply.get("message") or decode(reply["result"])
+
+
+@pytest.mark.parametrize("is_tool", [False, True])
+@pytest.mark.parametrize("base", [object, pydantic.BaseModel])
+async def test_result_has_only_the_fields_of_its_annotation(base, is_tool):
+    record = dataclasses.dataclass if base is object else lambda kind: kind
+
+    @record
+    class Public(base):
+        name: str = "a"
+        _token: str = "hidden"
+
+    @record
+    class Stored(Public):
+        digest: str = "d"
+
+    @dataclasses.dataclass
+    class Box(Generic[T]):
+        user: Public
+        item: T
+        other: "Unknown" = None  # noqa: F821
+
+    class Page(pydantic.BaseModel, Generic[T]):
+        items: list[T]
+
+    class Row(TypedDict):
+        user: NotRequired[Public]
+
+    user, short, whole = Stored(), {"name": "a"}, {"name": "a", "digest": "d"}
+    for hint, value, plain in [
+        (Public, user, short),
+        (Awaitable[Annotated[Public | None, []]], user, short),
+        (Public | Stored, user, whole),
+        (base, user, whole),
+        (dict[Any, list[Public]], {"k": [user]}, {"k": [short]}),
+        (tuple[Public, Stored], (user, user), [short, whole]),
+        (Row, {"user": user}, {"user": short}),
+        (Any, Box(user, user), {"user": short, "item": whole, "other": None}),
+        (Box[Public], Box(user, user), {"user": short, "item": short, "other": None}),
+        (Page[Public], Page(items=[user]), {"items": [short]}),
+    ]:
+
+        def get(value=value) -> hint:
+            return value
+
+        assert await reply_of(get, is_tool=is_tool) == plain
+        assert await reply_of(partial(get), is_tool=is_tool) == plain
+
+
+def test_computed_fields_are_not_evaluated():
+    class Cart(pydantic.BaseModel):
+        inner: object = None
+
+        @pydantic.computed_field
+        def total(self) -> int:
+            raise AssertionError
+
+    assert sent(Cart(inner=Cart())) == {"inner": {"inner": None}}
+
+
+async def test_caller_is_advised_only_where_it_helps():
+    def query(value):
+        raise RuntimeError("wrong thread")
+
+    def take(value: Annotated[int, pydantic.AfterValidator(query)]): ...
+
+    assert re.search(r"was not called.*always run on the node", await reply_of(take, 1))
+    for is_tool in (False, True):
+        assert "call_in" not in await reply_of(query, 1, is_tool=is_tool)
+        assert 'call_in="caller"' in await reply_of(query, 1, call_in="thread", is_tool=is_tool)
+
+
+@pytest.mark.parametrize("options", [{}, {"is_tool": True}, {"is_tool": True, "call_in": None}])
+async def test_constraints_of_parameters_are_enforced(options):
+    def take(n: list[pydantic.PositiveInt], s: Annotated[str | None, pydantic.Field(max_length=2)]):
+        return n, s
+
+    assert await reply_of(take, [1], None, **options) == [[1], None]
+    assert "greater than 0" in await reply_of(take, [-5], "a", **options)
+    assert "at most 2" in await reply_of(take, [1], "long", **options)
+
+
+@pytest.mark.parametrize(
+    ("hint", "given", "plain"),
+    [
+        (list[Decimal], [5, 9.99], ["5", "9.99"]),
+        (pydantic.AwareDatetime, "2020-01-02T00:00Z", "2020-01-02T00:00:00+00:00"),
+        (list[pydantic.HttpUrl], ["http://a.test"], ["http://a.test/"]),
+        (NewType("Id", int), 1, 1),
+        (pydantic.JsonValue, {"a": [1, None]}, {"a": [1, None]}),
+        (list[timedelta], [1.5, "PT1M"], [1.5, 60]),
+        (tuple[IPv4Address, pydantic.IPvAnyAddress], ["127.0.0.1", "::1"], ["127.0.0.1", "::1"]),
+        (list[Annotated[int, pydantic.AfterValidator(lambda n: n + 1)]], [1], [2]),
+        (Crate, {"labels": [{"full_name": "a"}]}, {"labels": [{"fullName": "a"}]}),
+    ],
+)
+def test_model_takes_and_returns_ordinary_fields(hint, given, plain):
+    model = pydantic.create_model("Model", x=(hint, ...))
+    assert sent(convert_value({"x": given}, model, "m")) == {"x": plain}
+
+
+@pytest.mark.parametrize(
+    "hint", [pydantic.ImportString, pydantic.ImportString[Any], re.Pattern, Fraction, pydantic.Json[Any]]
+)
+def test_types_that_import_or_compute_are_refused(hint):
+    for value, kind in [("1", hint), ({"x": "1"}, pydantic.create_model("Model", x=(hint, ...)))]:
+        with pytest.raises(TypeError, match=r"not str|not plain data"):
+            convert_value(value, kind, "m")

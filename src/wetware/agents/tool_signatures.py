@@ -8,8 +8,8 @@ import re
 import typing
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeGuard
 
-from wetware.base.plain_values import conversion_of, mentions
-from wetware.spawn.typed import convert_value, is_sent_converted
+from wetware.base.plain_values import conversion_of, mentions, result_hint
+from wetware.spawn.typed import ConstraintError, convert_value, has_constraints, is_sent_converted
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Iterator, Mapping
@@ -56,20 +56,23 @@ class ToolSignature:
     Attributes:
         text: The name, the parameters and the result's type, as in Python.
         description: `text`, and the first paragraph of the tool's documentation.
+        result: The type hint of the result, or None.
     """
 
     def __init__(self, name: str, tool: Any) -> None:
         self._signature: inspect.Signature | None = None
         self._hints: dict[str, object] = {}
-        self.text = f"{name}(...)"
+        self.text, self.result = f"{name}(...)", None
         # A tool can be called even if it has no signature, or hints that cannot be resolved.
         with contextlib.suppress(Exception):
+            self.result = result_hint(tool)
             if is_langchain_tool(tool):
                 self.text = f"{name}({', '.join(_format_property(*each) for each in tool.args.items())})"
             else:
                 function, self._signature = _declaration_of(tool)
                 self.text = name + _format_signature(self._signature)
-                self._hints = typing.get_type_hints(function)
+                self.result = result_hint(function) or self.result
+                self._hints = typing.get_type_hints(function, include_extras=True)
         inner = inspect.unwrap(tool)
         documentation = getattr(inner, "description", None) or getattr(inner, "func", inner).__doc__ or ""
         summary = " ".join(str(documentation).strip().partition("\n\n")[0].split())
@@ -94,9 +97,17 @@ class ToolSignature:
     def restore(self, args: list[object], named: dict[str, object], *, every_type: bool = False) -> None:
         """Convert arguments to their hints, in place: by default, only to dates, decimals and arrays."""
         for values, key, name in self._hinted(args, named):
-            if every_type or is_sent_converted(self._hints[name]):
-                with contextlib.suppress(TypeError):  # the tool may accept more than it declares
-                    values[key] = convert_value(values[key], self._hints[name], name)
+            hint = self._hints[name]
+            is_restored, is_constrained = every_type or is_sent_converted(hint), has_constraints(hint)
+            try:
+                if is_restored:
+                    values[key] = convert_value(values[key], hint, name)
+                elif is_constrained:
+                    convert_value(values[key], hint, name)
+            except TypeError as error:  # the tool may accept other types than it declares
+                is_violated = isinstance(error, ConstraintError)
+                if (is_violated or is_constrained) if every_type else (is_violated and is_constrained):
+                    raise
 
     def find_mistake(self, args: list[object], named: dict[str, object]) -> str | None:
         """Return how the arguments differ from what the tool declares, or None if they do not."""

@@ -7,6 +7,7 @@ Invariants:
 2. The model learns of wrong arguments, and of the errors that are meant for it. Others are only logged
    (`spawn/host_objects.py`).
 3. A function is called before its arguments are judged, because it may accept more than it declares.
+   Only pydantic's constraints are checked first.
 4. The images in the arguments of all running calls have at most `MAX_IMAGE_PIXELS` pixels.
 5. Saved sessions call `_call_tool(name, args, named)`, so that form must stay.
 """
@@ -100,7 +101,7 @@ class Tools:
     ) -> None:
         self._tools: dict[str, tuple[object, ToolSignature]] = {}
         self._reported_errors = tuple(reported_errors)
-        self._call_in = call_in
+        self.call_in = call_in
         self._place = CallPlace(call_in or "thread", is_parallel=call_in in (None, "thread"))
         self._calls = CallLog()
         self._pixels = 0
@@ -138,7 +139,7 @@ class Tools:
         """Await a step for the current task's caller. Also return the calls of tools that it has made."""
         self._calls = calls = CallLog()
         # With `call_in`, capabilities get this context too, and could wait for this session like a tool.
-        before = _callers.set((*_callers.get(), self) if self._call_in else _callers.get())
+        before = _callers.set((*_callers.get(), self) if self.call_in else _callers.get())
         try:
             return await self._place.step(running), calls
         finally:
@@ -162,7 +163,10 @@ class Tools:
         with contextlib.ExitStack() as held:
             unpack_images([args, named], lambda count: held.enter_context(self._reserved_pixels(count)))
             # Tools that were written before `call_in` existed expect records and paths as plain data.
-            signature.restore(args, named, every_type=self._call_in is not None)
+            try:
+                signature.restore(args, named, every_type=self.call_in is not None)
+            except TypeError as error:
+                raise _ReportedTypeError(str(error)) from None
             held.enter_context(self._explaining(signature, args, named))
             if is_langchain_tool(tool):
                 # `ainvoke` would move a plain function to another thread.
@@ -171,8 +175,8 @@ class Tools:
             else:
                 result = cast("Callable[..., object]", tool)(*args, **named)
             if inspect.iscoroutine(result):
-                return _finish(name, result, held.pop_all())
-            return _converted(name, result)
+                return _finish(name, result, signature.result, held.pop_all())
+            return _converted(name, result, signature.result)
 
     @contextlib.contextmanager
     def _explaining(
@@ -184,7 +188,7 @@ class Tools:
         except REPORTED_ERRORS:
             raise
         except (Exception, SystemExit, KeyboardInterrupt) as error:
-            is_caller = self._call_in == "caller" and threading.current_thread() is threading.main_thread()
+            is_caller = self.call_in == "caller" and threading.current_thread() is threading.main_thread()
             if is_caller and not isinstance(error, Exception):
                 raise  # from a signal, for the caller
             if isinstance(error, TypeError | AttributeError) and (
@@ -240,15 +244,17 @@ def _is_plain_langchain_tool(tool: LangChainTool) -> bool:
     return getattr(getattr(tool, "_arun", None), "__qualname__", "") == "BaseTool._arun"
 
 
-async def _finish(name: str, work: Awaitable[object], held: contextlib.ExitStack[bool | None]) -> object:
+async def _finish(
+    name: str, work: Awaitable[object], hint: object, held: contextlib.ExitStack[bool | None]
+) -> object:
     with held:
         result = await work
-    return await asyncio.to_thread(_converted, name, result)  # images and figures take long
+    return await asyncio.to_thread(_converted, name, result, hint)  # images and figures take long
 
 
-def _converted(name: str, result: object) -> object:
+def _converted(name: str, result: object, hint: object) -> object:
     try:
-        plain_data.encode(result := to_sendable(result, pack_image))
+        plain_data.encode(result := to_sendable(result, pack_image, hint))
     except Exception as error:  # noqa: BLE001 - a model would otherwise repeat the call
         if not isinstance(error, LocalError):
             _log.exception("cannot convert the result of the tool %s", name)

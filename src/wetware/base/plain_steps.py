@@ -162,7 +162,9 @@ def _restoring_key(key: list[object]) -> Steps[object]:
     return tuple(key)
 
 
-def encode_or_copy(value: object, *, is_converted: bool = False) -> bytes | tuple[Steps[bytes], int]:
+def encode_or_copy(
+    value: object, returned_by: object = None, *, is_converted: bool = False
+) -> bytes | tuple[Steps[bytes], int]:
     """Like `plain_data.encode_converted`. For a large value, return the `encoding` of a copy and its size."""
     items = (
         value.values() if isinstance(value, dict) else value if isinstance(value, _CONTAINER_TYPES) else ()
@@ -177,9 +179,9 @@ def encode_or_copy(value: object, *, is_converted: bool = False) -> bytes | tupl
         return copied
     if is_converted:
         return plain_data.encode(value)
-    from wetware.base.plain_values import to_sendable
+    from wetware.base.plain_values import result_hint, to_sendable
 
-    return encode_or_copy(to_sendable(value), is_converted=True)
+    return encode_or_copy(to_sendable(value, hint=result_hint(returned_by)), is_converted=True)
 
 
 def _encoding_of_copy(value: object) -> tuple[Steps[bytes], int] | None:

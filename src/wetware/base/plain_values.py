@@ -5,7 +5,8 @@ Invariants:
 1. Plain data is unchanged, and no package is imported to recognise a value.
 2. A received image is built from its pixels, so no image decoder reads what a guest has sent.
 3. This file imports only the standard library: `agents/tools.py` sends it to interpreters of any version.
-4. Only a record's declared fields are sent, and never those that pydantic excludes or keeps secret.
+4. Only a record's declared fields are sent, and never those that pydantic excludes or keeps secret. If a
+   type hint names a record class, its fields are the declared ones, whatever the value's own class is.
 """
 
 from __future__ import annotations
@@ -14,15 +15,18 @@ import importlib
 import sys
 from contextlib import suppress
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final, get_args, get_origin, get_type_hints
+from types import GenericAlias, SimpleNamespace, UnionType
+from typing import TYPE_CHECKING, Annotated, Any, Final, Union, get_args, get_origin, get_type_hints
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     _ImageConverter = Callable[[str, int, int, bytes], object]
+    _Place = tuple[object, ...]
+    """A type hint, and the keys that lead from there to a value. It is only followed for a record."""
 
 __all__ = ["MAX_ARRAY_ITEMS", "pack_image", "to_plain", "to_sendable", "unpack_images"]
-__all__ += ["conversion_of", "mentions", "sent_fields"]
+__all__ += ["conversion_of", "mentions", "result_hint", "sent_fields", "unaliased"]
 
 MAX_ARRAY_ITEMS: Final = 1 << 19
 MAX_IMAGE_SIDE: Final = 1 << 15
@@ -33,8 +37,9 @@ _PNG_COLOUR_TYPES: Final = {"L": 0, "RGB": 2, "RGBA": 6}
 _CONVERSIONS: Final = {
     "enum": {"enum.Enum"},
     "set": {"builtins.set", "builtins.frozenset"},
-    "text": {"uuid.UUID", "pathlib.PurePath"},
-    "url": {"pydantic.AnyUrl", "pydantic_core.Url"},
+    "text": {"uuid.UUID", "pathlib.PurePath", "ipaddress._IPAddressBase"},
+    "seconds": {"datetime.timedelta"},
+    "url": {"pydantic.AnyUrl", "pydantic_core.Url", "pydantic._BaseMultiHostUrl", "pydantic.NameEmail"},
     "secret": {"pydantic.Secret", "pydantic.SecretStr", "pydantic.SecretBytes"},
     "model": {"pydantic.BaseModel"},
 }
@@ -57,25 +62,116 @@ def mentions(hint: object, is_wanted: Callable[[type], bool]) -> bool:
     )
 
 
+def _hints_of(owner: object) -> dict[str, object]:
+    """Return the type hints of a class or function, except those that need a `TYPE_CHECKING` import."""
+    with suppress(Exception):
+        return get_type_hints(owner, include_extras=True)
+    found: dict[str, object] = {}
+    for base in reversed(getattr(owner, "__mro__", [owner])):
+        with suppress(AttributeError, NameError):
+            for name, hint in base.__annotations__.items():
+                with suppress(Exception):
+                    single = SimpleNamespace(__annotations__={name: hint})
+                    found |= get_type_hints(single, vars(sys.modules[base.__module__]), {}, True)
+    return found
+
+
+_class_hints: Final = lru_cache(256)(_hints_of)
+
+
+def result_hint(function: object) -> object:
+    """Return the type hint of the result of a function, a `partial` or a LangChain tool, or None."""
+    if (hint := _hints_of(function).get("return")) is None:
+        owner = getattr(function, "__self__", None) if hasattr(function, "__objclass__") else function
+        inner = next(
+            filter(None, (getattr(owner, each, None) for each in ("func", "coroutine", "_run"))), None
+        )
+        return inner and _hints_of(inner).get("return")
+    return hint
+
+
+def _specialised(inner: object, outer: object) -> object:
+    """Replace the type variables in a part of a generic class or alias by the arguments of `outer`."""
+    given = dict(zip(getattr(get_origin(outer), "__parameters__", ()), get_args(outer), strict=False))
+    if given and (box := GenericAlias(list, inner)).__parameters__:
+        return box[tuple(given.get(each, each) for each in box.__parameters__)].__args__[0]
+    return inner
+
+
+def unaliased(hint: object) -> object:
+    """Return the hint behind a `NewType`, a `type` statement or a qualifier, or else the hint itself."""
+    if getattr(get_origin(hint), "_name", None) in ("Required", "NotRequired", "ReadOnly", "Final"):
+        return get_args(hint)[0]
+    if hasattr(hint, "__value__") and get_origin(hint) is not Annotated:
+        return _specialised(hint.__value__, hint)
+    return getattr(hint, "__supertype__", hint)
+
+
+def _is_record(kind: object) -> bool:
+    return isinstance(kind, type) and conversion_of(kind) in {"model", "dataclass"}
+
+
+def _hints_at(hint: Any, *keys: Any) -> list[Any]:
+    """Return the alternatives that a type hint names for the value at a `_Place`."""
+    kind, inner = get_origin(hint) or hint, get_args(hint)
+    if kind in (Union, UnionType, Annotated):
+        inner = inner[:1] if kind is Annotated else inner
+    elif not isinstance(kind, type) and (meant := getattr(hint, "__bound__", unaliased(hint))) is not hint:
+        inner = (meant,)
+    elif inner and not hasattr(kind, "__iter__") and not _is_record(kind):  # such as `Awaitable`
+        inner = inner[-1:]
+    elif not keys or kind is Any:
+        return [hint]
+    else:
+        key, keys = keys[0], keys[1:]
+        if _is_record(kind) or hasattr(kind, "__required_keys__") or hasattr(kind, "_fields"):
+            fields = dict(sent_fields(kind).values()) if _is_record(kind) else _class_hints(kind)
+            inner = (_specialised(fields.get(dict(enumerate(fields)).get(key, key)), hint),)
+        elif kind is tuple and ... not in inner:
+            inner = (dict(enumerate(inner)).get(key),)
+        else:
+            inner = inner[-1:] if hasattr(kind, "keys") else inner[:1]
+    return [found for each in inner for found in _hints_at(each, *keys)]
+
+
+def _declared_hint(kind: type, place: _Place) -> Any:
+    """Return the hint by which a record is sent: its nearest base among those named, or a class that fits."""
+    if place in ((), (kind,)) or (len(place) == 2 and place[0] == GenericAlias(list, kind)):
+        return kind  # the usual cases
+    named = {get_origin(each) or each: each for each in _hints_at(*place)}
+    records = [each for each in named if _is_record(each) and each.__name__ != "BaseModel"]
+    for each in (*kind.__mro__, Any):
+        if each in named:
+            return named[each] if each in records else kind
+    for each in records or [kind]:
+        if sent_fields(each).keys() <= sent_fields(kind).keys():
+            return named.get(each, kind)
+    raise TypeError("the record lacks fields of the declared class")
+
+
 @lru_cache(256)
 def sent_fields(kind: Any) -> dict[str, tuple[str, object]]:
     """Return the key and the type hint of each field of a dataclass or model that may be sent, by name."""
-    hints = {}
-    with suppress(NameError, TypeError, AttributeError):  # a type imported only under TYPE_CHECKING
-        hints = get_type_hints(kind, include_extras=True)
+    hints = _class_hints(kind)
     model = getattr(kind, "__pydantic_model__", kind)  # of a dataclass of pydantic.v1
     if conversion_of(model) == "model":
         fields = model.model_fields if hasattr(model, "model_fields") else model.__fields__
     else:
-        fields = {each.name: each.default for each in sys.modules["dataclasses"].fields(kind)}
+        fields = {
+            each.name: each.default for each in sys.modules["dataclasses"].fields(kind) if each.name[0] != "_"
+        }
         fields |= {name: None for name, each in fields.items() if type(each).__name__ != "FieldInfo"}
         if hasattr(kind, "__pydantic_fields__"):
-            fields = {name: kind.__pydantic_fields__.get(name) for name in fields if name[0] != "_"}
+            fields = {name: kind.__pydantic_fields__.get(name) for name in fields}
     found, has_aliases = {}, conversion_of(kind) == "model" or hasattr(kind, "__pydantic_fields__")
     for name, field in fields.items():
         hint = hints.get(name, getattr(field, "outer_type_", Any))
-        if not hasattr(field, "field_info"):  # pydantic.v1 leaves forward references in its annotation
+        # pydantic.v1, and a class that is not complete yet, leave forward references in the annotation.
+        if not hasattr(field, "field_info") and (
+            name not in hints or getattr(kind, "__pydantic_complete__", True)
+        ):
             hint = getattr(field, "annotation", None) or hint
+            hint = Annotated[hint, *field.metadata] if getattr(field, "metadata", None) else hint
         notes = (getattr(field, "field_info", field), *getattr(hint, "__metadata__", ()))
         is_excluded = any(getattr(each, "exclude", None) is True for each in notes)
         if not is_excluded and not mentions(hint, lambda each: conversion_of(each) == "secret"):
@@ -85,37 +181,42 @@ def sent_fields(kind: Any) -> dict[str, tuple[str, object]]:
     return found
 
 
-def _dump(record: Any) -> object:
+def _dump(record: Any, declared: type) -> object:
     """Return a record's fields. Only pydantic knows all that a model excludes or masks."""
     kind: type = type(record)
     if "__pydantic_serializer__" in vars(kind):
-        return record.__pydantic_serializer__.to_python(record, by_alias=False, warnings=False)
+        dump, option = record.__pydantic_serializer__.to_python, "exclude_computed_fields"  # since 2.12
+        options = {option: True} if option in (dump.__text_signature__ or "") else {}
+        return dump(record, by_alias=False, warnings=False, **options)
     if conversion_of(kind) == "model":
         return record.dict()["__root__"] if "__root__" in record.__fields__ else record.dict()
-    return {name: getattr(record, name) for name in sent_fields(kind)}
+    return {name: getattr(record, name) for name in sent_fields(declared)}
 
 
-def _keep_sent_fields(value: Any, dumped: object) -> object:
+def _keep_sent_fields(value: Any, dumped: object, place: _Place) -> object:
     """Reduce the dump of a value to `sent_fields`, at every depth."""
     kind: type = type(value)
     if dumped is value:  # `to_plain` will get to it
         return value
-    if conversion_of(kind) in {"model", "dataclass"}:
-        fields = sent_fields(kind)
+    if _is_record(kind):
+        hint, own = _declared_hint(kind, place), sent_fields(kind)
+        fields = {
+            name: key for name, (key, _) in sent_fields(get_origin(hint) or hint).items() if name in own
+        }
         if getattr(kind, "__pydantic_root_model__", False) or hasattr(value, "__root__"):
-            return _keep_sent_fields(getattr(value, min(fields)), dumped) if fields else value
+            return _keep_sent_fields(getattr(value, min(fields)), dumped, (hint, 0)) if fields else value
         if isinstance(dumped, dict):
             if not all(name in fields or hasattr(value, name) for name in dumped):
                 raise ValueError("a serializer has renamed the fields")
             return {
-                key: _keep_sent_fields(item, dumped[name])
-                for name, (key, _) in fields.items()
+                key: _keep_sent_fields(item, dumped[name], (hint, key))
+                for name, key in fields.items()
                 if name in dumped and conversion_of((item := getattr(value, name)).__class__) != "secret"
             }
     if isinstance(value, dict) and isinstance(dumped, dict) and dumped.keys() <= value.keys():
-        return {key: _keep_sent_fields(value[key], item) for key, item in dumped.items()}
+        return {key: _keep_sent_fields(value[key], item, (*place, key)) for key, item in dumped.items()}
     if isinstance(value, list | tuple) and isinstance(dumped, list | tuple) and len(value) == len(dumped):
-        return list(map(_keep_sent_fields, value, dumped))
+        return [_keep_sent_fields(item, dumped[index], (*place, index)) for index, item in enumerate(value)]
     items = (
         dumped.values() if isinstance(dumped, dict) else dumped if isinstance(dumped, list | tuple) else ()
     )
@@ -124,21 +225,25 @@ def _keep_sent_fields(value: Any, dumped: object) -> object:
     return dumped
 
 
-def _convert_object(value: Any, max_items: int, image: _ImageConverter) -> object:
+def _convert_object(value: Any, max_items: int, image: _ImageConverter, place: _Place) -> object:
     match conversion_of(value.__class__):
         case "enum":
             return to_plain(value.value, max_items, image)
         case "text" | "url":
             return str(value)
+        case "seconds":
+            return value.total_seconds()
         case "set":  # sorted, because a repeated call must have the same arguments
-            items = to_plain(list(value), max_items, image)
+            items = to_plain(list(value), max_items, image, place)
             with suppress(TypeError):
                 return sorted(items)
             return sorted(items, key=repr)
         case "model" | "dataclass":
             with suppress(AttributeError, TypeError, ValueError):  # their messages could show hidden fields
-                if (fields := _keep_sent_fields(value, _dump(value))) is not value:
-                    return to_plain(fields, max_items, image)
+                hint = _declared_hint(type(value), place)
+                fields = _keep_sent_fields(value, _dump(value, get_origin(hint) or hint), (hint,))
+                if fields is not value:
+                    return to_plain(fields, max_items, image, (hint,))
     return value
 
 
@@ -148,7 +253,7 @@ def _is_instance_of(value: object, module: str, *names: str) -> bool:
     return isinstance(value, tuple(kind for name in names if (kind := getattr(found, name, None))))
 
 
-def to_plain(value: Any, max_items: int, image: _ImageConverter | None = None) -> Any:
+def to_plain(value: Any, max_items: int, image: _ImageConverter | None = None, place: _Place = ()) -> Any:
     """Recursively convert values to plain data where possible, and leave other values unchanged.
 
     Arrays become lists, dates and times become ISO 8601 strings, and decimals become strings, which keeps all
@@ -163,11 +268,13 @@ def to_plain(value: Any, max_items: int, image: _ImageConverter | None = None) -
     if isinstance(value, list | tuple):
         if _SCALAR_TYPES.issuperset(map(type, value)):
             return list(value)
-        return [to_plain(item, max_items, image) for item in value]
+        return [to_plain(item, max_items, image, place and (*place, at)) for at, item in enumerate(value)]
     if isinstance(value, dict):
         converted = {
-            key if type(key) is str else _to_plain_dict_key(key, max_items, image): to_plain(
-                item, max_items, image
+            key if type(key) is str else _to_plain_dict_key(key, max_items, image): (
+                item
+                if type(item) in _SCALAR_TYPES
+                else to_plain(item, max_items, image, place and (*place, key))
             )
             for key, item in value.items()
         }
@@ -183,7 +290,7 @@ def to_plain(value: Any, max_items: int, image: _ImageConverter | None = None) -
     if _is_instance_of(value, "decimal", "Decimal"):
         return str(value)
     is_kept = isinstance(value, str | int | float | bytes)  # as `plain_data.encode` has them
-    return value if is_kept or image is None else _convert_object(value, max_items, image)
+    return value if is_kept or image is None else _convert_object(value, max_items, image, place)
 
 
 def _to_plain_dict_key(key: Any, max_items: int, image: _ImageConverter | None) -> Any:
@@ -223,10 +330,10 @@ def _to_png(mode: str, width: int, height: int, pixels: bytes) -> bytes:
     )
 
 
-def to_sendable(value: object, image: _ImageConverter = _to_png) -> object:
+def to_sendable(value: object, image: _ImageConverter = _to_png, hint: object = None) -> object:
     """Convert variables, arguments or a result. By default, an image becomes the bytes of a PNG file."""
     try:
-        return to_plain(value, MAX_ARRAY_ITEMS, image)
+        return to_plain(value, MAX_ARRAY_ITEMS, image, () if hint is None else (hint,))
     except RecursionError:  # encoding the value explains the problem
         return value
 

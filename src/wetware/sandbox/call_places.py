@@ -130,7 +130,7 @@ class _Step:
         waiter: BlockedThread | asyncio.AbstractEventLoop | None,
     ) -> None:
         context.run(WAITER.set, None)  # a run that a function starts has its own caller
-        self.context, self.waiter, self._call_in = context, waiter, call_in
+        self.context, self.waiter, self.call_in = context, waiter, call_in
         self._blocked = waiter if call_in == "caller" and isinstance(waiter, BlockedThread) else None
         # Ctrl-C can make a blocked thread drop a call, whose slot later steps would lack.
         self._slots = asyncio.Semaphore() if self._blocked else slots
@@ -145,7 +145,7 @@ class _Step:
         return self._views[held]
 
     async def call(self, function: Callable[[], object]) -> object:
-        if self._call_in == "node" or inspect.iscoroutinefunction(function):
+        if self.call_in == "node" or inspect.iscoroutinefunction(function):
             async with self._slots:  # or it would overtake an earlier call
                 self._check_open()
                 result = function()
@@ -159,7 +159,7 @@ class _Step:
 
     async def _on_loop(self, work: Awaitable[object]) -> object:
         loop, waiter = asyncio.get_running_loop(), self.waiter
-        if self._call_in != "node" and waiter is not loop:
+        if self.call_in != "node" and waiter is not loop:
             if isinstance(waiter, asyncio.AbstractEventLoop):
                 return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(_awaiting(work), waiter))
             if self._is_parallel:
@@ -228,7 +228,7 @@ class _Step:
     async def end(self, *, is_last: bool) -> None:
         self._views.clear()  # a reference cycle
         self._pool = None  # its threads exit once they are idle
-        self._is_refusing = self._call_in == "caller"
+        self._is_refusing = self.call_in == "caller"
         if self._is_refusing and not (self._blocked and self._blocked.has_left):
             if self._is_in_thread:
                 await (self._wait_for_thread() if self._blocked else uninterrupted(self._wait_for_thread()))

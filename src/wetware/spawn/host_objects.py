@@ -251,7 +251,7 @@ class _ExportedObject(HostObject_Server):
         if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)):
             return _error_reply(ValueError(f"the arguments are larger than {limit} bytes"))
         sender: Sender | None = getattr(call, "sender", None)
-        caller, has_run = None if self._caller is None else self._caller(), False
+        caller, has_started, has_run = None if self._caller is None else self._caller(), False, False
         if QUEUES:  # the calls that hold the semaphore may only be waiting behind a large one
             with postponing_cancellation(call):
                 await self._semaphore.acquire()
@@ -277,6 +277,7 @@ class _ExportedObject(HostObject_Server):
                 return _error_reply(PermissionError(str(error)))
             except (TypeError, ValueError) as error:
                 return _error_reply(TypeError(str(error)))
+            has_started = True
             if number:
                 _idempotency_key.set(number)
             if caller is None:
@@ -295,14 +296,15 @@ class _ExportedObject(HostObject_Server):
             has_run = True
             if type(result) in _SCALAR_TYPES:
                 return {"result": plain_data.encode_converted(result)}
-            if isinstance(copied := encode_or_copy(result), bytes):
+            if isinstance(copied := encode_or_copy(result, function), bytes):
                 return {"result": copied}
             del args, kwargs, result  # only the copy is charged
             held = self._decoded = self._decoded or DecodedArguments()
             with closing(Place(sender)), held.holding(copied[1], sender):
                 return {"result": await in_steps_for(call, *copied)}
         except Exception as error:  # noqa: BLE001 - the function may raise anything
-            return _error_reply(_error_for_guest(error, has_run=has_run))
+            call_in = getattr(caller or getattr(function, "__self__", None), "call_in", None)  # or of `Tools`
+            return _error_reply(_error_for_guest(error, call_in, has_started=has_started, has_run=has_run))
         finally:
             self._semaphore.release()
 
@@ -328,15 +330,20 @@ def _warn_of_blocking(name: str) -> None:
     )
 
 
-def _error_for_guest(error: Exception, *, has_run: bool) -> Exception:
+def _error_for_guest(error: Exception, call_in: object, *, has_started: bool, has_run: bool) -> Exception:
     """Return the error that a guest may see, and log any other."""
     if isinstance(error, REPORTED_ERRORS) and not has_run:
         return error
     problem, hint = "has run, but its result cannot be returned" if has_run else "has failed", ""
+    if not has_started:
+        problem = "was not called, because the validation of its arguments has failed"
     with suppress(Exception):  # from the error's `__str__`
         # No common class marks these errors of sqlite3, Django, asyncio and others.
         if not _IS_GUEST and re.search(r"\bthread\b|(event|different) loop", f"{error} {error.__cause__}"):
-            hint = """ (if it needs its owner's thread or event loop, pass call_in="caller")"""
+            if has_run or not has_started:
+                hint = " (validators and serializers always run on the node's event loop)"
+            elif call_in != "caller":
+                hint = """ (if it needs its owner's thread or event loop, pass call_in="caller")"""
     _log.error("a host function called by a guest %s%s", problem, hint, exc_info=error)
     return RuntimeError(f"the host's function {problem}; see the host's log for the cause{hint}")
 

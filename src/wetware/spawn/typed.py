@@ -12,16 +12,17 @@ import contextlib
 import dataclasses
 import enum
 import inspect
+import re
 import sys
 import types
 import typing
-from functools import lru_cache
+from functools import lru_cache, partial
 from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 from wetware.base.plain_data import collision_counter
-from wetware.base.plain_values import conversion_of, mentions, sent_fields, to_sendable
+from wetware.base.plain_values import conversion_of, mentions, sent_fields, to_sendable, unaliased
 from wetware.base.steps import finish
 
 if TYPE_CHECKING:
@@ -32,7 +33,7 @@ if TYPE_CHECKING:
     Arguments = tuple[Sequence[Any], Mapping[str, Any]]
 
 __all__ = ["are_exact_arguments", "bind", "convert_value", "converting_arguments", "is_sent_converted"]
-__all__ += ["with_built_size"]
+__all__ += ["ConstraintError", "has_constraints", "with_built_size"]
 
 
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes})
@@ -50,6 +51,25 @@ _CONVERTED_TYPES: Final = {
     "numpy": ("ndarray",),
 }
 """By name, so that their modules need not be imported."""
+_PYDANTIC_SCALARS: Final = (
+    r"pydantic(\.v1)?\.networks\.\w+|pydantic\.types\.(Aware|Naive|Past|Future)Date(time)?"
+)
+"""The classes that pydantic may build from a scalar. Others import modules, or take any time or memory."""
+_PYDANTIC_NOTES: Final = (
+    r"annotated_types\..+|pydantic\.(v1\.)?(fields|_internal\._fields|functional_\w+|json_schema|networks)\..+"
+    r"|pydantic\.types\.(Strict|AllowInfNan|StringConstraints|UuidVersion|PathType|Encoded(Str|Bytes)|Tag)"
+)
+"""The same for the metadata of `Annotated`."""
+
+
+class ConstraintError(TypeError):
+    """A value has its declared type, but pydantic refuses it."""
+
+
+class _ModelPart(str):
+    """The name of a value that its model will validate. Validators must not run twice."""
+
+    __slots__ = ()
 
 
 class _BuiltValues(int):
@@ -161,7 +181,7 @@ def _signature_and_hints(function: Callable[..., Any]) -> _SignatureAndHints:
 def _type_hints(function: Callable[..., Any]) -> dict[str, Any]:
     target = function if inspect.isroutine(function) else type(function).__call__
     try:
-        return typing.get_type_hints(target)
+        return typing.get_type_hints(target, include_extras=True)
     except NameError as error:  # a type imported only under TYPE_CHECKING
         raise TypeError(
             f"a type hint of the host's function cannot be resolved at run time: {error}"
@@ -189,7 +209,14 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
     if origin in {typing.Union, types.UnionType}:
         return (yield from _convert_union(value, inner, kind, name))
     if origin is typing.Annotated:
-        return (yield from _convert_to_type(value, inner[0], name))
+        notes = _constraints_of(kind)
+        if not all(_is_listed(note.__class__, _PYDANTIC_NOTES) for note in notes):
+            raise TypeError(f"the host's function declares {name} with a type that is not plain data")
+        value = yield from _convert_to_type(value, inner[0], name)
+        if notes and type(name) is not _ModelPart:
+            yield 1 + (len(value) // _SCALARS_PER_VALUE if hasattr(value, "__len__") else 0)
+            return _validated(partial(_validator(value.__class__, *notes), value), name)
+        return value
     if origin is typing.Literal:
         if any(value == choice and type(value) is type(choice) for choice in inner):
             return value
@@ -198,6 +225,11 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
         kind = type(None)
     concrete = origin or kind
     if not isinstance(concrete, type):
+        if kind is getattr(sys.modules.get("pydantic.types"), "JsonValue", None):
+            members = (list[kind], dict[str, kind], str, int, float, bool, type(None))
+            return (yield from _convert_union(value, members, kind, name))
+        if (meant := unaliased(kind)) is not kind:
+            return (yield from _convert_to_type(value, meant, name))
         raise TypeError(f"the host's function declares {name} as {kind!r}, which is not a plain data type")
     if hasattr(concrete, "__required_keys__") or dataclasses.is_dataclass(concrete):
         return (yield from _convert_fields(value, concrete, name))
@@ -213,7 +245,7 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
         return float(value)
     if type(value) is not concrete and _is_converted_type(concrete):
         return (yield from _restore_converted(value, concrete, name))
-    if type(value) is not concrete and _is_built_type(concrete):
+    if type(value) is not concrete and _is_built_type(origin or kind):
         return (yield from _build(value, concrete, name))
     if isinstance(value, list):
         return (yield from _convert_items(value, concrete, inner, name))
@@ -256,14 +288,64 @@ def is_sent_converted(hint: object) -> bool:
     return mentions(hint, _is_converted_type)
 
 
+@lru_cache(256)
 def _is_built_type(kind: type) -> bool:
-    return conversion_of(kind) in {"text", "model"} or (issubclass(kind, tuple) and hasattr(kind, "_fields"))
+    is_named_tuple = issubclass(kind, tuple) and hasattr(kind, "_fields")
+    return is_named_tuple or conversion_of(kind) in {"text", "seconds", "model"} or _is_listed(kind)
+
+
+def _is_listed(kind: type, pattern: str = _PYDANTIC_SCALARS) -> bool:
+    return re.fullmatch(pattern, f"{kind.__module__}.{kind.__name__}") is not None
+
+
+def _constraints_of(hint: object) -> list[object]:
+    """Return the metadata of an `Annotated` hint that conversion leaves to pydantic, if that is loaded."""
+    notes = getattr(hint, "__metadata__", ()) if hasattr(sys.modules.get("pydantic"), "TypeAdapter") else ()
+    known = [each for each in notes if _is_listed(each.__class__, r"(pydantic|annotated_types)\..+")]
+    flat = [note for each in known for note in getattr(each, "metadata", [each])]
+    return [each for each in flat if type(each).__name__ not in {"Discriminator", "FailFast", "InstanceOf"}]
+
+
+def has_constraints(hint: object, *outer: object) -> bool:
+    """Return whether a type hint or one of its arguments has constraints."""
+    inner = () if hint in outer else (unaliased(hint), *typing.get_args(hint))  # an alias can be recursive
+    return bool(_constraints_of(hint)) or any(has_constraints(each, hint, *outer) for each in inner)
+
+
+@lru_cache(1024)
+def _validator(kind: Any, *notes: object) -> Callable[[object], object]:
+    """Return pydantic's check of one value. It skips the items and fields, which are converted in steps."""
+    pydantic = sys.modules["pydantic.v1" if kind.__module__.startswith("pydantic.v1") else "pydantic"]
+    if not hasattr(pydantic, "TypeAdapter"):
+        return partial(pydantic.parse_obj_as, kind)
+    if conversion_of(kind) in {"model", "dataclass"} or hasattr(kind, "_fields"):
+        kind = Any
+    hint: object = typing.Annotated[str | None if kind is type(None) else kind, None, *notes]
+    return partial(pydantic.TypeAdapter(hint, config={"arbitrary_types_allowed": True}).validate_python)
+
+
+def _validated(validate: Callable[[], object], name: str) -> object:
+    try:
+        return validate()
+    except ValueError as error:  # its whole text could show the defaults of hidden fields
+        first: Any = error.errors()[0] if hasattr(error, "errors") else {"loc": (), "msg": error}
+        where = ".".join(map(str, (name, *first["loc"])))
+        raise ConstraintError(f"{where} is invalid: {first['msg']}") from None
 
 
 def _build(value: object, kind: Any, name: str) -> Steps[object]:
-    """Build a pydantic model, a UUID, a path or a named tuple."""
+    """Build a value of a class for which `_is_built_type` is true."""
     if conversion_of(kind) == "model":
         return (yield from _build_model(value, kind, name))
+    if conversion_of(kind) == "seconds" and not (type(name) is _ModelPart and isinstance(value, str)):
+        with contextlib.suppress(TypeError, ValueError, OverflowError):
+            return kind(seconds=value)
+        raise TypeError(f"{name} must be a number of seconds")
+    if conversion_of(kind) == "seconds" or _is_listed(kind):
+        if not isinstance(value, str) or len(value) > _MAX_TEXT_LENGTH:
+            raise TypeError(f"{name} must be text of up to {_MAX_TEXT_LENGTH} characters")
+        yield _BuiltValues(1 + len(value) // _SCALARS_PER_VALUE)
+        return _validated(partial(_validator(kind), value), name)
     if conversion_of(kind) == "text":
         if isinstance(value, str) and len(value) <= _MAX_TEXT_LENGTH:
             yield _BuiltValues(1 + len(value) // _SCALARS_PER_VALUE)
@@ -279,7 +361,7 @@ def _build(value: object, kind: Any, name: str) -> Steps[object]:
 
 def _build_model(value: object, kind: Any, name: str) -> Steps[object]:
     """Convert a model's fields before it validates them, because pydantic does not bound what it builds."""
-    seen = [value]
+    seen = [value] if conversion_of(kind) == "model" else []  # a dataclass has never had this limit
     for each in seen:
         if isinstance(each, list | tuple | dict):
             if len(seen) + len(each) > _MAX_MODEL_VALUES:
@@ -290,26 +372,21 @@ def _build_model(value: object, kind: Any, name: str) -> Steps[object]:
     is_root = getattr(kind, "__pydantic_root_model__", False) or "__root__" in declared
     if declared and is_root:
         value = {min(declared): value}
-    if not isinstance(value, dict) or not value.keys() <= declared.keys():
+    keys = {field: key for field, (key, _) in sent_fields(kind).items()} | {key: key for key in declared}
+    if not isinstance(value, dict) or not value.keys() <= keys.keys():
         raise TypeError(f"{name} must be a mapping with the keys {', '.join(declared)}")
-    fitted = value.copy()
+    fitted = {}
     for key, item in value.items():
-        is_address = isinstance(item, str) and mentions(declared[key], _is_address_type)
-        if not is_address or len(item) > _MAX_TEXT_LENGTH or is_sent_converted(declared[key]):
-            fitted[key] = yield from _convert_to_type(item, declared[key], f"{name}.{key}")
+        if keys[key] in fitted:
+            raise TypeError(f"{name} has {keys[key]} under both its name and its alias")
+        fitted[keys[key]] = yield from _convert_to_type(
+            item, declared[keys[key]], _ModelPart(f"{name}.{key}")
+        )
     yield _BuiltValues(1 + len(declared))
-    try:
-        validate: Any = getattr(kind, "model_validate", None)
-        if not is_root and "by_name" in (getattr(validate, "__kwdefaults__", None) or ()):
-            return validate(fitted, by_alias=True, by_name=True)  # an `AliasPath` is sent by name
-        return kind(**fitted)
-    except ValueError as error:  # its whole text could show the defaults of hidden fields
-        first: Any = error.errors()[0] if hasattr(error, "errors") else {"loc": (), "msg": error}
-        raise TypeError(f"{'.'.join(map(str, (name, *first['loc'])))} is invalid: {first['msg']}") from None
-
-
-def _is_address_type(kind: type) -> bool:
-    return kind.__module__ in {"pydantic.networks", "pydantic.v1.networks"}
+    validate: Any = getattr(kind, "model_validate", None)
+    if not is_root and "by_name" in (getattr(validate, "__kwdefaults__", None) or ()):
+        return _validated(lambda: validate(fitted, by_alias=True, by_name=True), name)  # for an `AliasPath`
+    return _validated(lambda: kind(**fitted), name)
 
 
 def _restore_converted(value: Any, kind: Any, name: str) -> Steps[object]:
@@ -324,6 +401,8 @@ def _restore_converted(value: Any, kind: Any, name: str) -> Steps[object]:
         else:
             # Rounding or printing 1e999999999 takes gigabytes, and NaN makes comparisons raise.
             wanted = f"that is finite, with at most {_MAX_DECIMAL_DIGITS} digits, or the text of one"
+            if type(name) is _ModelPart and type(value) in {int, float}:
+                value = str(value)
             if isinstance(value, str) and len(value) <= _MAX_DECIMAL_DIGITS:
                 number = kind(value)
                 if number.is_finite() and abs(number.adjusted()) <= _MAX_DECIMAL_DIGITS:
@@ -347,13 +426,19 @@ def _has_only_numbers(values: list[object]) -> Steps[bool]:
 def _convert_union(value: Any, kinds: tuple[Any, ...], union: Any, name: str) -> Steps[Any]:
     if type(value) in kinds:  # otherwise `float | int` would turn an int into a float
         return value
+    if type(value) is int:  # the same for an annotated `int`
+        kinds = tuple(sorted(kinds, key=lambda kind: getattr(kind, "__origin__", None) is not int))
+    cause, is_optional = None, len(kinds) == 2 and type(None) in kinds
     for kind in _plain_types_first(kinds):
         try:
             return (yield from _convert_to_type(value, kind, name))
+        except ConstraintError as error:
+            cause = cause or str(error)
         except TypeError:
-            pass
+            if is_optional and kind is not type(None) and isinstance(value, dict | list):
+                raise
         yield 1  # with nested unions, even a small value can take very many attempts
-    raise _type_error(value, union, name)
+    raise ConstraintError(cause) if cause else _type_error(value, union, name)
 
 
 def _plain_types_first(kinds: tuple[Any, ...]) -> Iterator[object]:
@@ -397,20 +482,21 @@ def _to_set(items: list[object], name: str) -> Steps[set[object]]:
     return found
 
 
-_field_types: Final = lru_cache(256)(typing.get_type_hints)
+_field_types: Final = lru_cache(256)(partial(typing.get_type_hints, include_extras=True))
 """Cached, because a list can have a million items, and resolving their hints compiles text."""
 
 
 def _convert_fields(value: Any, concrete: Any, name: str) -> Steps[Any]:
+    if hasattr(concrete, "__pydantic_fields__") or hasattr(concrete, "__pydantic_model__"):
+        return (yield from _build_model(value, concrete, name))
     declared = _field_types(concrete)
-    if hasattr(concrete, "__pydantic_fields__"):
-        declared = dict(sent_fields(concrete).values()) | declared  # with the aliases
+    part = type(name) if issubclass(concrete, dict) else str  # pydantic trusts a built dataclass
     if not isinstance(value, dict) or not value.keys() <= declared.keys():
         raise TypeError(f"{name} must be a mapping with the keys {', '.join(declared)}")
     fitted = value.copy()
     for key, item in value.items():
         if type(item) is not declared[key] or type(item) not in _SCALAR_TYPES:
-            fitted[key] = yield from _convert_to_type(item, declared[key], f"{name}.{key}")
+            fitted[key] = yield from _convert_to_type(item, declared[key], part(f"{name}.{key}"))
             yield 1
     if dataclasses.is_dataclass(concrete):
         return concrete(**fitted)  # type: ignore[operator]  # it is a class
