@@ -320,3 +320,10 @@ def test_types_that_import_or_compute_are_refused(hint):
     for value, kind in [("1", hint), ({"x": "1"}, pydantic.create_model("Model", x=(hint, ...)))]:
         with pytest.raises(TypeError, match=r"not str|not plain data"):
             convert_value(value, kind, "m")
+
+
+@pytest.mark.parametrize("kind", [pydantic.ImportString, Decimal])
+def test_model_cannot_choose_a_member_of_a_union_that_was_not_checked(kind):
+    model = pydantic.create_model("Loose", value=(kind | pydantic.constr(max_length=2), ...))
+    with pytest.raises(TypeError, match="declare one type"):
+        convert_value({"value": "1e99999" if kind is Decimal else "json"}, model, "x")

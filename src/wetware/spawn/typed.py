@@ -424,6 +424,10 @@ def _has_only_numbers(values: list[object]) -> Steps[bool]:
 
 
 def _convert_union(value: Any, kinds: tuple[Any, ...], union: Any, name: str) -> Steps[Any]:
+    if type(name) is _ModelPart and not _is_safe_to_choose(kinds):
+        raise TypeError(
+            f"the host's function declares {name} as {union}: declare one type that is plain data"
+        )
     if type(value) in kinds:  # otherwise `float | int` would turn an int into a float
         return value
     if type(value) is int:  # the same for an annotated `int`
@@ -439,6 +443,25 @@ def _convert_union(value: Any, kinds: tuple[Any, ...], union: Any, name: str) ->
                 raise
         yield 1  # with nested unions, even a small value can take very many attempts
     raise ConstraintError(cause) if cause else _type_error(value, union, name)
+
+
+def _is_safe_to_choose(kinds: tuple[object, ...]) -> bool:
+    """Return whether pydantic may choose among a union's members. It can pick another than was checked."""
+    members = [each for each in kinds if each is not type(None)]
+
+    def has(is_wanted: Callable[[type], bool]) -> bool:
+        return any(mentions(each, is_wanted) for each in members)
+
+    def is_unknown(kind: type) -> bool:
+        is_plain = kind.__module__ in {"builtins", "collections.abc", "types", "typing"} or issubclass(
+            kind, dict
+        )
+        return not (is_plain or conversion_of(kind) or _is_converted_type(kind) or _is_built_type(kind))
+
+    # Text that has passed as a string could become a decimal of any size.
+    return len(members) < 2 or not (
+        has(is_unknown) or (has(lambda kind: kind.__name__ == "Decimal") and has(lambda kind: kind is str))
+    )
 
 
 def _plain_types_first(kinds: tuple[Any, ...]) -> Iterator[object]:
