@@ -107,7 +107,7 @@ def test_every_file_is_a_benchmark_or_is_imported_by_one():
     assert {*LAST_LINES, *COSTLY_PARTS, *GO_CLIENT_PARTS} <= SCRIPTS.keys()
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", MEASURING_SCRIPTS)
 def test_benchmark_reports_figures(name, tmp_path, monkeypatch):

@@ -21,7 +21,7 @@ def run(module, *arguments):
     subprocess.run(command, cwd=EXAMPLE, check=True)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(1800)
 @pytest.mark.skipif(not shutil.which("go"), reason="Go is not installed")
 @NEEDS_PYTHON_GUESTS

@@ -9,7 +9,7 @@ from team import build, ensure_interpreter
 
 from crawl import ROOT
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
 THREE = ("anna", "bert", "cleo")
 FIVE = (*THREE, "dora", "emil")
 SMALL, LARGE = 800, 2400
