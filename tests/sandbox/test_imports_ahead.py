@@ -68,6 +68,7 @@ class TestInside:
         return folder
 
     @pytest.mark.slow
+    @pytest.mark.one_mode  # each node has its own image for isolated runs
     async def test_modules_are_already_imported_when_a_run_starts(self, node, wheels, kept):
         needs = {"packages": ["plain", wheels], "imports": ["plain", "decimal", "sqlite3"]}
         source = """
