@@ -91,7 +91,8 @@ def test_agent_frameworks_are_installed_only_for_the_slower_suites(make):
         "langchain-tests",
         "smolagents",
     ]
-    assert sorted(need.partition(">")[0] for need in agents - dev) == frameworks
+    web = ["aiosqlite", "django", "gunicorn", "sqlalchemy[asyncio]"]
+    assert sorted(need.partition(">")[0] for need in agents - dev) == sorted(frameworks + web)
 
 
 def test_setup_is_skipped_if_an_earlier_setup_installed_everything_needed(make):

@@ -199,7 +199,7 @@ class Tools:
             if isinstance(error, self._reported_errors):
                 raise _ReportedRuntimeError(f"{type(error).__name__}: {error}") from error
             # Never `error` itself: `SystemExit` would stop the node.
-            raise RuntimeError(f"the tool raised {type(error).__name__}") from error
+            raise LocalError(f"the tool raised {type(error).__name__}") from error
 
     @contextlib.contextmanager
     def _reserved_pixels(self, count: int) -> Iterator[None]:
