@@ -32,7 +32,7 @@ from wetware.work.node.grants import _SessionAccess
 
 NEXT_VERSION = CURRENT_VERSION._replace(minor=CURRENT_VERSION.minor + 1)
 OUTDATED = "ww.version=0.1.0"
-REMEDIES = "upgrade all nodes to 0.2.0 first, or stop all nodes"
+REMEDIES = "upgrade all nodes to 0.2.0 first, or stop all nodes, once their kept sandboxes are saved"
 
 
 @pytest.mark.parametrize(

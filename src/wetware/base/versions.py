@@ -67,8 +67,8 @@ def describe_outdated(nodes: Collection[str]) -> str:
     """Say why nodes from before the previous release are refused, and name both remedies."""
     return (
         f"wetware {__version__} does not work with nodes from before the release {PREVIOUS_VERSION}.0 "
-        f"({name_nodes(nodes)}): upgrade all nodes to {PREVIOUS_VERSION}.0 first, or stop all nodes and "
-        f"then start them with {__version__}"
+        f"({name_nodes(nodes)}): upgrade all nodes to {PREVIOUS_VERSION}.0 first, or stop all nodes, once "
+        f"their kept sandboxes are saved, and then start them with {__version__}"
     )
 
 
