@@ -8,7 +8,7 @@ from collections.abc import Awaitable
 from datetime import date, timedelta
 from decimal import Decimal
 from fractions import Fraction
-from functools import partial
+from functools import partial, update_wrapper
 from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Annotated, Any, Generic, NamedTuple, NewType, NotRequired, TypeVar
@@ -203,14 +203,14 @@ def test_tool_keeps_its_plain_arguments_and_describes_its_result():
     assert "Records are returned as dict" in signature.description
 
 
-async def reply_of(function, *args, call_in="caller", is_tool=False):
+async def reply_of(function, *args, named=None, call_in="caller", is_tool=False):
     """Return the result or the error message that a guest would get."""
     if is_tool:
         (tools := Tools(call_in=call_in)).define({"f": function})
-        held, args = exported(tools.capabilities["_call_tool"]), ("f", args, {})
+        held, args, named = exported(tools.capabilities["_call_tool"]), ("f", args, named or {}), None
     else:
         held = called_by(exported(function), lambda: CallPlace(call_in or "node").current)
-    reply = await held.invoke("", encode_converted([args, {}]), "")
+    reply = await held.invoke("", encode_converted([args, named or {}]), "")
     return reply.get("message") or decode(reply["result"])
 
 
@@ -259,6 +259,31 @@ async def test_result_has_only_the_fields_of_its_annotation(base, is_tool):
 
         assert await reply_of(get, is_tool=is_tool) == plain
         assert await reply_of(partial(get), is_tool=is_tool) == plain
+
+
+@pytest.mark.parametrize("is_tool", [False, True])
+@pytest.mark.parametrize("call_in", [None, "caller"])
+async def test_guest_cannot_replace_a_keyword_of_a_partial(call_in, is_tool):
+    def orders(limit: int, user: "Unknown", **filters):  # noqa: F821
+        return [limit, user, filters]
+
+    fixed = partial(orders, user="ada")
+    for function in fixed, partial(update_wrapper(partial(orders, user="ada"), orders)):
+        ask = partial(reply_of, function, 1, call_in=call_in, is_tool=is_tool)
+        assert await ask(named={"paid": True}) == [1, "ada", {"paid": True}]
+        assert "has fixed the argument 'user'" in await ask(named={"user": "bob"})
+    assert ToolSignature("f", fixed).text == "f(limit: int, **filters)"
+    assert await reply_of(partial(max, 2), 3, call_in=call_in, is_tool=is_tool) == 3
+
+
+@pytest.mark.parametrize("is_tool", [False, True])
+async def test_arguments_of_a_partial_get_their_annotated_types(is_tool):
+    def describe(session: "Unknown", key: UUID):  # noqa: F821
+        return [session, type(key).__name__]
+
+    function = partial(describe, "db")
+    assert await reply_of(function, ID, is_tool=is_tool) == ["db", "UUID"]
+    assert is_tool or "key must be" in await reply_of(function, 7)
 
 
 def test_computed_fields_are_not_evaluated():

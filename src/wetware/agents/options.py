@@ -136,7 +136,7 @@ def describe_methods(name: str, thing: object) -> list[str]:
     """Return the signatures through which code calls a granted function or object."""
     lines = []
     for method, function in exported(thing).functions.items():
-        about = (inspect.getdoc(function) or "").partition("\n")[0]
+        about = (inspect.getdoc(getattr(function, "func", function)) or "").partition("\n")[0]
         called = ToolSignature(f"await {name}{'.' if method else ''}{method}", function).text
         lines.append(f"{called} ({about.rstrip('.')})" if about else called)
     return lines

@@ -9,7 +9,13 @@ import typing
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeGuard
 
 from wetware.base.plain_values import conversion_of, mentions, result_hint
-from wetware.spawn.typed import ConstraintError, convert_value, has_constraints, is_sent_converted
+from wetware.spawn.typed import (
+    ConstraintError,
+    convert_value,
+    declaration_of_partial,
+    has_constraints,
+    is_sent_converted,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Iterator, Mapping
@@ -68,6 +74,9 @@ class ToolSignature:
             self.result = result_hint(tool)
             if is_langchain_tool(tool):
                 self.text = f"{name}({', '.join(_format_property(*each) for each in tool.args.items())})"
+            elif declared := declaration_of_partial(tool):
+                self._signature, self._hints = declared
+                self.text = name + _format_signature(self._signature)
             else:
                 function, self._signature = _declaration_of(tool)
                 self.text = name + _format_signature(self._signature)

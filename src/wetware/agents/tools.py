@@ -31,6 +31,7 @@ from wetware.base.plain_values import pack_image, to_sendable, unpack_images
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallIn, CallPlace
 from wetware.spawn.host_objects import REPORTED_ERRORS, run_in_context
+from wetware.spawn.typed import check_not_fixed
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
@@ -164,6 +165,7 @@ class Tools:
             unpack_images([args, named], lambda count: held.enter_context(self._reserved_pixels(count)))
             # Tools that were written before `call_in` existed expect records and paths as plain data.
             try:
+                check_not_fixed(tool, named)
                 signature.restore(args, named, every_type=self.call_in is not None)
             except TypeError as error:
                 raise _ReportedTypeError(str(error)) from None

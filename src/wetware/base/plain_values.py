@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     """A type hint, and the keys that lead from there to a value. It is only followed for a record."""
 
 __all__ = ["MAX_ARRAY_ITEMS", "pack_image", "to_plain", "to_sendable", "unpack_images"]
-__all__ += ["conversion_of", "mentions", "result_hint", "sent_fields", "unaliased"]
+__all__ += ["conversion_of", "hints_of", "mentions", "result_hint", "sent_fields", "unaliased"]
 
 MAX_ARRAY_ITEMS: Final = 1 << 19
 MAX_IMAGE_SIDE: Final = 1 << 15
@@ -62,7 +62,7 @@ def mentions(hint: object, is_wanted: Callable[[type], bool]) -> bool:
     )
 
 
-def _hints_of(owner: object) -> dict[str, object]:
+def hints_of(owner: object) -> dict[str, object]:
     """Return the type hints of a class or function, except those that need a `TYPE_CHECKING` import."""
     with suppress(Exception):
         return get_type_hints(owner, include_extras=True)
@@ -76,17 +76,16 @@ def _hints_of(owner: object) -> dict[str, object]:
     return found
 
 
-_class_hints: Final = lru_cache(256)(_hints_of)
+_class_hints: Final = lru_cache(256)(hints_of)
 
 
 def result_hint(function: object) -> object:
     """Return the type hint of the result of a function, a `partial` or a LangChain tool, or None."""
-    if (hint := _hints_of(function).get("return")) is None:
-        owner = getattr(function, "__self__", None) if hasattr(function, "__objclass__") else function
+    if (hint := hints_of(function).get("return")) is None:
         inner = next(
-            filter(None, (getattr(owner, each, None) for each in ("func", "coroutine", "_run"))), None
+            filter(None, (getattr(function, each, None) for each in ("func", "coroutine", "_run"))), None
         )
-        return inner and _hints_of(inner).get("return")
+        return inner and hints_of(inner).get("return")
     return hint
 
 

@@ -142,6 +142,8 @@ def exported(
                 getattr(type(target), name, None)
             ):
                 methods["" if name == "__call__" else name] = getattr(target, name)
+        if isinstance(target, partial):
+            methods[""] = target  # its `__call__` has no signature
     named = set(only or ()) | set(max_calls if isinstance(max_calls, Mapping) else ())
     if missing := named - methods.keys():
         raise LocalError(f"{type(target).__name__} has no public method {min(missing)!r}")
@@ -283,7 +285,7 @@ class _ExportedObject(HostObject_Server):
             if caller is None:
                 started, result = _clock(), function(*args, **kwargs)
                 if _clock() - started > SLOW_CALL_SECONDS:
-                    _warn_of_blocking(getattr(function, "__qualname__", method))
+                    _warn_of_blocking(getattr(getattr(function, "func", function), "__qualname__", method))
             else:
                 result = caller.call(partial(function, *args, **kwargs))
             if inspect.isawaitable(result):

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 from wetware.base.plain_data import collision_counter
-from wetware.base.plain_values import conversion_of, mentions, sent_fields, to_sendable, unaliased
+from wetware.base.plain_values import conversion_of, hints_of, mentions, sent_fields, to_sendable, unaliased
 from wetware.base.steps import finish
 
 if TYPE_CHECKING:
@@ -33,7 +33,8 @@ if TYPE_CHECKING:
     Arguments = tuple[Sequence[Any], Mapping[str, Any]]
 
 __all__ = ["are_exact_arguments", "bind", "convert_value", "converting_arguments", "is_sent_converted"]
-__all__ += ["ConstraintError", "has_constraints", "with_built_size"]
+__all__ += ["ConstraintError", "check_not_fixed", "declaration_of_partial", "has_constraints"]
+__all__ += ["with_built_size"]
 
 
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes})
@@ -147,6 +148,7 @@ def bind(
 def _binding(
     function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
 ) -> Steps[inspect.BoundArguments]:
+    check_not_fixed(function, named)
     signature, declared, _ = _signature_and_hints(function)
     bound = signature.bind(*positional, **named)
     for name, value in bound.arguments.items():
@@ -166,16 +168,48 @@ def _binding(
 def _signature_and_hints(function: Callable[..., Any]) -> _SignatureAndHints:
     """Return a function's signature and type hints. They are cached, because inspection is slow."""
     cache, key = (_methods, function.__func__) if inspect.ismethod(function) else (_functions, function)
-    is_cacheable = inspect.isfunction(key)
+    is_cacheable = inspect.isfunction(key) or type(key) is partial
     found = cache.get(key) if is_cacheable else None
     if found is None:
-        signature, hints = inspect.signature(function), _type_hints(function)
+        signature, hints = declaration_of_partial(function) or (
+            inspect.signature(function),
+            _type_hints(function),
+        )
         is_positional = all(each.kind <= each.POSITIONAL_OR_KEYWORD for each in signature.parameters.values())
         positional = tuple((name, hints.get(name, Any)) for name in signature.parameters)
         found = _SignatureAndHints(signature, hints, positional if is_positional else None)
         if is_cacheable:
             cache[key] = found
     return found
+
+
+def _flattened(function: object) -> partial[object] | None:
+    """Return a `partial` without inner ones, and without the attributes from `update_wrapper`."""
+    if not isinstance(function, partial):
+        return None
+    inner = _flattened(function.func) or function.func
+    return partial(inner, *function.args, **function.keywords)
+
+
+def declaration_of_partial(function: object) -> tuple[inspect.Signature, dict[str, object]] | None:
+    """Return the parameters that a `partial` leaves open, and their hints. Return None for anything else."""
+    if (flat := _flattened(function)) is None:
+        return None
+    try:
+        signature = inspect.signature(flat)
+    except ValueError:  # some built-in functions have none
+        return inspect.signature(flat.__call__), {}
+    parameters = [each for each in signature.parameters.values() if each.name not in flat.keywords]
+    target = flat.func if inspect.isroutine(flat.func) else type(flat.func).__call__
+    return signature.replace(parameters=parameters), hints_of(target)
+
+
+def check_not_fixed(function: object, named: Mapping[str, object]) -> None:
+    """Raise `TypeError` if a call would replace a keyword of a `partial`, which may say whose data to use."""
+    flat = _flattened(function)
+    for name in flat.keywords if flat else ():
+        if name in named:
+            raise TypeError(f"the host has fixed the argument {name!r}: leave it out")
 
 
 def _type_hints(function: Callable[..., Any]) -> dict[str, Any]:
