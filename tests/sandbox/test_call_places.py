@@ -240,6 +240,7 @@ def test_interrupt_in_a_function_reaches_the_caller_and_the_session_continues(ca
         with pytest.raises(KeyboardInterrupt):
             session.run("x = 1\nawait interrupt()")
         assert session.run("x, await where()").value == [1, "caller"]
+        assert "has failed" not in caplog.text
         assert not session.run("await again()").ok
         assert "use a second session" in caplog.text
 
@@ -250,6 +251,11 @@ def test_function_that_blocks_the_node_by_default_gets_one_warning(monkeypatch, 
     for call_in, count in ("node", 0), (None, 1), (None, 1):
         assert wetware.run("await where()", capabilities={"where": where}, call_in=call_in).ok
         assert caplog.text.count("where has blocked") == caplog.text.count("call_in=") == count
+
+
+def test_snippet_can_catch_a_decoding_error_of_a_function():
+    source = "try: await f()\nexcept ValueError as error: print(error)"
+    assert "can't decode" in wetware.run(source, capabilities={"f": lambda: bytes([255]).decode()}).stdout
 
 
 def test_snippet_learns_that_a_function_with_an_unusable_result_has_run():

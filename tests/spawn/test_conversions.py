@@ -3,8 +3,10 @@
 import dataclasses
 import enum
 import re
+import sqlite3
 import sys
 from collections.abc import Awaitable
+from contextlib import closing
 from datetime import date, timedelta
 from decimal import Decimal
 from fractions import Fraction
@@ -284,6 +286,38 @@ async def test_arguments_of_a_partial_get_their_annotated_types(is_tool):
     function = partial(describe, "db")
     assert await reply_of(function, ID, is_tool=is_tool) == ["db", "UUID"]
     assert is_tool or "key must be" in await reply_of(function, 7)
+
+
+QUERY = "select 1 as id, 'tea' as name"
+
+
+async def test_rows_of_sqlite3_can_be_returned():
+    with closing(sqlite3.connect(":memory:")) as database:
+        database.row_factory = sqlite3.Row
+        rows = database.execute(QUERY).fetchall()
+    assert await reply_of(lambda: rows) == [[1, "tea"]]
+
+
+@pytest.mark.slow
+async def test_rows_of_sqlalchemy_can_be_returned():
+    sqlalchemy = pytest.importorskip("sqlalchemy", reason="`make.py integration` installs it")
+    with sqlalchemy.create_engine("sqlite://", poolclass=sqlalchemy.NullPool).connect() as database:
+        query = sqlalchemy.text(QUERY)
+        rows = database.execute(query).all(), database.execute(query).mappings().all()
+    assert await reply_of(lambda: rows) == [[[1, "tea"]], [{"id": 1, "name": "tea"}]]
+
+
+async def test_tool_that_gets_a_dictionary_for_its_record_logs_a_hint(caplog):
+    @dataclasses.dataclass
+    class Query:
+        text: str
+
+    def search(query: Query):
+        return query.text
+
+    assert await reply_of(search, {"text": "tea"}, is_tool=True) == "tea"
+    assert "has failed" in await reply_of(search, {"text": "tea"}, call_in=None, is_tool=True)
+    assert "only if its session has call_in" in caplog.text
 
 
 def test_computed_fields_are_not_evaluated():

@@ -93,6 +93,12 @@ class ToolSignature:
             )
         self.description = f"{self.text}: {summary.strip()}" if summary else self.text
 
+    @property
+    def has_records(self) -> bool:
+        """Whether a parameter has a type that `restore` builds only with `every_type`."""
+        hints = [hint for name, hint in self._hints.items() if name != "return"]
+        return any(mentions(hint, lambda kind: conversion_of(kind) is not None) for hint in hints)
+
     def _hinted(self, args: list[object], named: dict[str, object]) -> Iterator[tuple[Any, int | str, str]]:
         """Yield the container, the key and the parameter's name for each argument that has a type hint."""
         for index, each in enumerate(self._signature.parameters.values() if self._signature else ()):

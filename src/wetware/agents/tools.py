@@ -200,6 +200,12 @@ class Tools:
                 raise _ReportedTypeError(f"{wrong}; call {signature.text}") from error
             if isinstance(error, self._reported_errors):
                 raise _ReportedRuntimeError(f"{type(error).__name__}: {error}") from error
+            if (
+                self.call_in is None
+                and isinstance(error, TypeError | AttributeError)
+                and signature.has_records
+            ):
+                _log.warning("a tool gets records, enums and paths only if its session has call_in")
             # Never `error` itself: `SystemExit` would stop the node.
             raise LocalError(f"the tool raised {type(error).__name__}") from error
 

@@ -37,6 +37,8 @@ _PNG_COLOUR_TYPES: Final = {"L": 0, "RGB": 2, "RGBA": 6}
 _CONVERSIONS: Final = {
     "enum": {"enum.Enum"},
     "set": {"builtins.set", "builtins.frozenset"},
+    "row": {"sqlalchemy.Row", "sqlite3.Row"},
+    "row mapping": {"sqlalchemy.RowMapping"},
     "text": {"uuid.UUID", "pathlib.PurePath", "ipaddress._IPAddressBase"},
     "seconds": {"datetime.timedelta"},
     "url": {"pydantic.AnyUrl", "pydantic_core.Url", "pydantic._BaseMultiHostUrl", "pydantic.NameEmail"},
@@ -228,6 +230,10 @@ def _convert_object(value: Any, max_items: int, image: _ImageConverter, place: _
     match conversion_of(value.__class__):
         case "enum":
             return to_plain(value.value, max_items, image)
+        case "row":
+            return to_plain(list(value), max_items, image, place)
+        case "row mapping":
+            return to_plain(dict(value), max_items, image, place)
         case "text" | "url":
             return str(value)
         case "seconds":

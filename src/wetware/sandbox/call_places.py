@@ -199,7 +199,8 @@ class _Step:
             except Exception as error:  # noqa: BLE001 - it is for the guest
                 failure = error
             except BaseException as error:  # such as Ctrl-C, which is for a blocked caller
-                failure = RuntimeError(f"the function raised {type(error).__name__}")
+                kind = PermissionError if blocked else RuntimeError  # only the latter is logged
+                failure = kind(f"the function raised {type(error).__name__}")
                 raise
             finally:
                 with contextlib.suppress(RuntimeError):  # the node's loop is closed

@@ -379,7 +379,9 @@ def run_in_context(context: Context, handler: Coroutine[Any, Any, Any]) -> Gener
 
 
 def _error_reply(error: Exception) -> dict[str, str]:
-    kind = next(kind.__name__ for kind in type(error).__mro__ if kind.__module__ == "builtins")
+    bases = UnicodeError.__mro__ if isinstance(error, UnicodeError) else type(error).__mro__
+    # The guest builds the error from its message alone, which the subclasses of `UnicodeError` refuse.
+    kind = next(kind.__name__ for kind in bases if kind.__module__ == "builtins")
     # `str` of a KeyError would add quotes around the key.
     message = str(error.args[0]) if isinstance(error, KeyError) and error.args else str(error)
     return {"raised": kind, "message": message.encode(errors="backslashreplace").decode()}  # surrogates
