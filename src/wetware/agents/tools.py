@@ -31,6 +31,7 @@ from wetware.base.plain_values import pack_image, to_sendable, unpack_images
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallIn, CallPlace
 from wetware.spawn.host_objects import REPORTED_ERRORS, run_in_context
+from wetware.spawn.typed import check_not_fixed
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
@@ -164,6 +165,7 @@ class Tools:
             unpack_images([args, named], lambda count: held.enter_context(self._reserved_pixels(count)))
             # Tools that were written before `call_in` existed expect records and paths as plain data.
             try:
+                check_not_fixed(tool, named)
                 signature.restore(args, named, every_type=self.call_in is not None)
             except TypeError as error:
                 raise _ReportedTypeError(str(error)) from None
@@ -198,6 +200,12 @@ class Tools:
                 raise _ReportedTypeError(f"{wrong}; call {signature.text}") from error
             if isinstance(error, self._reported_errors):
                 raise _ReportedRuntimeError(f"{type(error).__name__}: {error}") from error
+            if (
+                self.call_in is None
+                and isinstance(error, TypeError | AttributeError)
+                and signature.has_records
+            ):
+                _log.warning("a tool gets records, enums and paths only if its session has call_in")
             # Never `error` itself: `SystemExit` would stop the node.
             raise LocalError(f"the tool raised {type(error).__name__}") from error
 
