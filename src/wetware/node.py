@@ -355,6 +355,10 @@ class Node(WorkMethods):
                 program, None, isolated=isolated, env=spec.get("env")
             )
             plan["reuse_label"] = reuse_label_of(spec)
+            if isolated and spec.get("stdin") == "pipe" and program.is_component:  # it may be a session
+                from wetware.host.installed_code import prepare_worker
+
+                await prepare_worker(loader, plan, "", may_load_code=True)
         # Yield before the spawn, not after it: a task that was cancelled there would leak its process.
         self._spawn_burst += 1
         if self._spawn_burst >= MAX_SPAWN_BURST:

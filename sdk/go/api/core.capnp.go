@@ -4996,12 +4996,12 @@ func (w SpawnRequest_program_Which) String() string {
 const SpawnRequest_TypeID = 0xf69d33cffa6b4459
 
 func NewSpawnRequest(s *capnp.Segment) (SpawnRequest, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 15})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 16})
 	return SpawnRequest(st), err
 }
 
 func NewRootSpawnRequest(s *capnp.Segment) (SpawnRequest, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 15})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 16})
 	return SpawnRequest(st), err
 }
 
@@ -5477,12 +5477,30 @@ func (s SpawnRequest) SetMayShare(v bool) {
 	capnp.Struct(s).SetBit(72, v)
 }
 
+func (s SpawnRequest) ModulesOf() SavedState {
+	p, _ := capnp.Struct(s).Ptr(15)
+	return SavedState(p.Interface().Client())
+}
+
+func (s SpawnRequest) HasModulesOf() bool {
+	return capnp.Struct(s).HasPtr(15)
+}
+
+func (s SpawnRequest) SetModulesOf(v SavedState) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(15, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(15, in.ToPtr())
+}
+
 // SpawnRequest_List is a list of SpawnRequest.
 type SpawnRequest_List = capnp.StructList[SpawnRequest]
 
 // NewSpawnRequest creates a new list of SpawnRequest.
 func NewSpawnRequest_List(s *capnp.Segment, sz int32) (SpawnRequest_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 15}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 16}, sz)
 	return capnp.StructList[SpawnRequest](l), err
 }
 
@@ -5528,6 +5546,9 @@ func (p SpawnRequest_Future) State() SavedState {
 
 func (p SpawnRequest_Future) Lineage() Lineage_Future {
 	return Lineage_Future{Future: p.Future.Field(13, nil)}
+}
+func (p SpawnRequest_Future) ModulesOf() SavedState {
+	return SavedState(p.Future.Field(15, nil).Client())
 }
 
 type SpawnRequest_Directory capnp.Struct
@@ -5988,6 +6009,14 @@ func (s Started) NewReason() (ExitReason, error) {
 	}
 	err = capnp.Struct(s).SetPtr(1, capnp.Struct(ss).ToPtr())
 	return ss, err
+}
+
+func (s Started) FixedCode() bool {
+	return capnp.Struct(s).Bit(32)
+}
+
+func (s Started) SetFixedCode(v bool) {
+	capnp.Struct(s).SetBit(32, v)
 }
 
 // Started_List is a list of Started.

@@ -32,6 +32,7 @@ from wetware.agents.tools import Tools
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, LocalError, WetwareError
+from wetware.process.reasons import RESTART
 from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.interpreter import check_session_arguments
 from wetware.sandbox.named_interpreter import ENDED_NOTICE, kept_state
@@ -269,7 +270,8 @@ class AsyncSession:
 
     async def _retire(self, python: Interpreter) -> None:
         """Close an interpreter that has ended, and hold its files for the next one."""
-        self._python, self._has_files, self._has_variables = None, False, not python._is_new
+        self._python, self._has_files = None, False
+        self._has_variables = self._is_kept and not python._is_new and python.ended != RESTART
         try:
             try:
                 if await python._restart_if_unsaved() and not self._closed:

@@ -53,7 +53,7 @@ from wetware.spawn.node_support import check_node_provides, check_node_version
 from wetware.spawn.process import client_of
 from wetware.spawn.process_info import process_info_from_wire
 from wetware.spawn.spec import SERVE_GRANT, VOLUME_PREFIX, SpawnSpec
-from wetware.spawn.wire import new_spawn_request
+from wetware.spawn.wire import ProgramForFiles, new_spawn_request
 from wetware.spawn.wire_limits import decode_limits
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.cid import Cid
@@ -79,7 +79,9 @@ if TYPE_CHECKING:
     from wetware.spawn.spec import IsolationMode
     from wetware.wasm.program import Program
 
-    ProgramGiven: TypeAlias = bytes | str | os.PathLike[str] | Cid | Program | ProgramSource | RemoteSession
+    ProgramGiven: TypeAlias = (
+        bytes | str | os.PathLike[str] | Cid | Program | ProgramSource | RemoteSession | ProgramForFiles
+    )
 
 __all__ = ["RemoteNode", "RemoteProcess", "RemoteSpawnSpec"]
 
@@ -309,9 +311,14 @@ class RemoteNode(RemoteWorkMethods):
         capabilities |= approval_notifier_for(capabilities.values())
         spec["capabilities"] = capabilities if site is None else {**capabilities, SERVE_GRANT: site}
         link = spec.pop("link", None)  # linked afterwards, since the other process may be on any node
+        modules_of = None
+        if isinstance(program, ProgramForFiles):
+            program, modules_of = program
         if spec.get("name") is None and isinstance(program, str | os.PathLike):
             spec["name"] = Path(program).name or None  # shown in tracebacks and listings
         request = new_spawn_request(spec, self, output="null", inherits=False)
+        if modules_of is not None:
+            request.modules_of = modules_of
         state = getattr(program, "state", None)
         if state is not None:  # a saved session
             request.state = state
@@ -342,7 +349,7 @@ class RemoteNode(RemoteWorkMethods):
                 )
             spawned = RemoteProcess(self, begun.process, SpawnResponse.read(begun.started, self.peer))
             if sandbox:
-                spawned.sandbox_capability = begun.sandbox
+                spawned.sandbox_capability, spawned.has_fixed_code = begun.sandbox, begun.started.fixed_code
             if (usage := spec.get("usage")) is not None:
                 spawned.add_usage_to(usage)
             if link is not None:

@@ -67,6 +67,8 @@ class RemoteProcess(ProcessHandle):
         site: the program's HTTP endpoint, if it was spawned with `serve`.
     """
 
+    has_fixed_code = False  # see `Started.fixedCode`
+
     def __init__(
         self, node: RemoteNode, capability: ProcessClient, info: ProcessInfo | SpawnResponse
     ) -> None:

@@ -9,11 +9,13 @@ from wetware.capnp.client import hook_of
 from wetware.sandbox.snapshots.saved import SavedSession
 from wetware.schema.sandbox_capnp import Sandbox
 from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.spawn.wire import ProgramForFiles
 from wetware.spawn.wire_limits import decode_limits, encode_limits
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
+    from pathlib import Path
 
     from wetware.client.remote import RemoteNode
     from wetware.client.remote_process import RemoteProcess
@@ -82,6 +84,12 @@ class RemoteSessions:
     async def program(self, saved: SavedSession, _limits: Limits) -> SavedSession:
         """Return the object to pass to `spawn` to resume a saved session. See `Sessions.program`."""
         return await self.find(saved)
+
+    async def program_for_files(
+        self, saved: SavedSession, program: bytes | Path, _limits: Limits
+    ) -> ProgramForFiles:
+        """See `Sessions.program_for_files`."""
+        return ProgramForFiles(program, cast("RemoteSession", await self.find(saved)).state)
 
     async def capture_when_idle(
         self,

@@ -192,6 +192,7 @@ class ProcessStart(TypedDict):
     ignored: list[int]
     descriptors: list[tuple[int, bool, bool, bool]]
     has_data_files: bool
+    linking_problem: str
 
 
 def read(limit: int) -> bytes | None:

@@ -52,6 +52,7 @@ from wetware.guest.runner.seeding import seed_generators
 from wetware.guest.script import Script
 from wetware.guest.script import input as fast_input
 from wetware.guest.session import granted
+from wetware.process.reasons import RESTART
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Iterable
@@ -379,6 +380,9 @@ class SnippetRunner:
             background_work.prepare_snapshot()
             flush_files()
             snapshot_resources.record_open_resources()
+        elif "restart" in request:
+            flush_files()
+            os._exit(RESTART.code)
         if "source" not in request:  # for example, an interrupt that arrived too late
             return
         open_output()
@@ -395,6 +399,9 @@ class SnippetRunner:
             self.reply({})
             raise left
         threads.pause_others(last_turn=True)
+        if hooks.RESTART_REQUESTS:  # the host first makes sure that the files outlive this process
+            hooks.RESTART_REQUESTS.clear()
+            reply["restart"], self._short_value = True, ""
         if not self._reply_in_one_call():
             flush_files()
             self.reply(reply)

@@ -408,6 +408,9 @@ class ExecutorFacade(Executor_Server):
             program = await self._load_program(Cid(bytes(requested.cid)), source or None)
         else:
             program = await self._load_program(bytes(requested.bytecode))
+        if "modules_of" in given and request.modules_of:
+            state = _state_of_this_node(request.modules_of)
+            program = await state.program_for_files(program, self.effective_limits(request.limits))
         if link and self.root is None:
             raise LocalError(
                 "cannot link: the caller is not a process of this node; use `Process.link` after spawning"
@@ -450,6 +453,8 @@ class ExecutorFacade(Executor_Server):
             "reuse_label": "" if isolated is None else self.reuse_label_for(request),
             "limits": self.effective_limits(request.limits),
         }
+        if isolated is not None and program.is_component and arguments.get("stdin") == "pipe":
+            await self._prepare_worker_of_session(plan)
         if plan.get("executor"):
             await self._inherit_executor(plan, None)
         process = guests.spawn(self, plan, detached=detached, volumes=volumes)
@@ -472,6 +477,7 @@ class ExecutorFacade(Executor_Server):
             "pid": process.pid,
             "time": int(process.entry.created * 1000),
             "cid": process.cid.binary,
+            "fixed_code": (code := plan["isolated"]) is not None and not code.loads_late,
         }
         if (reason := process.reason) is not None:
             started["reason"] = exit_reason_fields(reason)
@@ -481,6 +487,16 @@ class ExecutorFacade(Executor_Server):
             "started": started,
         }
         return {**results, "sandbox": self._sandbox_of(process)} if sandbox else results
+
+    async def _prepare_worker_of_session(self, plan: SpawnPlan) -> None:
+        from wetware.host.installed_code import prepare_worker
+
+        held, spawner = self.client_session, self._spawner
+        is_user = self.root is None and (
+            held is None or not (held.for_program or held.isolation == "confined")
+        )
+        account = "" if spawner is None else spawner.account
+        await prepare_worker(self._guests.loader, plan, account, may_load_code=is_user)
 
     def _sandbox_of(self, spawned: Process) -> SandboxFacade | None:
         from wetware.host.sandbox_capability import SandboxFacade
@@ -575,9 +591,14 @@ class ExecutorFacade(Executor_Server):
     async def _resumed_program(self, request: SpawnRequest) -> Program:
         """Return the program to spawn in order to resume the saved session that the request specifies."""
         self.check()
-        if (state := local(request.state) or _nodes_own_state(request.state)) is None:
-            raise LocalError("cannot resume the session: its `State` capability must come from this node")
+        state = _state_of_this_node(request.state)
         return cast("Program", await state.program(self.effective_limits(request.limits)))
+
+
+def _state_of_this_node(given: Client) -> Any:
+    if (state := local(given) or _nodes_own_state(given)) is None:
+        raise LocalError("cannot resume the session: its `State` capability must come from this node")
+    return state
 
 
 def _nodes_own_state(given: Client) -> Any:

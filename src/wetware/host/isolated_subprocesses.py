@@ -9,15 +9,17 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.installation import INSTALLER_NAME
 from wetware.errors import ClosedError, LocalError
+from wetware.host.subprocesses import for_account_of, link_for
 from wetware.wasm.isolation.guest import IsolatedGuest
+from wetware.wasm.isolation.late_code import interpreter_parts
 from wetware.wasm.isolation.sandbox_server import SandboxServer, WorkerSubprocess
-from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.python.program import PythonProgram
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator, Mapping
 
     from wetware.host.process import Process
+    from wetware.wasm.isolation.late_code import LateInterpreter
     from wetware.wasm.loading.loader import Loader
     from wetware.wasm.posix.command_program import CommandRecipe
 
@@ -51,7 +53,7 @@ class _Host:
     def __init__(
         self, root: Process, guest: IsolatedGuest, loader: Loader, connection: socket.socket
     ) -> None:
-        self._root, self._loader = root, loader
+        self._root, self._guest, self._loader = root, guest, loader
         self.server = SandboxServer(guest, connection, self)
         self._count_traffic = root.buffers.add_source(self.server.held_bytes)
         self._installer: _InstallerCalls | None = None
@@ -73,9 +75,15 @@ class _Host:
         self._root.executor.add_worker_subprocess(self._root, subprocess, words)
 
     async def compile(self, program: bytes) -> tuple[CommandRecipe, bytes]:
-        owner = self._root.entry.owner
-        compiling = self._loader.worker_code_cache.compile_to_bytecode(program)
-        return await on_behalf_of("" if owner is None else owner.name, compiling)
+        return await for_account_of(self._root, self._loader.worker_code_cache.compile_to_bytecode(program))
+
+    async def link(self, modules: Mapping[str, bytes]) -> tuple[LateInterpreter, Iterator[bytes]]:
+        own, recipe = self._guest.program, self._guest.interpreter
+        assert isinstance(own, PythonProgram)
+        assert recipe is not None
+        linked = await link_for(self._root, self._loader, modules)
+        code = await for_account_of(self._root, self._loader.worker_code_cache.get_or_compile(linked))
+        return await asyncio.to_thread(interpreter_parts, linked.runner, code, own.runner, recipe)
 
 
 class _InstallerCalls:

@@ -6,7 +6,8 @@ Invariants:
    `children`, budgets and account, it outlives the subprocess that started it, and it ends with the root.
 2. A subprocess has no channel to the host. It can call the root's installer, but no other capability.
    Its sockets use the root's network grants.
-3. A program among the sandbox's files is compiled under the limits for programs from elsewhere.
+3. A program or native module among the sandbox's files is compiled under the limits for programs from
+   elsewhere.
 4. The event loop takes the sandbox's lock only through its `LockQueue`.
 """
 
@@ -26,9 +27,11 @@ from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.posix.core.signals import MAX_SIGNAL, SIGKILL, shell_code
 from wetware.wasm.posix.sandbox import with_sandbox
 from wetware.wasm.python.command_files import shell_commands
+from wetware.wasm.python.installed_modules import linking_failure
+from wetware.wasm.python.program import PythonProgram
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
     from pathlib import Path
 
     from wetware.host.process import Process
@@ -38,11 +41,12 @@ if TYPE_CHECKING:
     from wetware.wasm.posix.process import Launch, SandboxProcess
     from wetware.wasm.posix.sandbox import Sandbox
     from wetware.wasm.program import Program
+    from wetware.wasm.python.loaded_interpreter import Runner
     from wetware.wasm.scheduling.scheduler import Scheduler
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 
-__all__ = ["NodeLauncher", "RunningCommand", "sandbox_of", "start_command"]
+__all__ = ["NodeLauncher", "RunningCommand", "for_account_of", "link_for", "sandbox_of", "start_command"]
 
 T = TypeVar("T")
 
@@ -61,6 +65,18 @@ def _packaged_file(executable: Executable) -> Path:
     return shell_commands()[posixpath.basename(executable.path)]
 
 
+async def for_account_of(root: Process, loading: Awaitable[T]) -> T:
+    """Await a load with the limits for programs from elsewhere, in the turns of the sandbox's account."""
+    return await on_behalf_of("" if root.entry.owner is None else root.entry.owner.name, loading)
+
+
+async def link_for(root: Process, loader: Loader, modules: Mapping[str, bytes]) -> PythonProgram:
+    """Return a sandbox's program with the native modules that it has installed. Raises `WetwareError`."""
+    program = root.fiber.program
+    assert isinstance(program, PythonProgram)
+    return await for_account_of(root, loader.link_installed(program, modules))
+
+
 class NodeLauncher:
     """The `Launcher` of a sandbox whose root runs in the node's own operating-system process."""
 
@@ -68,7 +84,6 @@ class NodeLauncher:
         self, root: Process, scheduler: Scheduler, loader: Loader, loop: asyncio.AbstractEventLoop
     ) -> None:
         self._root, self._scheduler, self._loader, self._loop = root, scheduler, loader, loop
-        self._python: Program | None = None
         self._loads: set[asyncio.Task[None]] = set()
         self._one_file_at_a_time = asyncio.Lock()
         self._timers: dict[int, asyncio.TimerHandle] = {}
@@ -84,33 +99,39 @@ class NodeLauncher:
         def finish(result: Program | WetwareError) -> None:
             self._run_locked(partial(done, result))
 
-        def begin() -> None:
-            self._loads.add(task := self._loop.create_task(self._load(executable, finish)))
-            task.add_done_callback(self._loads.discard)
-
-        program = self._python if executable.kind == "python" else None
-        if executable.kind == "packaged":
-            program = self._loader.loaded_command(_packaged_file(executable))
-        if program is not None:
+        if executable.kind == "packaged" and (
+            program := self._loader.loaded_command(_packaged_file(executable))
+        ):
             done(program)
         else:
-            _call_soon(self._loop, begin)
+            self._begin_load(partial(self._load, executable, finish))
+
+    def _begin_load(self, load: Callable[[], Coroutine[object, None, None]]) -> None:
+        def begin() -> None:
+            self._loads.add(task := self._loop.create_task(load()))
+            task.add_done_callback(self._loads.discard)
+
+        _call_soon(self._loop, begin)
+
+    def link(self, modules: Mapping[str, bytes], done: Callable[[Runner | None, str], None]) -> None:
+        async def link() -> None:
+            try:
+                runner, problem = (await link_for(self._root, self._loader, modules)).runner, ""
+            except Exception as error:  # noqa: BLE001 - or the process would wait forever
+                runner, problem = None, linking_failure(error)
+            self._run_locked(partial(done, runner, problem))
+
+        self._begin_load(link)
 
     async def _load(self, executable: Executable, done: Callable[[Program | WetwareError], None]) -> None:
         root, path = self._root, executable.path
         program: Program
         try:
-            if executable.kind == "python":
-                from wetware.wasm.posix.python_child import python_program  # shell commands do not need it
-
-                assert isinstance(root.fiber, Fiber)
-                program = self._python = python_program(root.fiber)
-            elif executable.kind == "packaged":
+            if executable.kind == "packaged":
                 program = await self._loader.commands.load(_packaged_file(executable))
             else:
-                account = "" if root.entry.owner is None else root.entry.owner.name
                 async with self._one_file_at_a_time:
-                    program = await on_behalf_of(account, self._loader.commands.load(executable.content))
+                    program = await for_account_of(root, self._loader.commands.load(executable.content))
         except WetwareError as error:
             done(error)
         except Exception as error:  # noqa: BLE001 - or the process would wait forever

@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "DEADLINE",
+    "RESTART",
     "ExitReason",
     "Exited",
     "Killed",
@@ -129,10 +130,14 @@ class Exited(_Reason):
         return min(self.code, _MAX_EXIT_STATUS)
 
     def __str__(self) -> str:
-        return f"exited with code {self.code}"
+        return "asked for a restart" if self == RESTART else f"exited with code {self.code}"
 
     def _fields(self) -> dict[str, object]:
         return {"code": self.code}
+
+
+RESTART: Final = Exited(0x5245_5354)
+"""The exit of an interpreter whose successor gets its files, and none of its saved variables."""
 
 
 @record(frozen=True, slots=True)

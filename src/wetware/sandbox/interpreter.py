@@ -25,11 +25,13 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Self, cast
 
 from wetware.base import snippet_request
+from wetware.base.installation import INSTALLER_NAME
 from wetware.base.keyword_arguments import positive_count, to_seconds
 from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import QUEUES
+from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, LocalError, WetwareError
-from wetware.process.reasons import Killed, Limit
+from wetware.process.reasons import RESTART, Killed, Limit
 from wetware.sandbox import background_work
 from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.call_places import CallPlace
@@ -70,6 +72,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.commands import Commands
     from wetware.sandbox.connection import Connection
     from wetware.sandbox.files import Files
+    from wetware.sandbox.installer import Installer
     from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, Start
     from wetware.sandbox.spawner import Spawner
@@ -151,6 +154,7 @@ class Interpreter(StepRunner):
     _keeping: asyncio.Task[None] | None = None
     _current_files: CurrentFiles | None = None
     _is_quiet = False  # a snippet's traceback is only in `Result.error`, if the guest reports that
+    _is_closed = False  # while it was waiting for a restart
     _is_old_guest = False  # it lacks `guest/background_work.py`
 
     def __init__(
@@ -174,7 +178,7 @@ class Interpreter(StepRunner):
         self._requirements = [
             each for each in (packages if isinstance(packages, Collection) else ()) if isinstance(each, str)
         ]
-        self._start, self._renewed = start, renewed
+        self._start, self._renewed, self._knows_packages = start, renewed, start is None
         if start is not None and getattr(start, "has_memory", True):
             for name in _CREATION_ONLY_ARGUMENTS:
                 if spec.get(name):
@@ -184,11 +188,11 @@ class Interpreter(StepRunner):
                     )
         granted = [*(spec.get("capabilities") or {}).values(), spec.get("http"), spec.get("tcp")]
         super().__init__(Limits.of(spec.get("limits")), spec.get("step_limits"), granted)
-        self._own_capabilities: dict[str, object] = {}
+        self._installer: Installer | None = None
         if installable := spec.get("installable"):
-            from wetware.sandbox.installer import CAPABILITY_NAME, Installer  # slow to import
+            from wetware.sandbox.installer import Installer  # slow to import
 
-            self._own_capabilities[CAPABILITY_NAME] = Installer(installable)
+            self._installer = Installer(installable)
         self._place = CallPlace(call_in) if (call_in := spec.get("call_in")) else None
         self._calls: TracedCalls | None = None
         self._is_starting = False
@@ -242,10 +246,14 @@ class Interpreter(StepRunner):
         options["limits"] = replace(self._limits, output=None)
         first = await initial_request(self._token, options, served_account(self._node))
         # These are added after the first request is built, so that they do not become variables.
-        options["capabilities"] |= export_capabilities(self._own_capabilities)[1]
+        if (installer := self._installer) is not None:
+            options["capabilities"] |= export_capabilities({INSTALLER_NAME: installer})[1]
+            installer.native, installer.has_sent_native = self._limits.module_size != 0, False
         first["packages"] = self._requirements
         if self._is_new:
             program = await snippet_runner_for(self._node, options)
+            if start is not None:
+                program = await self._node.sessions.program_for_files(start, program, self._limits)
             first["persistent"] = True
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
@@ -278,6 +286,11 @@ class Interpreter(StepRunner):
 
     async def close(self) -> None:
         """End the interpreter. Leaving its `async with` block does the same."""
+        if self.ended == RESTART:
+            self._is_closed = True
+        await self._close_process()
+
+    async def _close_process(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
@@ -321,6 +334,9 @@ class Interpreter(StepRunner):
     async def _connect(self) -> AsyncIterator[Connection]:
         from wetware.sandbox.connection import Connection
 
+        if self.needs_new_worker and not self._lock.locked():  # a snippet may be waiting for this call
+            async with self._lock:
+                await self._move_to_new_worker()
         self._uses += 1
         try:
             while not self._ready.is_set():
@@ -391,6 +407,8 @@ class Interpreter(StepRunner):
                 "quiet": self._is_quiet,
             }
         async with self._lock:
+            if self.needs_new_worker:
+                await self._move_to_new_worker()
             await self._check_alive()
             try:
                 self._count += 1
@@ -506,7 +524,57 @@ class Interpreter(StepRunner):
             raise ClosedError(f"this interpreter has ended ({self.ended}); create a new one")
 
     async def _wake(self) -> None:
-        """Restart the process if it was suspended to save memory. Overridden by `NamedInterpreter`."""
+        """Start a new process if the last one has ended on purpose."""
+        if self.ended == RESTART and not self._is_closed:
+            await uninterrupted(self._replace_process(await self._last_files()))
+
+    async def _replace_process(self, start: SavedSession | None) -> None:
+        self._ready.clear()
+        await self._close_process()
+        self._start, self._kill_reason = start, None
+        await self._start_process()
+
+    async def _end_for_restart(self) -> str:
+        if not self._knows_packages and not self._keeps_files:
+            return "it was resumed or forked, so use the module in a `python` command"
+        if self._current_files is None and not self._keeps_files:
+            self._keeps_files, self._resumed = True, None
+            await self._keep_files()
+        if self._current_files is None:
+            return "its files cannot be kept, so use the module in a `python` command"
+        self._ready.clear()
+        return await super()._end_for_restart()
+
+    @property
+    def needs_new_worker(self) -> bool:
+        """Whether commands lack installed native modules, because a running worker cannot load them."""
+        return self._installer is not None and self._installer.has_sent_native and self._has_fixed_code()
+
+    def _has_fixed_code(self) -> bool:
+        return bool(getattr(self._process, "has_fixed_code", False))
+
+    async def _move_to_new_worker(self) -> None:
+        """Resume the session in a new process, unless something runs in it. The caller must hold the lock."""
+        if self._uses or not self._ready.is_set() or self.ended is not None or not self.needs_new_worker:
+            return
+        self._ready.clear()  # or a file that is written after the snapshot would be lost
+        try:
+            await uninterrupted(self._resume_in_new_process())
+        except WetwareError:
+            if self.ended is not None:
+                raise
+            self._ready.set()  # it is busy, and an import says so
+
+    async def _resume_in_new_process(self) -> None:
+        capture, spec = await self._capture_process(), self._spec
+        saved = await self._node.sessions.snapshot_from_capture(capture, self._saved_limits)
+        self._spec = cast(
+            "InterpreterSpec", {k: v for k, v in spec.items() if k not in NEW_SESSION_ARGUMENTS}
+        )
+        try:
+            await self._replace_process(saved)
+        finally:
+            self._spec, self._start, self._resumed = spec, None, None  # as if it had never been saved
 
     @renamed_keywords(copies="replicas")
     async def save(

@@ -20,7 +20,9 @@ import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.limit_table import resolve
+from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
+from wetware.process.reasons import RESTART
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, expiry_time
 from wetware.sandbox.snapshots.session_index import NoSessionError
 from wetware.wasm.limits import Limits
@@ -130,6 +132,13 @@ class NamedInterpreter(Interpreter):
     async def _wake(self) -> None:
         if self._suspended:
             await self._start_process()
+        elif self.ended == RESTART and not self._is_closed:
+            await self._save_files()
+            await uninterrupted(self._replace_process(None))
+
+    async def _resume_in_new_process(self) -> None:
+        await self._save_under_name()
+        await self._replace_process(None)
 
     def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
         # The owner of a named session may also raise its limits, or reset them with `limits={}`.

@@ -159,6 +159,9 @@ class StepRunner:
         else:
             apply_output_limit(reason, output, errors, self._output_limit)
             errors += await self._timeout_note(reason, used)
+        if reply is not None and "restart" in reply and (problem := await self._end_for_restart()):
+            errors += f"cannot restart this interpreter: {problem}\n".encode()
+            reason = Exited(1)
         return Result(
             stdout_bytes=bytes(output),
             stderr_bytes=bytes(errors),
@@ -168,6 +171,18 @@ class StepRunner:
             memory=memory,
             seconds=time.monotonic() - started,
         )
+
+    async def _end_for_restart(self) -> str:
+        """End the process with the reason `RESTART`, as a snippet has asked. Return why not, if it cannot."""
+        try:
+            async with asyncio.timeout(INTERRUPT_GRACE_SECONDS + self._step_seconds):
+                await self._streams.send(encode_request({"restart": True}))
+                await self._streams.read_to_end()
+                await self._wait_for_exit()
+        except TimeoutError:
+            await self._kill(Killed())
+            await self._wait_for_exit()
+        return ""
 
     def _snippet_exit_reason(self, reply: dict[str, Any] | None, stopped: ExitReason | None) -> ExitReason:
         if reply is None or "done" not in reply:  # no "done": the snippet raised SystemExit

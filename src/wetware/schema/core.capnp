@@ -199,6 +199,9 @@ struct SpawnRequest {
   mayShare @28 :Bool;
   # With `isolated`: a node whose system cannot isolate programs may run this one in its own process, unless a
   # policy or the caller's isolation forbids that. Older nodes ignore this field, and always isolate.
+  modulesOf @29 :State;
+  # Link the native modules that are installed in this snapshot's files into a Python `program`, which is about
+  # to get those files. Older nodes ignore this field.
 
   struct Directory {
     path @0 :Text;
@@ -244,6 +247,8 @@ struct Started {
   cid @2 :Data;
   reason @3 :Process.ExitReason;
   # Null unless the process has already exited and released its resources.
+  fixedCode @4 :Bool;
+  # True if it is isolated, and needs a new process to use the native modules that it installs.
 }
 
 struct End {

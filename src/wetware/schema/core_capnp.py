@@ -721,7 +721,7 @@ class SpawnRequest_Variable(_rt.StructReader, size=(0, 2), id=0x805d88f074c5aad7
 class SpawnRequest_Variable_Builder(SpawnRequest_Variable, _rt.StructBuilder): __slots__ = ()
 class SpawnRequest_Variable_Promise(_rt.PendingCall[SpawnRequest_Variable]): __slots__ = ()
 
-class SpawnRequest_Program(_rt.StructReader, size=(2, 15), id=0x966b0a5bb14ae084):
+class SpawnRequest_Program(_rt.StructReader, size=(2, 16), id=0x966b0a5bb14ae084):
     __slots__ = ()
     Builder: _rt.TypeAlias = "SpawnRequest_Program_Builder"
     which: _rt.Which[_rt.Literal["bytecode", "cid", "unknown"]] = _rt.at(0)
@@ -729,7 +729,7 @@ class SpawnRequest_Program(_rt.StructReader, size=(2, 15), id=0x966b0a5bb14ae084
     cid: _rt.Data = _rt.at(0, 1)
 class SpawnRequest_Program_Builder(SpawnRequest_Program, _rt.StructBuilder): __slots__ = ()
 
-class SpawnRequest(_rt.StructReader, size=(2, 15), id=0xf69d33cffa6b4459):
+class SpawnRequest(_rt.StructReader, size=(2, 16), id=0xf69d33cffa6b4459):
     __slots__ = ()
     Directory: _rt.TypeAlias = "SpawnRequest_Directory"
     Variable: _rt.TypeAlias = "SpawnRequest_Variable"
@@ -786,6 +786,9 @@ class SpawnRequest(_rt.StructReader, size=(2, 15), id=0xf69d33cffa6b4459):
     may_share: _rt.Bool = _rt.at(72, doc="""With `isolated`: a node whose system cannot isolate programs may run this one in its own process, unless a
     policy or the caller's isolation forbids that. Older nodes ignore this field, and always isolate.
     """)
+    modules_of: _rt.Interface[State, State_Server] = _rt.at(15, doc="""Link the native modules that are installed in this snapshot's files into a Python `program`, which is about
+    to get those files. Older nodes ignore this field.
+    """)
     @staticmethod
     def new(**fields: _rt.Unpack[SpawnRequest_Fields]) -> SpawnRequest_Builder:
         return _rt.new_message(SpawnRequest_Builder, fields)
@@ -804,6 +807,7 @@ class SpawnRequest_Pipeline(_rt.Pipeline):
     parent: _rt.Pipelined[process_capnp.Process] = _rt.pipelined(8)
     source: _rt.Pipelined[process_capnp.BytecodeCache] = _rt.pipelined(9)
     state: _rt.Pipelined[State] = _rt.pipelined(11)
+    modules_of: _rt.Pipelined[State] = _rt.pipelined(15)
 class SpawnRequest_Promise(SpawnRequest_Pipeline, _rt.PendingCall[SpawnRequest]): __slots__ = ()
 
 class Started(_rt.StructReader, size=(2, 2), id=0xea70e5eb35f41610):
@@ -815,6 +819,7 @@ class Started(_rt.StructReader, size=(2, 2), id=0xea70e5eb35f41610):
     cid: _rt.Data = _rt.at(0)
     reason: _rt.Struct[process_capnp.ExitReason, process_capnp.ExitReason_Builder, process_capnp.ExitReason_Fields] = _rt.at(1, doc="""Null unless the process has already exited and released its resources.""")
     has_reason = _rt.has("reason")
+    fixed_code: _rt.Bool = _rt.at(32, doc="""True if it is isolated, and needs a new process to use the native modules that it installs.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Started_Fields]) -> Started_Builder:
         return _rt.new_message(Started_Builder, fields)
@@ -1248,11 +1253,11 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "isolated": "bool", "soon": "bool", "state": "State | State_Server | None", "sandbox": "bool",
         "retain_stdout": "bool", "retain_stderr": "bool", "node": "str",
         "lineage": "process_capnp.Lineage | process_capnp.Lineage_Fields", "reuse_label": "str",
-        "may_share": "bool",
+        "may_share": "bool", "modules_of": "State | State_Server | None",
     }, total=False)
     Started_Fields = _rt.TypedDict("Started_Fields", {
         "pid": "int", "time": "int", "cid": "_rt.Bytes",
-        "reason": "process_capnp.ExitReason | process_capnp.ExitReason_Fields",
+        "reason": "process_capnp.ExitReason | process_capnp.ExitReason_Fields", "fixed_code": "bool",
     }, total=False)
     End_Fields = _rt.TypedDict("End_Fields", {
         "info": "process_capnp.Info | process_capnp.Info_Fields", "stdout": "_rt.Bytes",

@@ -11,7 +11,7 @@ Invariants:
 from __future__ import annotations
 
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast
 
 from wetware.base.limit_table import LimitFields, non_default, parse_limits
 from wetware.capnp.members import non_null_fields
@@ -24,12 +24,21 @@ from wetware.spawn.wire_limits import encode_limits
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+    from pathlib import Path
 
-    from wetware.schema.core_capnp import Executor, Limits_Fields, Session, SpawnRequest_Builder, Volume
+    from wetware.schema.core_capnp import (
+        Executor,
+        Limits_Fields,
+        Session,
+        SpawnRequest_Builder,
+        State,
+        Volume,
+    )
     from wetware.wasm.limits import Limits
 
 __all__ = [
     "PROTOCOL_REVISION",
+    "ProgramForFiles",
     "decode_spawn_arguments",
     "new_spawn_request",
     "session_arguments",
@@ -61,6 +70,13 @@ _TRANSLATED_ARGUMENTS: Final = frozenset(
 _PASS_THROUGH_ARGUMENTS: Final = tuple(
     name for name in SpawnSpec.__annotations__ if name not in _TRANSLATED_ARGUMENTS
 )
+
+
+class ProgramForFiles(NamedTuple):
+    """A Python program to spawn with the native modules of a snapshot's files (`SpawnRequest.modulesOf`)."""
+
+    program: bytes | Path
+    files: State
 
 
 class Spawner(Protocol):

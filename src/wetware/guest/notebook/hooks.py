@@ -17,8 +17,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from types import ModuleType
 
-__all__ = ["install", "uninstall"]
+__all__ = ["RESTART_REQUESTS", "install", "uninstall"]
 
+RESTART_REQUESTS: Final[list[bool]] = []
+"""Not empty if the running snippet has used `%restart`."""
 _IPYTHON_MODULES: Final = frozenset({"IPython", "IPython.core", "IPython.core.display", "IPython.display"})
 _popen_init: Final[Callable[..., None]] = subprocess.Popen.__init__
 

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LocalError
 from wetware.guest import display
-from wetware.guest.notebook import changed_modules, commands
+from wetware.guest.notebook import changed_modules, commands, hooks
 from wetware.guest.runner.data_files import is_data_only
 
 if TYPE_CHECKING:
@@ -293,6 +293,7 @@ def _list_variables(_rest: str) -> None:
 _LINE_MAGICS: Final[dict[str, Callable[[str], object]]] = {
     "cd": _change_directory,
     "pwd": lambda _rest: str(Path.cwd()),
+    "restart": lambda _rest: hooks.RESTART_REQUESTS.append(True),
     "run": _run_script,
     **dict.fromkeys(("env", "set_env"), _environment),
     **dict.fromkeys(("load_ext", "reload_ext"), _load_extension),

@@ -25,6 +25,7 @@ from wetware.guest.processes import command_line, descriptors, import_order, pyt
 from wetware.guest.runner import (
     bytecode_cache,
     command_view,
+    installed_modules,
     os_functions,
     output,
     package_patches,
@@ -96,6 +97,7 @@ def _become_subprocess(start: host.ProcessStart) -> None:
     command_view.enable()
     signals.inherit(start["ignored"])
     preload.reseed()
+    installed_modules.explain_in_command(start.get("linking_problem", ""))  # older nodes send none
     if start["has_data_files"]:
         from wetware.guest.runner.data_files import hide_from_imports
 

@@ -176,6 +176,7 @@ from wetware.guest.runner import (  # noqa: E402
     extensions,
     heap,
     hints,
+    installed_modules,
     key_derivation,
     library_path,
     os_functions,
@@ -206,6 +207,7 @@ loop.install()
 watch_warnings()
 unstarted.install(host_objects.CALL_CODES)
 cpu_clocks.install()
+installed_modules.install()
 key_derivation.install()
 os_functions.install()
 pool_size.install()

@@ -121,11 +121,9 @@ class KeptInterpreter(Interpreter):
         self._spawner, self.sleeps_after = spawner, sleeps_after
         self._command_env, self._secret_names = spawner.env, spawner.secret_names
         if installable := spec.get("installable"):  # this installer takes turns with other accounts
-            from wetware.sandbox.installer import CAPABILITY_NAME, Installer  # slow to import
+            from wetware.sandbox.installer import Installer  # slow to import
 
-            self._own_capabilities[CAPABILITY_NAME] = Installer(
-                installable, spawner.account, spawner.packages
-            )
+            self._installer = Installer(installable, spawner.account, spawner.packages)
         self.steps = Steps(
             self._step_limits, lambda: self.process().cpu_and_memory(), caps_commands=has_deadline
         )
@@ -138,6 +136,15 @@ class KeptInterpreter(Interpreter):
 
     def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
         return self._limits  # the operator may have raised or lowered them
+
+    async def _wake(self) -> None:
+        """Do nothing: `AwakeSandbox` replaces this object with its process."""
+
+    async def _move_to_new_worker(self) -> None:
+        """Do nothing: `Keeper` puts the sandbox to sleep instead."""
+
+    def _has_fixed_code(self) -> bool:
+        return not getattr(self.process().fiber, "loads_late", True)
 
     async def start(self, snippets: int) -> None:
         """Start the process, and number its snippets from `snippets` on, for tracebacks."""

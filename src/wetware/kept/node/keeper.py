@@ -117,6 +117,10 @@ class Keeper:
                     with contextlib.suppress(FencedError):
                         await box.check()  # it regains its claim, or ends
                     continue
+                if wake and box is not None and not box.uses and box.python.needs_new_worker:
+                    with contextlib.suppress(WetwareError):  # it stays awake, and an import says why it fails
+                        await uninterrupted(box.save(sleep=True))
+                        continue
                 # If this node is the holder but has no process, it has restarted, or could not release it.
                 if entry.holder in ("", self.ledger.me):
                     found = self.awake.get(address) or (

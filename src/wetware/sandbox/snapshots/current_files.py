@@ -7,6 +7,7 @@ import weakref
 from typing import TYPE_CHECKING
 
 from wetware.errors import LocalError
+from wetware.process.reasons import RESTART
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram, initial_files, replace_files
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.host.process import Process
+    from wetware.process.entry import Entry
     from wetware.sandbox.snapshots.saved import SessionLimits
     from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
     from wetware.wasm.component.handles import Handles
@@ -84,12 +86,16 @@ class LocalFiles:
         read: Callable[[], Awaitable[SavedFiles]],
         saved: LoadedSession | None,
         limits: SessionLimits,
+        process: Entry,
     ) -> None:
+        self._process = process
         self._store, self._read, self.saved, self._limits = store, read, saved, limits
 
     async def snapshot(self) -> LoadedSession:
         """See `CurrentFiles`. This also works while the process runs."""
         saved, files = self.saved, await self._read()
+        if self._process.reason == RESTART:  # the saved interpreter lacks the new modules
+            saved = None
         if saved is not None and saved.files.names_in(UNLINKED):
             whole = files.with_unlinked_of(saved.files)
             # Newer files may have taken the place of the unlinked ones, and the session must still start.
@@ -101,5 +107,7 @@ class LocalFiles:
 
     def is_saved(self, snapshot: LoadedSession) -> bool:
         """Return whether a snapshot has the files of the last save."""
+        if self.saved is not None and self.saved.has_memory != snapshot.has_memory:
+            return False
         before = NO_FILES if self.saved is None else self.saved.files
         return snapshot.files.with_unlinked_of(NO_FILES) == before.with_unlinked_of(NO_FILES)

@@ -15,6 +15,7 @@ from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
+    from pathlib import Path
 
     from wetware.base.limit_table import LimitSpec, Values
     from wetware.process.handle import ProcessHandle
@@ -98,6 +99,14 @@ class Sessions(Protocol):
         """Return a program that can be passed to `spawn` to resume a saved session.
 
         Raises `LimitError` if the session does not fit within the limits.
+        """
+
+    async def program_for_files(
+        self, saved: SavedSession, program: bytes | Path, limits: Limits, /
+    ) -> object:
+        """Return what to spawn instead of `program`, for a new interpreter that gets a session's files.
+
+        It has the native modules that pip has installed in them.
         """
 
     async def capture_when_idle(

@@ -164,6 +164,10 @@ class _SnapshotCapability(State_Server):
         """Return a program that resumes from this state. See `Sessions.program` for errors."""
         return await self._store.program(await self.wait_for_snapshot(), limits)
 
+    async def program_for_files(self, program: Program, limits: Limits) -> Program:
+        """See `Sessions.program_for_files`."""
+        return await self._store.link_saved_modules(await self.wait_for_snapshot(), program, limits)
+
     async def info(self, *, context: Any) -> Any:
         saved = await self.wait_for_snapshot()
         return {

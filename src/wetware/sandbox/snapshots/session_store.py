@@ -30,6 +30,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import format_size
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
+from wetware.host.installed_code import with_saved_modules
 from wetware.sandbox.snapshots.current_files import LocalFiles, reader_of_files
 from wetware.sandbox.snapshots.file_packs import PackedFiles, pack_files
 from wetware.sandbox.snapshots.saved import SavedSession
@@ -63,6 +64,7 @@ from wetware.wasm.wasi2.saved_files import SavedFiles
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable
+    from pathlib import Path
 
     from wetware.base.limit_table import Values
     from wetware.host.process import Process
@@ -226,7 +228,7 @@ class SessionStore:
             start = await self.open(start.cid)
         replacement = None if start is None or start.has_memory else start.files
         read = await reader_of_files(cast("Process", process), replacement)
-        return LocalFiles(self, read, start, limits)
+        return LocalFiles(self, read, start, limits, cast("Process", process).entry)
 
     def with_files(self, saved: SavedSession | None, files: SavedFiles, limits: Limits) -> LoadedSession:
         """Return a snapshot of newer files, with the unchanged memory of `saved` or without any."""
@@ -474,6 +476,16 @@ class SessionStore:
                 allowed=limits.memory,
             )
         return program
+
+    async def program_for_files(self, saved: SavedSession, program: bytes | Path, limits: Limits) -> Program:
+        """See `Sessions.program_for_files`."""
+        return await self.link_saved_modules(saved, await self._loader.load(program), limits)
+
+    async def link_saved_modules(self, saved: SavedSession, program: Program, limits: Limits) -> Program:
+        """Like `program_for_files`, for a loaded program."""
+        if not isinstance(saved, LoadedSession):
+            saved = await self.open(saved.cid)
+        return await with_saved_modules(self._loader, program, saved.files, limits, self._account)
 
     async def open(self, cid: BlobCid) -> LoadedSession:
         """Load a session from this node or another node of the cluster. See `Sessions.find` for errors."""

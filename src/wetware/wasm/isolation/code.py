@@ -20,6 +20,7 @@ from wetware.wasm.engine import Engine, Module
 from wetware.wasm.isolation.recipes import (
     ComponentRecipe,
     CoreModuleRecipe,
+    InstalledModulesRecipe,
     InterpreterRecipe,
     PreloaderRecipe,
     PythonRecipe,
@@ -27,6 +28,7 @@ from wetware.wasm.isolation.recipes import (
 )
 from wetware.wasm.loading.shared_loads import SharedLoads
 from wetware.wasm.loading.turns import from_elsewhere
+from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.program import CoreModuleProgram
 
 if TYPE_CHECKING:
@@ -39,7 +41,6 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.bytecode import BytecodeCache
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.compiler import Compiler
-    from wetware.wasm.memory.dirty_pages import OwnedFile
     from wetware.wasm.memory.memory_image import MemoryImage
     from wetware.wasm.memory.node_memory import NodeMemory
     from wetware.wasm.posix.command_loader import CommandLoader
@@ -88,11 +89,12 @@ class WorkerCode:
         source_bytes: The size of a Python program's files.
         interpreter: The recipe for `files` if they are a Python interpreter, else None.
         standard_interpreter: The same if that is the node's standard interpreter, else None.
+        loads_late: Whether its worker may load further code while it runs (`host/installed_code.py`).
     """
 
     __slots__ = (
         *("_borrowed", "_offered", "_owner", "attachments", "files", "key", "recipe", "source_bytes"),
-        *("__weakref__", "interpreter", "standard_interpreter", "start"),
+        *("__weakref__", "interpreter", "loads_late", "standard_interpreter", "start"),
     )
 
     def __init__(
@@ -118,7 +120,7 @@ class WorkerCode:
         self.key: Hashable = object()
         self.start: StartImage | None = None
         self._offered: StartImage | None = None
-        self.source_bytes = 0
+        self.source_bytes, self.loads_late = 0, False
         self.interpreter: InterpreterRecipe | None = None
         self.standard_interpreter: InterpreterRecipe | None = None
 
@@ -143,6 +145,22 @@ class WorkerCode:
         other = self.with_recipe(self.recipe)
         other.key, other._offered = self.key, image  # noqa: SLF001 - the same class
         return other
+
+    def loading_late(self) -> WorkerCode:
+        """Return a copy with `loads_late`. No idle worker has its key."""
+        other = self.with_recipe(self.recipe)
+        if self._offered is not None:  # `for_run` continues with the owner
+            assert self._owner is not None
+            other._owner = self._owner.loading_late()  # noqa: SLF001 - the same class
+        other.loads_late = True
+        return other
+
+    def with_interpreter_for_commands(self, other: WorkerCode) -> WorkerCode:
+        """Return a copy of a resumed program's code, whose commands use the interpreter of `other`."""
+        assert other.interpreter is not None
+        recipe = InstalledModulesRecipe(self.recipe(0), other.interpreter)
+        files = other.files[: 2 + len(other.interpreter.modules)]
+        return self.with_recipe(lambda _memory: recipe, *(OwnedFile(os.dup(each)) for each in files))
 
     def for_run(self, program: Program, limits: Limits, wasi: WasiSetup | None) -> WorkerCode:
         """Return the code for one process. It has the offered image if that suits the process."""

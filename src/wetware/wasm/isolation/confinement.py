@@ -10,7 +10,8 @@ Invariants:
    those that it creates later, so any other thread could still open everything that the node's user can.
 3. A layer that the system lacks is skipped, and the node warns of that. Every other layer is applied, or
    else the guest does not run.
-4. Afterwards, no ctypes callback is created or freed: either would write to a page of code.
+4. Afterwards, no ctypes callback is created or freed: either would write to a page of code. Only a worker
+   with `Task.loads_late` can still change its code.
 """
 
 from __future__ import annotations
@@ -111,8 +112,9 @@ def confine(
     files, writable = bool(task.directories), any(each.writable for each in task.directories)
     HOST_LOCKS.can_exist = False
     gc.freeze()  # existing garbage may contain callbacks (invariant 4)
-    with _step("write-protecting its code"):
-        make_code_read_only()
+    if not task.loads_late:  # the imports of a later interpreter can need new callbacks
+        with _step("write-protecting its code"):
+            make_code_read_only()
     with _step("limiting its resources"):
         images = revoke_descriptors()
         _set_rlimits(task, interpreted=interpreted)
@@ -130,7 +132,9 @@ def confine(
     make_threads()
     if has_seccomp():
         with _step("applying seccomp"):
-            restrict_system_calls(files=files, writable=writable, images=images, pagemap=pagemap)
+            restrict_system_calls(
+                files=files, writable=writable, images=images, pagemap=pagemap, loads_code=task.loads_late
+            )
 
 
 @contextlib.contextmanager

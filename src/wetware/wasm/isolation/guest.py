@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from wetware.process.owner import Owner
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.isolation.file_mirror import FileMirror
+    from wetware.wasm.isolation.recipes import InterpreterRecipe
     from wetware.wasm.isolation.relayed_calls import NodeCalls
     from wetware.wasm.isolation.worker_handle import Worker
     from wetware.wasm.isolation.worker_snapshot import LatestMemory, WorkerSnapshot
@@ -214,6 +215,16 @@ class IsolatedGuest:
         # A confined worker can neither change its kernel limits nor load the code for long arguments.
         fixed = limits.memory, limits.cpu, limits.descriptors, wasi is not None and wasi.is_long
         self.account, self.reuse_key = account, (account, label, self.program.cid, code.key, fixed)
+
+    @property
+    def loads_late(self) -> bool:
+        """See `WorkerCode.loads_late`."""
+        return self._code is not None and self._code.loads_late
+
+    @property
+    def interpreter(self) -> InterpreterRecipe | None:
+        """The interpreter of a Python guest that has not ended."""
+        return None if self._code is None else self._code.interpreter
 
     def attach_sandbox(self, server: _SandboxServer, connection: socket.socket) -> None:
         """Take over the sandbox's server, and the worker's end of its socket."""
@@ -415,6 +426,7 @@ class IsolatedGuest:
             application=application,
             calls=() if self._calls is None else self._calls.names,
             reusable=reusable,
+            loads_late=self._code.loads_late,
             scans_pages=reusable and not is_used and DIRTY_PAGE_SCANNER.is_supported(),
             alarm_seconds=0 if fixed is None else min(fixed, _MAX_DEADLINE_SECONDS) + _ALARM_GRACE_SECONDS,
         )

@@ -228,6 +228,7 @@ class Task(NamedTuple):
         scans_pages: Whether the worker finds a memory's dirty pages with `PAGEMAP_SCAN`.
         alarm_seconds: How long after the guest's start the kernel ends the worker; 0 for never.
         is_trial: Whether there is no guest (`trial.py`).
+        loads_late: Whether the worker may make memory executable (`late_code.py`).
     """
 
     cid: bytes
@@ -246,6 +247,7 @@ class Task(NamedTuple):
     scans_pages: bool = False
     alarm_seconds: float = 0.0
     is_trial: bool = False
+    loads_late: bool = False
 
 
 class ExitReport(NamedTuple):

@@ -23,14 +23,16 @@ from wetware.wasm.loading.cid import Cid
 from wetware.wasm.program import CoreModuleProgram
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.component.reader import ComponentInfo
+    from wetware.wasm.engine import Component, Module
     from wetware.wasm.isolation.worker_commands import WorkerCommands
     from wetware.wasm.linkage import Linkage
     from wetware.wasm.loading.types import MemoryType, TableType
     from wetware.wasm.memory.memory_budget import MemoryBudget
+    from wetware.wasm.memory.memory_image import MemoryImage
     from wetware.wasm.program import CoreModuleProperties, Program
     from wetware.wasm.python.import_inputs import ImportInputs
     from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
@@ -41,6 +43,7 @@ __all__ = [
     "ComponentRecipe",
     "CoreModuleRecipe",
     "Engines",
+    "InstalledModulesRecipe",
     "InterpreterRecipe",
     "PreloaderRecipe",
     "PythonRecipe",
@@ -53,7 +56,14 @@ class Engines:
     """A worker's wasmtime engines.
 
     The engines are created before the worker is forked, if that is known to save time.
+
+    Attributes:
+        installed: The interpreter of `InstalledModulesRecipe`, if the worker has one.
+        loads_late: Whether the worker can load code after its confinement (`late_code.py`).
     """
+
+    installed: Runner | None = None
+    loads_late = False
 
     def __init__(self, *, interpreted: bool) -> None:
         from wetware.wasm.linkage import Linkage
@@ -74,6 +84,12 @@ class Engines:
 
             self._commands = WorkerCommands(self.component_engine_and_linkage()[0])
         return self._commands
+
+    def prepare_late_loads(self) -> None:
+        """Create what a further interpreter needs. Call it before confinement."""
+        self.loads_late = True
+        for worker in (False, True):
+            self.interpreters(worker=worker, command=False)
 
     def preload(self, recipe: InterpreterRecipe, *files: str) -> None:
         """Load and link an interpreter for later workers, in place of the previous one. None of it runs."""
@@ -221,23 +237,29 @@ class InterpreterRecipe:
     def load(self, engines: Engines, code: str, image: str, *modules: str) -> Runner:
         """Map the interpreter's files, and resolve its imports."""
         from wetware.wasm.memory.image_memory import MemoryImage
-        from wetware.wasm.python.loaded_interpreter import InterpreterParts, Runner
 
         engines.commands().load_package(self.shell, modules[len(self.modules) :])
         modules = modules[: len(self.modules)]
-        linkage, name = engines.interpreters(worker=self.worker, command=self.command), Cid(self.cid)
-        component = linkage.engine.load_component(code)
-        parts = InterpreterParts(
-            name,
-            self.memories,
-            self.tables,
-            MemoryImage(image),
-            self.landmarks,
-            instance_bytes=self.instance_bytes,
-        )
+        linkage = engines.interpreters(worker=self.worker, command=self.command)
         imported = {name: linkage.engine.load(path) for name, path in zip(self.modules, modules, strict=True)}
+        return self.assemble(linkage, linkage.engine.load_component(code), MemoryImage(image), imported)
+
+    def assemble(
+        self,
+        linkage: ComponentLinkage,
+        component: Component,
+        image: MemoryImage,
+        modules: Mapping[str, Module],
+    ) -> Runner:
+        """Resolve the imports of the interpreter's loaded code."""
+        from wetware.wasm.python.loaded_interpreter import InterpreterParts, Runner
+
+        name = Cid(self.cid)
+        parts = InterpreterParts(
+            name, self.memories, self.tables, image, self.landmarks, instance_bytes=self.instance_bytes
+        )
         interfaces = pickle.loads(self.interfaces) if self.interfaces else None  # noqa: S301 - of the node
-        return Runner(name, linkage, component, imported, parts, interfaces)
+        return Runner(name, linkage, component, modules, parts, interfaces)
 
 
 @dataclass(frozen=True, slots=True)
@@ -344,4 +366,35 @@ class ResumedProgramRecipe:
         return ResumedProgram(ProcessSnapshot(program, self.name, content, NO_FILES, self.clock, self.cpu_ns))
 
 
-Recipe = CoreModuleRecipe | ComponentRecipe | PythonRecipe | PreloaderRecipe | ResumedProgramRecipe
+@dataclass(frozen=True, slots=True)
+class InstalledModulesRecipe:
+    """A Python program, and a second interpreter with the native modules that its files have.
+
+    Attributes:
+        python: The program's own recipe.
+        interpreter: The interpreter for its `python` commands. The shell's files are not attached again.
+    """
+
+    python: Recipe
+    interpreter: InterpreterRecipe
+
+    @property
+    def files(self) -> int:
+        """The number of attached files: the program's, and then the second interpreter's."""
+        return self.python.files + 2 + len(self.interpreter.modules)
+
+    def build_program(self, engines: Engines, cid: Cid, size: int, *files: str) -> Program:
+        """Like `PythonRecipe.build_program`."""
+        program = self.python.build_program(engines, cid, size, *files[: self.python.files])
+        engines.installed = self.interpreter.load(engines, *files[self.python.files :])
+        return program
+
+
+Recipe = (
+    CoreModuleRecipe
+    | ComponentRecipe
+    | PythonRecipe
+    | PreloaderRecipe
+    | ResumedProgramRecipe
+    | InstalledModulesRecipe
+)

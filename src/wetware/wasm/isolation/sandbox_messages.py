@@ -43,6 +43,7 @@ class ToNode(IntEnum):
     CONFIRMED = auto()
     CALL = auto()  # a pid calls the installer: a method, NUL and the arguments
     SLOWED = auto()  # subprocesses have again computed for a while in the interpreter, or while others waited
+    MODULES_PART = auto()  # bytes of native modules to link (`late_code.py`); none after the last part
 
 
 class ToWorker(IntEnum):
@@ -59,6 +60,8 @@ class ToWorker(IntEnum):
     WRITTEN = auto()  # how many bytes the output has taken; -1 if it is closed
     CONFIRM = auto()  # asks for `CONFIRMED`, which shows that the preceding kill was handled
     REPLY = auto()  # the reply to a pid's `CALL`, as `guest.wit` specifies it
+    INTERPRETER = auto()  # a `LateInterpreter`, or the text of a refusal
+    INTERPRETER_PART = auto()  # its next chunk
 
 
 def decode_json(content: bytes) -> object:

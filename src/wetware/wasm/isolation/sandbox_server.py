@@ -6,7 +6,8 @@ Invariants:
 2. A subprocess's entry in the process table stands for a part of the worker. The figures in it are only for
    listings: CPU time and memory are measured for the whole worker, and charged to the root.
 3. What the node holds for a worker is bounded: one message, one window per stream that the node has opened,
-   one program, which is charged as memory, and `MAX_UNREAD_BYTES` of its own messages.
+   one program and one list of modules, which are charged as memory, and `MAX_UNREAD_BYTES` of its own
+   messages.
 4. The time that the node spends on the messages counts as the guest's CPU time.
 5. A worker that keeps computing instead of killing a subprocess is ended. It cannot preempt a call into
    Python's native code, so the process would run on unlisted, and the sandbox would never answer again.
@@ -28,6 +29,7 @@ from wetware.errors import ClosedError, LimitError, LocalError, WetwareError
 from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.isolation.command_streams import NodeStream
 from wetware.wasm.isolation.guest import IsolatedGuest
+from wetware.wasm.isolation.late_code import MODULE_OVERHEAD_BYTES, decode_modules
 from wetware.wasm.isolation.messages import (
     U32,
     U64,
@@ -47,15 +49,17 @@ from wetware.wasm.isolation.sandbox_messages import (
 from wetware.wasm.posix.commands import MAX_PROGRAM_BYTES
 from wetware.wasm.posix.core.signals import MAX_SIGNAL, SIGKILL, shell_code
 from wetware.wasm.posix.process import MAX_LISTED_CHARACTERS, MAX_LISTED_WORDS
+from wetware.wasm.python.installed_modules import MAX_MODULE_BYTES, MAX_MODULES, check_sizes, linking_failure
 from wetware.wasm.sandbox_access import CHUNK_BYTES
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.streams.outputs import NULL_OUTPUT
 
 if TYPE_CHECKING:
     import socket
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator, Mapping
     from typing import Literal
 
+    from wetware.wasm.isolation.late_code import LateInterpreter
     from wetware.wasm.posix.command_program import CommandRecipe
     from wetware.wasm.sandbox_access import CommandRequest, FileReply, FileRequest
     from wetware.wasm.streams.inputs import Input
@@ -85,6 +89,9 @@ class SandboxHost(Protocol):
 
     async def compile(self, program: bytes) -> tuple[CommandRecipe, bytes]:
         """Compile a WASI program to bytecode. Raises `WetwareError`."""
+
+    async def link(self, modules: Mapping[str, bytes]) -> tuple[LateInterpreter, Iterator[bytes]]:
+        """Link native modules, and return the result of `interpreter_parts`. Raises `WetwareError`."""
 
     def call_installer(self, method: str, arguments: bytes, reply: Callable[[str], None]) -> None:
         """Call the sandbox's installer for a subprocess, and pass on the encoded reply or refusal."""
@@ -195,6 +202,8 @@ class SandboxServer:
         self._subprocesses: dict[int, WorkerSubprocess] = {}
         self._program = bytearray()
         self._compilation: asyncio.Task[None] | None = None
+        self._modules = bytearray()
+        self._linking: asyncio.Task[None] | None = None
         self._is_closed = False
         self._unconfirmed_kills = 0
         self._kill_timer: asyncio.TimerHandle | None = None
@@ -203,7 +212,7 @@ class SandboxServer:
 
     def held_bytes(self) -> int:
         """Return the size of the buffers that the worker can make the node hold."""
-        return len(self._program) + len(self._unsent)
+        return len(self._program) + len(self._modules) + len(self._unsent)
 
     # --- `SandboxAccess` ---
     async def file(self, request: FileRequest) -> FileReply:
@@ -362,6 +371,8 @@ class SandboxServer:
                 self._host.call_installer(method.decode(errors="replace"), arguments, reply)
             case ToNode.PROGRAM_PART if self._compilation is None:
                 self._add_to_program(content)
+            case ToNode.MODULES_PART if self._linking is None and self._root.loads_late:
+                self._add_to_modules(content)
             case ToNode.FILE_REPLY if is_asked and command is None:
                 self._answer(number, (kind, content))
             case ToNode.STARTED if is_asked and command is not None:
@@ -416,6 +427,29 @@ class SandboxServer:
         self._program, self._compilation = bytearray(), None
         self._send(ToWorker.PROGRAM, 0, result)
 
+    def _add_to_modules(self, part: bytes) -> None:
+        if len(self._modules) + len(part) > MAX_MODULE_BYTES + MAX_MODULES * MODULE_OVERHEAD_BYTES:
+            raise MessageError("the native modules are too large")
+        self._modules += part
+        self._host.count_traffic(len(part))
+        if not part:
+            self._linking = self._loop.create_task(self._link(decode_modules(self._modules)))
+
+    async def _link(self, modules: Mapping[str, bytes]) -> None:
+        try:
+            check_sizes([*map(len, modules.values())], self._root.limits.module_size)
+            described, chunks = await self._host.link(modules)
+            self._send(ToWorker.INTERPRETER, 0, described)
+            for chunk in chunks:
+                await self._has_room.wait()
+                await asyncio.sleep(0)  # that wait does not yield if it need not
+                begun = time.thread_time_ns()
+                self._send(ToWorker.INTERPRETER_PART, 0, chunk)
+                self.cpu_ns += time.thread_time_ns() - begun
+        except Exception as error:  # noqa: BLE001 - or the process would wait forever
+            self._send(ToWorker.INTERPRETER, 0, linking_failure(error))
+        self._modules, self._linking = bytearray(), None
+
     def close(self) -> None:
         """Stop serving, and end every wait. The process table ends the subprocesses with their root."""
         if self._is_closed:
@@ -425,8 +459,9 @@ class SandboxServer:
         self._loop.remove_writer(self._socket)
         self._unsent.clear()
         self._program.clear()
+        self._modules.clear()
         self._subprocesses.clear()
-        for task in (self._task, self._compilation, self._kill_timer):
+        for task in (self._task, self._compilation, self._linking, self._kill_timer):
             if task is not None:
                 task.cancel()
         for number in list(self._requests):

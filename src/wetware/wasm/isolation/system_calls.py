@@ -3,7 +3,8 @@
 Invariants:
 
 1. Unlisted calls fail with EPERM, which the engine handles like any other error.
-2. No more memory can become executable, so an attacker in a worker is limited to the loaded code.
+2. No more memory can become executable, so an attacker in a worker is limited to the loaded code. The
+   exception is a worker with `loads_code`, whose sandbox may install native modules.
 3. No process can be created. Only guests with directories can create threads, which wasmtime uses for files.
 4. Only such guests can open files, and Landlock decides which (`files.py`). Changing metadata, which Landlock
    does not cover, needs a writable directory.
@@ -240,14 +241,15 @@ def _compiler_rules(column: int) -> list[_Instruction]:
 
 
 @cache
-def _common_rules(column: int, files: bool, writable: bool) -> bytes:
+def _common_rules(column: int, files: bool, writable: bool, loads_code: bool) -> bytes:
     """Return the end of the filter, which does not depend on the process."""
+    no_code = [] if loads_code else _refuse_bits(2, _PROT_EXEC)
     # The calls whose arguments are checked: their numbers, and the instructions that decide them.
     checked: dict[tuple[int, int], list[_Instruction]] = {
         # Its flags cannot be inspected; libc falls back to `clone`.
         _CLONE3_SYSCALL: [(_RETURN, 0, 0, _ERROR | errno.ENOSYS)],
-        _MMAP_SYSCALL: [*_refuse_bits(2, _PROT_EXEC), *_refuse_bits(3, ~_PRIVATE_MAP_FLAGS), _ALLOW],
-        _MPROTECT_SYSCALL: [*_refuse_bits(2, _PROT_EXEC), _ALLOW],
+        _MMAP_SYSCALL: [*no_code, *_refuse_bits(3, ~_PRIVATE_MAP_FLAGS), _ALLOW],
+        _MPROTECT_SYSCALL: [*no_code, _ALLOW],
         # Growing a mapping of code would make the guest's data, which follows in the file, executable.
         # `realloc` falls back to copying.
         _MREMAP_SYSCALL: [
@@ -283,6 +285,7 @@ def build_seccomp_filter(
     images: Sequence[int] = (),
     pagemap: int | None = None,
     compiler: bool = False,
+    loads_code: bool = False,
 ) -> bytes:
     """Return the filter for an architecture and process. Raises `KeyError` for an unknown architecture."""
     column, audit = _ARCHITECTURES[machine]
@@ -296,7 +299,7 @@ def build_seccomp_filter(
     if files and images:
         calls = [number for each in _SYSCALLS_REFUSED_FOR_IMAGES if (number := each[column]) is not None]
         code += _if_any(calls, _argument(0), *_if_any(images, _REFUSE), _LOAD_NUMBER)
-    return _assemble(code) + _common_rules(column, files, writable)
+    return _assemble(code) + _common_rules(column, files, writable, loads_code)
 
 
 @cache
@@ -324,16 +327,27 @@ def can_apply_seccomp() -> bool:
 
 
 def restrict_system_calls(
-    *, files: bool, writable: bool = False, images: Sequence[int] = (), pagemap: int | None = None
+    *,
+    files: bool,
+    writable: bool = False,
+    images: Sequence[int] = (),
+    pagemap: int | None = None,
+    loads_code: bool = False,
 ) -> None:
     """Restrict all threads of this process to the listed calls. Raises `OSError` if the kernel refuses.
 
     `files` permits opening files, and `writable` permits changing them. `images` are the descriptors of files
-    that other processes use too, and `pagemap` is the one that may be scanned. The process must have set
-    `no_new_privs` first.
+    that other processes use too, and `pagemap` is the one that may be scanned. `loads_code` permits making
+    memory executable. The process must have set `no_new_privs` first.
     """
     program = build_seccomp_filter(
-        MACHINE, os.getpid(), files=files, writable=writable, images=images, pagemap=pagemap
+        MACHINE,
+        os.getpid(),
+        files=files,
+        writable=writable,
+        images=images,
+        pagemap=pagemap,
+        loads_code=loads_code,
     )
     _install(program)
 

@@ -108,7 +108,7 @@ class SingleFiberScheduler:
             raise LocalError("a module cannot start a subprocess while it is preloaded; import it later")
         if self._sandbox is None:
             assert self.slices is not None
-            self._sandbox = WorkerSandbox(fiber, self, self._link, self.slices, self._engines.commands())
+            self._sandbox = WorkerSandbox(fiber, self, self._link, self.slices, self._engines)
             self.slices.share_thread(fiber)
         return self._sandbox
 
@@ -510,6 +510,8 @@ def _run_task(engines: Engines, connection: socket.socket, lasting: _Lasting) ->
         fiber = _create_fiber(program, scheduler, link, task, files)
         link.on_saving = _Saving(fiber, scheduler, link)
         if lasting.program is None:
+            if task.loads_late:
+                engines.prepare_late_loads()
             _confine_for(fiber, task, lasting)
             report = messages.READY_REPORT.pack(time.process_time_ns(), landlock_version(), has_seccomp())
             link.send_in_full(messages.READY, report)

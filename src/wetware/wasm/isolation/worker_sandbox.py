@@ -25,34 +25,41 @@ from wetware.wasm.fiber import BLOCKED, ENDED, Fiber
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.command_streams import WorkerStream
 from wetware.wasm.isolation.installer_calls import InstallerCalls
+from wetware.wasm.isolation.late_code import InterpreterReceiver, encode_modules
 from wetware.wasm.isolation.messages import U32, U64, MessageParser, encode_message
 from wetware.wasm.isolation.node_network import NodeNetwork, SubprocessNetwork
 from wetware.wasm.isolation.sandbox_messages import ToNode, ToWorker, encode_file_reply
 from wetware.wasm.posix.core.signals import SIGKILL, shell_code
 from wetware.wasm.posix.file_requests import perform
-from wetware.wasm.posix.python_child import python_program
 from wetware.wasm.posix.sandbox import Sandbox, process_of
+from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.sandbox_access import CHUNK_BYTES
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.streams.outputs import NULL_OUTPUT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from wetware.wasm.fiber import FiberScheduler
     from wetware.wasm.isolation.guest_watch import SliceTimer
+    from wetware.wasm.isolation.late_code import LateInterpreter
+    from wetware.wasm.isolation.recipes import Engines
     from wetware.wasm.isolation.streams import Link
-    from wetware.wasm.isolation.worker_commands import WorkerCommands
     from wetware.wasm.posix.command_program import CommandRecipe
     from wetware.wasm.posix.commands import Executable
     from wetware.wasm.posix.process import Launch
     from wetware.wasm.program import Program
+    from wetware.wasm.python.loaded_interpreter import Runner
     from wetware.wasm.sandbox_access import CommandRequest
 
 __all__ = ["WorkerSandbox"]
 
 _MAX_TEXT_LENGTH: Final = 1000
 _USAGE_INTERVAL_NS: Final = 100_000_000
+_FIXED_CODE: Final = (
+    "this isolated sandbox cannot load code while it runs. If its session has `installable`, the module "
+    "works from the next request on, provided that no command or thread is left running"
+)
 
 
 class WorkerSandbox:
@@ -63,16 +70,17 @@ class WorkerSandbox:
     """
 
     def __init__(
-        self, root: Fiber, scheduler: FiberScheduler, link: Link, slices: SliceTimer, commands: WorkerCommands
+        self, root: Fiber, scheduler: FiberScheduler, link: Link, slices: SliceTimer, engines: Engines
     ) -> None:
         self._root, self._scheduler, self._link = root, scheduler, link
-        self._slices, self._commands = slices, commands
+        self._slices, self._engines, self._commands = slices, engines, engines.commands()
         self.ready: dict[Fiber, None] = {}
         self._fibers: dict[int, Fiber] = {}
         self._report_at: dict[int, int] = {}
         self._launches: dict[int, tuple[Launch, Program]] = {}
         self._loads: deque[tuple[bytes, Callable[[Program | WetwareError], None]]] = deque()
-        self._python: Program | None = None
+        self._on_linked: Callable[[Runner | None, str], None] | None = None
+        self._receiver: InterpreterReceiver | None = None
         self._timers: dict[int | Fiber, tuple[int, Callable[[], None]]] = {}
         self._streams: dict[int, WorkerStream] = {}
         self._unsent = bytearray()
@@ -90,22 +98,25 @@ class WorkerSandbox:
         if executable.kind == "file":
             self._loads.append((executable.content, done))
             if len(self._loads) == 1:
-                self._send_program()
+                self._send_parts(ToNode.PROGRAM_PART, executable.content)
             return
         try:
-            if executable.kind == "python":
-                program = self._python = self._python or python_program(self._root)
-            else:
-                program = self._commands.packaged(executable.path)
+            program = self._commands.packaged(executable.path)
         except WetwareError as error:
             done(error)
         else:
             done(program)
 
-    def _send_program(self) -> None:
-        content = self._loads[0][0]
+    def link(self, modules: Mapping[str, bytes], done: Callable[[Runner | None, str], None]) -> None:
+        if self._engines.loads_late:
+            self._on_linked = done
+            self._send_parts(ToNode.MODULES_PART, encode_modules(modules))
+        else:
+            done(self._engines.installed, _FIXED_CODE)
+
+    def _send_parts(self, kind: ToNode, content: bytes) -> None:
         for at in (*range(0, len(content), CHUNK_BYTES), len(content)):
-            self._send(ToNode.PROGRAM_PART, 0, content[at : at + CHUNK_BYTES])
+            self._send(kind, 0, content[at : at + CHUNK_BYTES])
 
     def start(self, launch: Launch, program: Program) -> None:
         self._launches[launch.process.pid] = launch, program
@@ -127,7 +138,7 @@ class WorkerSandbox:
     @property
     def is_empty(self) -> bool:
         """Whether no subprocess is running or starting."""
-        return not (self._fibers or self._launches or self._loads)
+        return not (self._fibers or self._launches or self._loads or self._on_linked)
 
     # --- scheduling ---
     def wake_at(self, fiber: Fiber, deadline: int) -> None:
@@ -253,6 +264,8 @@ class WorkerSandbox:
                 fiber.wake()
             case ToWorker.PROGRAM:
                 self._on_compiled(value)
+            case ToWorker.INTERPRETER | ToWorker.INTERPRETER_PART:
+                self._on_interpreter(value)
             case ToWorker.FILE:
                 self._send(ToNode.FILE_REPLY, number, encode_file_reply(perform(self._sandbox.files, value)))
             case ToWorker.START:
@@ -285,12 +298,27 @@ class WorkerSandbox:
     def _on_compiled(self, result: tuple[CommandRecipe, bytes] | str) -> None:
         _, done = self._loads.popleft()
         if self._loads:
-            self._send_program()
+            self._send_parts(ToNode.PROGRAM_PART, self._loads[0][0])
         try:
             program = LocalError(result) if isinstance(result, str) else self._commands.interpreted(*result)
         except LocalError as error:
             program = error
         done(program)
+
+    def _on_interpreter(self, part: LateInterpreter | bytes | str) -> None:
+        runner, problem = None, part if isinstance(part, str) else ""
+        if isinstance(part, bytes):
+            assert self._receiver is not None
+            try:
+                runner = self._receiver.add(part)
+            except LocalError as error:
+                problem = str(error)
+        elif not isinstance(part, str):
+            assert isinstance(self._root.program, PythonProgram)
+            self._receiver = InterpreterReceiver(self._engines, self._root.program.runner, part)
+        if (runner or problem) and (done := self._on_linked) is not None:
+            self._on_linked = self._receiver = None
+            done(runner, problem)
 
     def _start_command(self, number: int, request: CommandRequest, *, merged: bool) -> None:
         def refuse(code: int, text: str) -> None:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from blake3 import blake3
 
+from wetware.base.library_names import exact_library_name
 from wetware.wasm.component.index_spaces import CORE_INSTANCE, CORE_MODULE, IndexSpaces, section
 from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.emscripten import SAME, redirect_to_translations
@@ -74,7 +75,8 @@ def _support_library(name: str) -> bytes:
 def linker_digest() -> bytes:
     """Return a hash of everything that affects the output of `link`, other than its arguments."""
     libraries = map(_support_library, (_SUPPORT, *_OPTIONAL))
-    return blake3(b"".join([_LINKER_VERSION, " ".join(sorted(SAME)).encode(), *libraries])).digest()
+    names = " ".join([*sorted(SAME), exact_library_name("", b"")]).encode()
+    return blake3(b"".join([_LINKER_VERSION, names, *libraries])).digest()
 
 
 def _prepared_file_name(content: bytes) -> str:
@@ -142,7 +144,8 @@ def link(
     """
     data = byte_view(component)
     layout = Layout(interpreter, _prepare_libraries(interpreter, libraries, prepared))
-    opening, behind, table = initializer_module(layout)
+    aliases = {name: exact_library_name(name, content) for name, content in libraries.items()}
+    opening, behind, table = initializer_module(layout, aliases)
     memory = bytearray(layout.memory - interpreter.memory)
     for library in layout.libraries:
         start = layout.places[f"{library.name} __memory_base"] - interpreter.memory

@@ -20,7 +20,7 @@ from wetware.wasm.linking.shared_library import FUNCTION, VALUE_TYPES, split_fun
 from wetware.wasm.linking.start_function import START_EXPORT
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Mapping
 
     from wetware.wasm.linking.layout import Layout
     from wetware.wasm.linking.shared_library import SharedLibrary
@@ -136,8 +136,8 @@ class _InitializerModuleBuilder:
         return f"(module {' '.join(fields)})"
 
 
-def initializer_module(layout: Layout) -> tuple[bytes, bytes, int]:
-    """Build the module that initializes libraries when they are opened.
+def initializer_module(layout: Layout, aliases: Mapping[str, str]) -> tuple[bytes, bytes, int]:
+    """Build the module that initializes libraries when they are opened, by their names or their `aliases`.
 
     Returns the module, the data to place after the libraries' data, and the new table size.
     """
@@ -154,11 +154,14 @@ def initializer_module(layout: Layout) -> tuple[bytes, bytes, int]:
         """Encode a table of (name, data) entries, sorted by name. Each entry starts with its name."""
         return b"".join(struct.pack("<2I", len(name), put(name)) + rest for name, rest in sorted(names))
 
-    libraries = []
+    libraries: list[tuple[bytes, bytes]] = []
     for number, library in enumerate(layout.libraries):
         symbols = [
             (name.encode(), struct.pack("<I", place)) for name, place in opening.add_library(number, library)
         ]
-        libraries.append((library.name.encode(), struct.pack("<2I", len(symbols), put(named(symbols)))))
+        entry = struct.pack("<2I", len(symbols), put(named(symbols)))
+        libraries += (
+            (name.encode(), entry) for name in {library.name, aliases.get(library.name, library.name)}
+        )
     all_ = put(struct.pack("<2I", len(libraries), put(named(libraries))))
     return wat_to_wasm(opening.to_wat(all_).encode()), bytes(content), opening.first + len(opening.opened)

@@ -321,6 +321,28 @@ class Loader:
             return self._create_python_program(cid, len(source), files, runner)
         return (await self._load_python_program(cid, source, runner))[0]
 
+    async def link_installed(self, program: PythonProgram, modules: Mapping[str, bytes]) -> PythonProgram:
+        """Return a program with the same files, whose interpreter also has the native modules of a sandbox.
+
+        They replace the program's own of the same names. Raises `LocalError` or `LimitError`.
+        """
+        from wetware.wasm.python.linked_interpreter import find_native_modules
+        from wetware.wasm.python.resumed import ResumedProgram
+        from wetware.wasm.python.unpacking import unpack
+
+        async def link() -> Runner:
+            own: dict[str, bytes] = {}
+            if any(name.endswith(b".so") for name, _ in program.files.encoded):
+                saved = program.state.source if isinstance(program, ResumedProgram) else None
+                source = self.source_of(program) if saved is None else await asyncio.to_thread(saved.read)
+                own = await unpack(self.compiler, program.cid, source)
+            return await self.interpreters.get_with_native_modules(find_native_modules({**own, **modules}))
+
+        # A session's turn is limited by CPU time, so that a busy node does not refuse a package.
+        runner = await self.compiler.turns.run(link, sum(map(len, modules.values())), is_session=True)
+        # It gets its own cache of bytecode, because the modules' code runs in the process that fills that.
+        return self._create_python_program(program.cid, program.size, program.files, runner)
+
     async def _load_python_program(
         self, cid: Cid, source: bytes, runner: Runner | None = None
     ) -> tuple[PythonProgram, int]:

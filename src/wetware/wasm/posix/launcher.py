@@ -6,7 +6,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
     from types import ModuleType
 
     from wetware.errors import WetwareError
@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from wetware.wasm.posix.commands import Executable
     from wetware.wasm.posix.process import Launch
     from wetware.wasm.program import Program
+    from wetware.wasm.python.loaded_interpreter import Runner
 
 __all__ = ["Launcher", "python_handlers"]
 
@@ -23,7 +24,13 @@ class Launcher(Protocol):
     """Runs one sandbox's subprocesses. It is called on any thread, under the lock, and must not block."""
 
     def load(self, executable: Executable, done: Callable[[Program | WetwareError], None]) -> None:
-        """Load a program, and call `done`, now or later."""
+        """Load a program other than Python, and call `done`, now or later."""
+
+    def link(self, modules: Mapping[str, bytes], done: Callable[[Runner | None, str], None]) -> None:
+        """Link native modules, and call `done`, now or later. There is one such call at a time.
+
+        `done` gets the interpreter, or None for the root's, and the reason why that may lack the modules.
+        """
 
     def start(self, launch: Launch, program: Program) -> None:
         """Start a fiber later, with `Sandbox.child_limits` and without streams.

@@ -110,7 +110,12 @@ class Launch:
         self.path = executable.path
         self.reserve(len(executable.content))
         self.is_loading, self.is_own_file = True, executable.kind == "file"
-        self._sandbox.launcher.load(executable, self._on_loaded)
+        if executable.kind == "python":
+            # After a `#!` line, the first argument is the interpreter's path.
+            command = self.argv[0].decode(errors="replace") if b"/" in self.argv[0] else found
+            self._sandbox.interpreters.load(self.process.pid, files, command, self.env, self._on_loaded)
+        else:
+            self._sandbox.launcher.load(executable, self._on_loaded)
 
     def _on_loaded(self, program: Program | WetwareError) -> None:
         with self._sandbox.lock:

@@ -3,7 +3,8 @@
 Invariants:
 
 1. A child starts from a memory image of the root's program, taken before that program ran. It has the same
-   packages, but nothing of the root's memory.
+   packages, but nothing of the root's memory. With installed native modules, it starts from the image of
+   another interpreter (`child_interpreters.py`), of which no snapshot is taken.
 2. It has no channel to the host, and no capability but the sandbox's installer.
 """
 
@@ -23,6 +24,7 @@ from wetware.wasm.memory.memory_budget import TABLE_ELEMENT_BYTES, MemoryBudget
 from wetware.wasm.posix.component_files import share_files
 from wetware.wasm.posix.process import MAX_LISTED_WORDS
 from wetware.wasm.posix.python.state import state_of
+from wetware.wasm.python.installed_modules import SITE_PACKAGES
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram
 from wetware.wasm.traps import EndOfProcess, trap
@@ -30,7 +32,7 @@ from wetware.wasm.unsafe.component import ComponentImports
 from wetware.wasm.wasi2.file_types import FileError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterator, Mapping, Sequence
 
     from wetware.wasm.caller import Caller, Guest
     from wetware.wasm.posix.process import SandboxProcess
@@ -39,24 +41,31 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.unsafe.store import Store
 
-__all__ = ["python_program"]
+__all__ = ["linking_problem", "python_program", "variables_of"]
 
-_SITE_PACKAGES: Final = "lib/python3.14/site-packages"
 _MAX_COMPARED_ENTRIES: Final = 10_000
 """A child that sees more files does not use the preloaded image."""
 _MAX_SEARCHED_FOLDERS: Final = 32
 
 
-def python_program(root: Caller) -> PythonProgram:
-    """Return the program for the Python children of a sandbox. Raises `LocalError`."""
+def python_program(root: Caller, runner: Runner | None = None, problem: str = "") -> PythonProgram:
+    """Return a program for the Python children of a sandbox. Raises `LocalError`.
+
+    `runner` replaces the root's interpreter. `problem` says why an installed native module may be missing.
+    """
     program = root.program
     assert isinstance(program, PythonProgram)
-    if isinstance(program, ResumedProgram) and not _has_command(program.runner):
+    if runner is None and isinstance(program, ResumedProgram) and not _has_command(program.runner):
         raise LocalError(
             "an earlier version of wetware saved this session, and its interpreter cannot be a subprocess: "
             "run the code as a snippet, or start a new session"
         )
-    return _ChildProgram(program, program.traceback_name(root))
+    return _ChildProgram(program, program.traceback_name(root), runner or program.runner, problem)
+
+
+def linking_problem(child: Caller) -> str:
+    """Return the `problem` of a child's program."""
+    return child.program.problem if isinstance(child.program, _ChildProgram) else ""
 
 
 def _has_command(runner: Runner) -> bool:
@@ -66,8 +75,9 @@ def _has_command(runner: Runner) -> bool:
         return any("process-start" in each.functions for each in imports.interfaces)
 
 
-def _variables_of(process: SandboxProcess) -> dict[str, str]:
-    entries = (each.decode(errors="replace").partition("=") for each in process.env)
+def variables_of(env: Sequence[bytes]) -> dict[str, str]:
+    """Return a process's environment by name."""
+    entries = (each.decode(errors="replace").partition("=") for each in env)
     return {name: value for name, _, value in entries}
 
 
@@ -78,7 +88,7 @@ def _visible_entries(process: SandboxProcess, variables: Mapping[str, str]) -> I
     prefixes = "/usr/local", variables.get("VIRTUAL_ENV"), posixpath.dirname(posixpath.dirname(words[0]))
     folders = {
         *("/", process.files.cwd),
-        *(f"{each}/{_SITE_PACKAGES}" for each in prefixes if each),
+        *(f"{each}/{SITE_PACKAGES}" for each in prefixes if each),
         *(posixpath.dirname(each) for each in words[1:] if each.endswith(".py")),
         *variables.get("PYTHONPATH", "").split(":", _MAX_SEARCHED_FOLDERS),
     }
@@ -100,7 +110,7 @@ def _warn_of_hash_seed(process: SandboxProcess) -> None:
     with sandbox.lock:
         if sandbox.has_seed_warning or not any(each.startswith(prefix) for each in process.env):
             return
-        variables, wasi = _variables_of(process), sandbox.root_fiber.wasi
+        variables, wasi = variables_of(process.env), sandbox.root_fiber.wasi
         is_inherited = wasi is not None and (SEED_VARIABLE, variables[SEED_VARIABLE]) in wasi.environment
         if is_inherited or not asks_for_hash_seed(variables):
             return
@@ -119,14 +129,15 @@ def _warn_of_hash_seed(process: SandboxProcess) -> None:
 
 class _ChildProgram(PythonProgram):
     is_subprocess = True
-    __slots__ = ("_name", "_original", "_root")
+    __slots__ = ("_name", "_original", "_root", "problem")
 
-    def __init__(self, root: PythonProgram, name: str) -> None:
-        super().__init__(root.bytecode, root.runner, root.cid, root.size, {})
-        self._root, self._name = root, name
+    def __init__(self, root: PythonProgram, name: str, runner: Runner, problem: str) -> None:
+        super().__init__(root.bytecode, runner, root.cid, root.size, {})
+        self._root, self._name, self.problem = root, name, problem
         self._original = root.state.program if isinstance(root, ResumedProgram) else root
         self.reuse_files_of(self._original)
-        self._loaded, self._preloaded = self._original._loaded, self._original._preloaded  # noqa: SLF001 - the same class
+        if runner is root.runner:
+            self._loaded, self._preloaded = self._original._loaded, self._original._preloaded  # noqa: SLF001 - the same class
         self.gathers = self.can_talk = False
 
     def budget(self, memory: int) -> MemoryBudget:
@@ -153,7 +164,7 @@ class _ChildProgram(PythonProgram):
         assert fiber.posix is not None
         root = fiber.posix.sandbox.root.fiber
         granted = () if root is None or root.wasi is None else root.wasi.directories
-        variables = _variables_of(fiber.posix)
+        variables = variables_of(fiber.posix.env)
         if not inputs.match(variables, [each.guest for each in granted]):
             return False
         entries = list(islice(_visible_entries(fiber.posix, variables), _MAX_COMPARED_ENTRIES))
@@ -169,6 +180,8 @@ class _ChildProgram(PythonProgram):
     def _snapshot_after_load(self, fiber: Guest, name: str) -> None:
         # The image must belong to the original: one per sandbox would be memory that nothing pays for.
         original = self._original
+        if self.runner is not original.runner:
+            return
         if (loaded := original._loaded) is not None and loaded.name == name:  # noqa: SLF001 - as above
             self._loaded = loaded
         else:

@@ -16,6 +16,7 @@ import errno
 import os
 import time
 from dataclasses import replace
+from functools import cached_property
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.snippet_request import FILES_VARIABLE
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.caller import Caller
     from wetware.wasm.fiber import Fiber
+    from wetware.wasm.posix.child_interpreters import ChildInterpreters
     from wetware.wasm.posix.core.process_tree import Action
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
@@ -110,6 +112,13 @@ class Sandbox:
         self._processes = {ROOT_PID: self.root}
         self._held: dict[tuple[int, str], int] = {}
         self.has_seed_warning = False
+
+    @cached_property
+    def interpreters(self) -> ChildInterpreters:
+        """The programs of its `python` commands."""
+        from wetware.wasm.posix.child_interpreters import ChildInterpreters  # shell commands do not need it
+
+        return ChildInterpreters(self)
 
     def find(self, pid: int) -> SandboxProcess | None:
         """Return a process that has not ended."""
@@ -230,7 +239,7 @@ class Sandbox:
         self.hold_exit_statuses()  # a refusal counts like any other of the root's, and `_check_room` retries
 
     def hold(
-        self, process: SandboxProcess, purpose: Literal["launch", "program", "statuses"], size: int
+        self, process: SandboxProcess, purpose: Literal["launch", "modules", "program", "statuses"], size: int
     ) -> bool:
         """Set the bytes that the host keeps for a process. Return False if a limit refuses them."""
         key = process.pid, purpose

@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Unpack
+from typing import TYPE_CHECKING, Unpack, cast
 
 from wetware.capnp.rpc.vat import local
 from wetware.sandbox.snapshots.session_states import state_of
 from wetware.sandbox.snapshots.session_store import LoadedSession
 from wetware.sandbox.spawner import Spawner
+from wetware.spawn.wire import ProgramForFiles
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, SessionLimits
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.sandbox.spawner import Runnable, StartSpec
+    from wetware.schema.core_capnp import State
     from wetware.wasm.limits import Limits
     from wetware.work.node.names import AccountSession
 
@@ -73,6 +75,12 @@ class AccountSpawner(Spawner):
             state = replace(saved.state, clock=clock, cpu_ns=0)  # the limit `cpu` applies to each step
             saved = LoadedSession(state, saved.limits, saved.blob, files_are_newer=saved.files_are_newer)
         return SimpleNamespace(state=state_of(self._store, saved))
+
+    async def program_for_files(
+        self, saved: SavedSession, program: bytes | Path, _limits: Limits
+    ) -> ProgramForFiles:
+        """See `Sessions`."""
+        return ProgramForFiles(program, cast("State", state_of(self._store, saved)))
 
     async def package_program(self, requirements: list[str], imports: bytes) -> tuple[Path, bool] | None:
         """See `Spawner`. Without this, packages would go into the cache of the node's user."""

@@ -19,6 +19,7 @@ from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS
 from wetware.wasm.posix.process import MAX_ARGUMENT_BYTES
 from wetware.wasm.posix.process_files import ProcessFiles
 from wetware.wasm.posix.python.state import FIRST_SPARE_DESCRIPTOR, PythonState, signals_in, state_of
+from wetware.wasm.posix.python_child import linking_problem
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import FileError
 from wetware.wasm.wasi2.guest import schedule_wake_up_unless_expired
@@ -162,6 +163,7 @@ def describe_start(caller: Caller) -> str:
                 for number, each in opened.items()
             ],
             "has_data_files": files.sandbox.tree.has_data_files,
+            "linking_problem": linking_problem(caller),
         }
     )
 

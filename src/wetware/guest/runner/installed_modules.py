@@ -1,0 +1,57 @@
+"""Imports the native modules that pip has installed, if the host has linked them into this interpreter."""
+
+from __future__ import annotations
+
+import _imp
+from importlib.machinery import ExtensionFileLoader, ModuleSpec
+from typing import TYPE_CHECKING, Final
+
+from wetware.base.library_names import exact_library_name
+
+if TYPE_CHECKING:
+    from types import ModuleType
+
+__all__ = ["explain_in_command", "install"]
+
+_WASM_MAGIC: Final = b"\0asm"
+_IN_SNIPPET: Final = (
+    "it was installed after this interpreter started. Run the snippet `%restart`, which keeps the files but "
+    "not the variables, and import it again; or use it in a new `python` command"
+)
+_IN_COMMAND: Final = (
+    "a command has only the native modules that were installed before it started, in its environment or on "
+    "PYTHONPATH"
+)
+_why_missing = [_IN_SNIPPET]
+
+
+def install() -> None:
+    """Replace the way in which the standard loader opens a module's file."""
+    setattr(ExtensionFileLoader, "create_module", _create_module)  # noqa: B010 - mypy refuses an assignment
+
+
+def explain_in_command(problem: str) -> None:
+    """Set the reason for which a `python` command lacks a module: the host's `problem`, if it has one."""
+    _why_missing[0] = problem or _IN_COMMAND
+
+
+def _create_module(loader: ExtensionFileLoader, spec: ModuleSpec) -> ModuleType:
+    path = loader.path
+    try:
+        content = loader.get_data(path)
+    except OSError as error:
+        raise ImportError(f"{path}: {error.strerror}", name=spec.name, path=path) from None
+    problem = "it is machine code for another system, and the sandbox runs only WebAssembly"
+    if content.startswith(_WASM_MAGIC):
+        in_folder = "/".join(path.split("/")[-spec.name.count(".") - 1 :])
+        library = exact_library_name(f"/{in_folder}", content)
+        try:
+            module = _imp.create_dynamic(ModuleSpec(spec.name, loader, origin=library))
+        except ImportError as error:
+            if error.path != library:  # the module's own code has raised it
+                raise
+            problem = _why_missing[0]
+        else:
+            module.__file__ = path  # replace the name that was given to `dlopen`
+            return module
+    raise ImportError(f"cannot load the native module {spec.name}: {problem}", name=spec.name, path=path)

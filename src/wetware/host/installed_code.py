@@ -1,0 +1,76 @@
+"""Prepares a session's process for the native modules that pip has installed, or may install, in its files.
+
+Invariants:
+
+1. A worker may make memory executable only if its sandbox has an installer and may load modules, and never
+   under a policy that requires "confined". A guest cannot arrange that for its children.
+2. Any other worker loads the modules of its saved files before it is confined.
+3. Modules are linked and compiled as an account's programs are, also for the node's own user.
+
+Tests: `tests/sandbox/test_installed_modules.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from typing import TYPE_CHECKING
+
+from wetware.base.installation import INSTALLER_NAME
+from wetware.errors import WetwareError
+from wetware.wasm.limits import Limits
+from wetware.wasm.loading.turns import on_behalf_of
+from wetware.wasm.python.installed_modules import saved_modules
+from wetware.wasm.python.program import PythonProgram
+from wetware.wasm.python.resumed import ResumedProgram
+
+if TYPE_CHECKING:
+    from collections.abc import Hashable
+
+    from wetware.host.spawn_plan import SpawnPlan
+    from wetware.wasm.loading.loader import Loader
+    from wetware.wasm.program import Program
+    from wetware.wasm.wasi2.saved_files import SavedFiles
+
+__all__ = ["prepare_worker", "with_saved_modules"]
+
+_log = logging.getLogger(__name__)
+
+
+async def with_saved_modules(
+    loader: Loader, program: Program, files: SavedFiles, limits: Limits, account: Hashable
+) -> Program:
+    """Return the program for a new interpreter that gets these files. It has their modules, if possible."""
+    return await _linked(loader, program, files, limits, account, environments=False) or program
+
+
+async def prepare_worker(loader: Loader, plan: SpawnPlan, account: Hashable, *, may_load_code: bool) -> None:
+    """Adapt the code of an isolated Python process in its plan, by invariants 1 and 2."""
+    code, program, limits = plan.get("isolated"), plan["program"], Limits.of(plan.get("limits"))
+    if code is None or limits.module_size == 0 or limits.subprocesses == 0:
+        return
+    if may_load_code and INSTALLER_NAME in (plan.get("capabilities") or ()):
+        plan["isolated"] = code.loading_late()
+    elif isinstance(program, ResumedProgram) and program.state.files.nodes:
+        linked = await _linked(loader, program, program.state.files, limits, account, environments=True)
+        if linked is not None:
+            other = await on_behalf_of(account, loader.worker_code_cache.get_or_compile(linked))
+            plan["isolated"] = code.with_interpreter_for_commands(other)
+
+
+async def _linked(
+    loader: Loader,
+    program: Program,
+    files: SavedFiles,
+    limits: Limits,
+    account: Hashable,
+    *,
+    environments: bool,
+) -> PythonProgram | None:
+    try:
+        modules = await asyncio.to_thread(saved_modules, files, limits.module_size, environments=environments)
+        if modules and isinstance(program, PythonProgram):
+            return await on_behalf_of(account, loader.link_installed(program, modules))
+    except WetwareError as error:  # the session must still start, if only to uninstall the package
+        _log.warning("a session starts without the native modules that it has installed: %r", str(error))
+    return None

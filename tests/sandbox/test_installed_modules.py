@@ -1,0 +1,161 @@
+"""Native modules that are installed while a sandbox runs."""
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
+from tenant_cluster import TENANT, tenant_cluster
+from test_installing import index  # noqa: F401 - a fixture
+from tiny_wheels import make_wheel
+
+from wetware.agents.async_session import AsyncSession
+from wetware.wasm.engine import wat_to_wasm
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.one_mode]
+
+LIBRARY = "shapes/_area.cpython-314-wasm32-wasi.so"
+SITE = "/usr/local/lib/python3.14/site-packages"
+TAG = "cp314-cp314-wasi_0_0_0_wasm32"
+USE = "import shapes; print(shapes.area(6, 7))"
+CONFINED = f'{TENANT}\nisolation = "confined"'
+MODES = pytest.mark.parametrize("isolation", ["shared", "process"])
+
+
+@pytest.fixture
+def module(python_extension):
+    return python_extension("_area").read_bytes()
+
+
+@pytest.fixture
+def shapes(index, module):  # noqa: F811 - a fixture
+    make_wheel(
+        index, "shapes", files={"shapes/__init__.py": "from ._area import area", LIBRARY: module}, tag=TAG
+    )
+
+
+async def unpack(session, module, site=SITE):
+    """Write the files that pip would."""
+    files = {
+        "shapes/__init__.py": "from ._area import area",
+        LIBRARY: module,
+        "shapes-1.0.dist-info/WHEEL": f"Tag: {TAG}\n",
+        "shapes-1.0.dist-info/RECORD": f"{LIBRARY},,\n",
+    }
+    for name, content in files.items():
+        await session.files.write(f"{site}/{name}", content)
+
+
+async def python(session, code=USE, command="python", **options):
+    result = await session.commands.run([command, "-c", code], merge_stderr=True, timeout=900, **options)
+    return result.stdout
+
+
+@MODES
+@pytest.mark.usefixtures("shapes")
+async def test_module_works_within_the_command_that_installs_it_and_after_a_restart(node, isolation):
+    script = (
+        f"import subprocess as s\ns.run(['pip', 'install', '-q', 'shapes']); s.run(['python', '-c', {USE!r}])"
+    )
+    async with node.interpreter(installable=["shapes"], isolation=isolation) as session:
+        await session.run("x = 1; open('/kept', 'w').write('text')")
+        assert await python(session, script) == "42\n"
+        assert "Run the snippet `%restart`" in (await session.run(USE)).stderr
+        assert (await session.run("%restart")).ok
+        result = await session.run(f"{USE}\n'x' in globals(), open('/kept').read()", timeout=900)
+        assert (result.stdout, result.value) == ("42\n", [False, "text"]), result.stderr
+
+
+@MODES
+async def test_saved_session_keeps_its_modules_without_an_installer(node, module, isolation):
+    async with node.interpreter(isolation=isolation) as session:
+        await session.run("import venv; venv.create('/v'); x = 1", timeout=900)
+        await unpack(session, module, "/v/lib/python3.14/site-packages")
+        saved = await session.save()
+    async with node.interpreter(start=saved.cid, isolation=isolation) as session:
+        assert await python(session, command="/v/bin/python") == "42\n"
+        assert "No module named 'shapes'" in await python(session)
+        assert "resumed or forked" in (await session.run("%restart")).stderr
+        assert (await session.run("x")).value == 1
+
+
+async def test_interpreter_never_pairs_a_replaced_module_with_its_old_code(node, module, tmp_path):
+    make_wheel(tmp_path / "granted", "shapes", files={"shapes/__init__.py": "", LIBRARY: module}, tag=TAG)
+    upgrade = f"open('{SITE}/{LIBRARY}', 'ab').write(b'\\0\\2\\1x')\n{USE}"
+    async with node.interpreter(packages=["shapes", tmp_path / "granted"]) as session:
+        await unpack(session, module)
+        assert "only the native modules that were installed before it started" in await python(
+            session, upgrade
+        )
+        assert await python(session) == "42\n"
+
+
+@MODES
+async def test_command_runs_without_modules_that_cannot_be_linked_and_says_why(node, isolation):
+    needy = '(module (@dylink.0 (mem-info (memory 16 2))) (import "env" "no_such_function" (func)))'
+    async with node.interpreter(installable=["shapes"], isolation=isolation) as session:
+        await unpack(session, wat_to_wasm(needy.encode()))
+        said = await python(session, f"print('runs'); {USE}")
+        assert "runs\n" in said
+        assert "uninstall the one at fault" in said
+        assert "no_such_function" in said
+
+
+@MODES
+async def test_module_size_of_zero_forbids_installed_modules(node, module, isolation):
+    async with node.interpreter(
+        installable=["shapes"], isolation=isolation, limits={"module_size": 0}
+    ) as session:
+        await unpack(session, module)
+        assert "the limit `module_size` allows 0" in await python(session)
+
+
+@pytest.mark.parametrize(
+    ("policy", "options", "loads_late"),
+    [
+        (TENANT, {"installable": ["shapes"]}, True),
+        (TENANT, {}, False),
+        (TENANT, {"installable": ["shapes"], "limits": {"module_size": 0}}, False),
+        (CONFINED, {"installable": ["shapes"]}, False),
+    ],
+    ids=["installer", "no installer", "no modules", "confined"],
+)
+async def test_only_a_worker_that_may_install_modules_can_load_code(tmp_path, policy, options, loads_late):
+    async with tenant_cluster(tmp_path, ada=policy) as cluster:
+        ada = await cluster.login("ada")
+        async with ada.node.interpreter(isolation="process", **options) as session:
+            assert (await session.run("1")).ok
+            process = cluster.nodes[0].guests.executor.find(session._process.pid)
+            assert process.fiber.loads_late is loads_late
+
+
+@pytest.mark.parametrize("keep", [None, "ada"])
+@pytest.mark.usefixtures("shapes")
+async def test_confined_session_has_its_module_from_the_next_request_on(tmp_path, keep):
+    async with tenant_cluster(tmp_path, ada=CONFINED) as cluster:
+        ada = await cluster.login("ada")
+        async with AsyncSession(ada.node, installable=["shapes"], keep=keep) as session:
+            assert (await session.run("x = 1\n%pip install shapes", timeout=900)).result.ok
+            step = await session.run(
+                f"import os; os.spawnlp(os.P_WAIT, 'python', 'python', '-c', {USE!r}); x", timeout=900
+            )
+            assert (step.result.stdout, step.result.value, step.notice) == ("42\n", 1, ""), step.result.stderr
+            step = await session.run("%restart")
+            assert "restarted with its files, but without its variables" in step.notice
+            assert (await session.run(USE, timeout=900)).result.stdout == "42\n"
+
+
+@pytest.mark.parametrize("policy", [TENANT, CONFINED], ids=["process", "confined"])
+@pytest.mark.usefixtures("shapes")
+async def test_kept_sandbox_has_its_module_on_another_node_without_the_index(tmp_path, index, policy):  # noqa: F811
+    async with kept_cluster(tmp_path, 2, ada=policy) as cluster:
+        cluster.templates[""] = {"installable": ["shapes"], "isolation": "process"}
+        box = await new_sandbox(await sandboxes_of(cluster))
+        assert (await box.run("x = 1\n%pip install shapes", timeout=900)).ok
+        assert await python(box) == "42\n"
+        await box.pause()
+        next(index.glob("shapes-*")).unlink()
+        box = (await sandboxes_of(cluster, number=1))[box.id]
+        assert await python(box) == "42\n"
+        assert (await box.run("x")).value == 1
+        assert "without its variables" in (await box.run("%restart")).stderr
+        result = await box.run(f"{USE}\n'x' in globals()", timeout=900)
+        assert (result.stdout, result.value) == ("42\n", False), result.stderr
