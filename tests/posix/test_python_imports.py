@@ -1,5 +1,7 @@
 """What the `python` command imports, and its bytecode cache."""
 
+import os
+
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from tiny_wheels import make_wheel
@@ -240,3 +242,20 @@ run(1), run(1), run(2), os.path.exists("/w/__pycache__")
     async with node.interpreter(packages=[f"pytest=={pytest.__version__}"]) as session:
         seen = await value_of(session, source)
     assert seen == [[True, True, True], [False, True, True], [True, True, True], False]
+
+
+async def test_folder_is_listed_although_an_entry_has_a_foreign_name_or_is_removed_meanwhile(node, tmp_path):
+    (repo := tmp_path / "repo").mkdir()
+    for name in ("a.py", "b", "c", os.fsdecode(b"\x93\xfa")):
+        (repo / name).write_text("N = 7")
+    source = """
+import os, sys
+sys.path.append("/repo")
+import a
+names, scan = sorted(os.listdir("/repo")), os.scandir("/repo")
+next(scan)
+os.remove("/repo/b"), os.remove("/repo/c")
+a.N, names, len(list(scan)) > 0, os.path.lexists("/repo/b")
+"""
+    result = await node.run(source, dirs=[Dir(repo, "/repo", writable=True)])
+    assert result.value == [7, ["a.py", "b", "c", "\ufffd\ufffd"], True, False], result.stderr

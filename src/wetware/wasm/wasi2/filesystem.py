@@ -284,7 +284,14 @@ def _metadata_hash_value(caller: Caller, found: Stat) -> tuple[int, int]:
 def _metadata_hash_at_returning_u64s(
     caller: Caller, at: Descriptor, path_flags: int, path: str
 ) -> tuple[int, int]:
-    return _metadata_hash_value(caller, at.files.stat_for_identity(at.number, path_flags & 1, path))
+    try:
+        return _metadata_hash_value(caller, at.files.stat_for_identity(at.number, path_flags & 1, path))
+    except FileError as error:
+        # libc's `readdir` asks for each entry, and a failure would fail the whole listing. The entry may have
+        # been removed since, or its name is not UTF-8. libc's `stat` asks only after it has found the file.
+        if error.number != abi.ENOENT or path_flags & 1:
+            raise
+        return int.from_bytes(blake3(path.encode()).digest(length=8), "little"), 0
 
 
 def _metadata_hash(caller: Caller, descriptor: Descriptor) -> tuple[int, int]:
