@@ -52,6 +52,17 @@ def test_gateway_without_options_prints_working_variables_and_replaces_its_token
         assert "Traceback" not in third.log()
 
 
+def test_installable_applies_only_to_the_built_in_templates_of_the_embedded_node(fleet):
+    with gateway_process(fleet.env, "--installable", "*"):
+        fleet.ww("template", "set", "stored", "-", stdin=b'accounts = "all"', code=0)
+        assert ask(fleet, "template", "ls")["templates"] == {
+            "default": {"accounts": "all", "installable": ["*"]},
+            "stored": {"accounts": "all"},
+        }
+    assert b"for the embedded node" in fleet.ww("gateway", "--installable", "*", "--cluster", code=2).stderr
+    assert b"invalid requirement" in fleet.ww("gateway", "--installable", "./a.whl", code=125).stderr
+
+
 def test_gateway_of_a_cluster_outlives_its_node(fleet, tmp_path):
     node = fleet.start("--data", str(tmp_path / "node"))
     token = ask(fleet, "token", "create", "backend")["token"]

@@ -194,7 +194,10 @@ class RemoteNode(RemoteWorkMethods):
         """The node's `http` and `tcp` capabilities. Raises `LocalError` if neither was granted."""
         held = {extra.name: extra.client for extra in self.session.extra if extra.name in NETWORK_GRANT_NAMES}
         if not held:
-            raise LocalError(f"{self.name} has not granted this account network access ('http' or 'tcp')")
+            raise LocalError(
+                f"{self.name} has not granted this account network access ('http' or 'tcp'): its operator "
+                "allows hosts with `--http HOST` on `ww start` or `ww gateway`, and in its policy"
+            )
         return held
 
     @overload

@@ -40,6 +40,13 @@ class Registry:
         self._records = InternalRecords(store.service)
         self._policy = policy
         self._templates: dict[str, tuple[float, Template]] = {}
+        self._built_in = BUILT_IN_TEMPLATE
+
+    def allow_installing(self, installable: Sequence[str]) -> None:
+        """Set `installable` in the built-in templates of this node. Raises `LocalError` if it is invalid."""
+        Template.parse(table := {**BUILT_IN_TEMPLATE, "installable": [*installable]})
+        self._built_in = table
+        self._templates.clear()
 
     async def add_token(self, record: TokenRecord) -> None:
         """Store a token's record."""
@@ -93,7 +100,7 @@ class Registry:
 
     async def templates(self) -> dict[str, Mapping[str, object]]:
         """Return all templates, as the operator wrote them."""
-        return {DEFAULT_TEMPLATE: BUILT_IN_TEMPLATE} | {
+        return {DEFAULT_TEMPLATE: self._built_in} | {
             item.key.removeprefix(_TEMPLATES): _listed_table(plain_data.decode(item.value))
             async for item in self._records.items(_TEMPLATES)
         }
@@ -138,7 +145,7 @@ class Registry:
                 if isinstance(limits := table.get("limits"), dict):  # likewise, up to format 9
                     table["limits"] = {key: 1 if value is True else value for key, value in limits.items()}
                 return table
-        return BUILT_IN_TEMPLATE if DEFAULT_TEMPLATE in names else None
+        return self._built_in if DEFAULT_TEMPLATE in names else None
 
 
 def _listed_token(content: bytes) -> TokenRecord:

@@ -49,6 +49,7 @@ class Plan:
         data: the directory of the embedded nodes; None for a client of a cluster.
         blob_store: the bucket of the embedded nodes.
         network: their `network_options`.
+        installable: what their built-in templates may install.
         with_token: whether to replace the token `startup`.
     """
 
@@ -59,6 +60,7 @@ class Plan:
     blob_store: str
     network: Mapping[str, object]
     with_token: bool
+    installable: tuple[str, ...] = ()
 
     def divided_settings(self) -> Settings:
         """Return the settings of each process."""
@@ -142,6 +144,8 @@ class Plan:
                     node, key=key, ns=ns, policy=policy, http=http, tcp=tcp, vote=vote, settings=timing
                 ) as member,
             ):
+                if self.installable:
+                    node.features.tokens.service().registry.allow_installing(self.installable)
                 admin, token = TokenAdmin(node.features.tokens.admin()), ""
                 if self.with_token and number == 1:
                     token = await _replace_startup_token(admin, str(account))

@@ -78,6 +78,12 @@ class _ProcessCountType(TextParamType):
     help="The embedded node's directory; by default `gateway` in the data directory.",
 )
 @blob_store_option
+@click.option(
+    "--installable",
+    multiple=True,
+    metavar="PACKAGE",
+    help="A package that pip may add in the built-in templates, or * for any. Repeatable.",
+)
 @click.option("--no-token", is_flag=True, help="Do not create or replace the embedded node's token.")
 @click.option("--tls-cert", type=_FILE, help="The certificate chain, as a PEM file.")
 @click.option("--tls-key", type=_FILE, help="The certificate's private key, as a PEM file.")
@@ -108,6 +114,7 @@ def gateway(
     cluster: bool,
     data: Path | None,
     blob_store: str,
+    installable: tuple[str, ...],
     no_token: bool,
     processes: int,
     metrics: str | None,
@@ -140,6 +147,11 @@ def gateway(
         raise click.UsageError(
             "--data, --blob-store, --http and --connect are for the embedded node: give them to `ww start`"
         )
+    elif installable:
+        raise click.UsageError(
+            "--installable is for the embedded node: in a cluster, store a template that has `installable`, "
+            "with `ww template set default FILE`"
+        )
     plan = Plan(
         settings=Settings(**{name: value for name, value in options.items() if value is not None}),
         processes=processes,
@@ -148,6 +160,7 @@ def gateway(
         blob_store=blob_store,
         network=network,
         with_token=not no_token,
+        installable=installable,
     )
     asyncio.run(_serve(plan, metrics))
     return SilentResult()
