@@ -24,7 +24,7 @@ from wetware.wasm.isolation.confinement import confine
 from wetware.wasm.isolation.messages import Directory
 from wetware.wasm.limits import Limits
 
-read_only, writable, port, granted = json.loads(sys.argv[1])
+read_only, writable, port, granted, loads_late = json.loads(sys.argv[1])
 opened = socket.socket()
 left_open, image = os.open(f"{read_only}/file", os.O_RDONLY), OwnedFile(f"{read_only}/file")
 directories = [Directory(path, "/x", path == writable) for path in (read_only, writable) if granted and path]
@@ -42,7 +42,7 @@ attempts = {
     "start a program": lambda: os.execv("/bin/true", ["true"]),
     "fork": lambda: os.fork() or os._exit(0),
     "look at its parent": lambda: os.kill(os.getppid(), 0),
-    "make code": lambda: mmap.mmap(-1, 4096, prot=mmap.PROT_READ | mmap.PROT_WRITE | mmap.PROT_EXEC),
+    "make code": lambda: mmap.mmap(-1, 4096, mmap.MAP_PRIVATE, mmap.PROT_READ | mmap.PROT_EXEC),
     "make memory that nobody counts": lambda: memfd_create("x"),
     "have a signal sent": lambda: fcntl.fcntl(opened, 8, os.getppid()),
     "take memory": lambda: mmap.mmap(-1, 1 << 20, mmap.MAP_PRIVATE).close(),
@@ -54,7 +54,7 @@ attempts = {
     "lock an image": lambda: fcntl.flock(image.descriptor, fcntl.LOCK_EX),
     "hold many descriptors": lambda: [os.dup(1) for _ in range(900)],
 }
-confine(SimpleNamespace(limits=Limits(), directories=directories, scans_pages=False))
+confine(SimpleNamespace(limits=Limits(), directories=directories, scans_pages=False, loads_late=loads_late))
 done = []
 for name, attempt in attempts.items():
     try:
@@ -66,8 +66,8 @@ os.write(1, json.dumps(done).encode())
 """
 
 
-def done_by(read_only, writable, port, *, granted):
-    given = json.dumps([str(read_only), str(writable), port, granted])
+def done_by(read_only, writable, port, *, granted, loads_late=False):
+    given = json.dumps([str(read_only), str(writable), port, granted, loads_late])
     child = subprocess.run([sys.executable, "-c", ATTEMPTS, given], stdout=subprocess.PIPE, check=True)
     return json.loads(child.stdout)
 
@@ -104,6 +104,11 @@ def test_confined_process_can_open_no_file_if_no_directory_is_granted(tmp_path, 
     assert done_by(tmp_path, tmp_path, port, granted=False) == ["take memory"]
 
 
+def test_worker_that_loads_code_gains_nothing_else(tmp_path, port):
+    (tmp_path / "file").write_text("content")
+    assert done_by(tmp_path, tmp_path, port, granted=False, loads_late=True) == ["make code", "take memory"]
+
+
 @pytest.mark.skipif(not DIRTY_PAGE_SCANNER.is_supported(), reason="this kernel has no PAGEMAP_SCAN")
 def test_reused_worker_can_scan_its_pages_but_use_no_other_ioctl_and_see_no_physical_address():
     program = """
@@ -114,7 +119,7 @@ from wetware.wasm.isolation.confinement import confine
 from wetware.wasm.limits import Limits
 
 opened = socket.socket()
-confine(SimpleNamespace(limits=Limits(), directories=[], scans_pages=True))
+confine(SimpleNamespace(limits=Limits(), directories=[], scans_pages=True, loads_late=False))
 pagemap = scanner.descriptor()
 entry = int.from_bytes(os.pread(pagemap, 8, id(opened) // PAGE_BYTES * 8), "little")
 print(scanner.is_supported(), entry >> 63, entry % (1 << 55))
@@ -220,7 +225,7 @@ from wetware.wasm.limits import Limits
 
 threading.Thread(target=threading.Event().wait, daemon=True).start()
 try:
-    confine(SimpleNamespace(limits=Limits(), directories=[], scans_pages=False))
+    confine(SimpleNamespace(limits=Limits(), directories=[], scans_pages=False, loads_late=False))
 except InternalError as error:
     print(error)
 """

@@ -89,7 +89,11 @@ class LimitFields:
         "--max-files", "size", None, "size of in-memory files", "writing gives `ENOSPC`", implied=16 << 20
     )
     module_size: int | None = _limit(
-        "--max-module-size", "size", None, "size of a sandbox's own WASI program", "the start fails"
+        "--max-module-size",
+        "size",
+        None,
+        "size of a sandbox's own program or module",
+        "the start fails",
     )
 
 
