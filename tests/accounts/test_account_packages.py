@@ -23,7 +23,6 @@ from wetware.wasm.python import fetch as pip_runner
 from wetware.wasm.python import index_wheels
 from wetware.wasm.python.declared import DeclaredDependencies
 from wetware.wasm.python.index_wheels import fetch_index_wheels
-from wetware.wasm.python.pip_output import PipOutput
 from wetware.wasm.python.wheels import Wheel
 from wetware.work.node import package_programs
 
@@ -147,7 +146,7 @@ def test_memory_of_pip_is_bounded(index, monkeypatch):
 def test_only_the_end_of_long_warnings_from_pip_is_kept(tmp_path, monkeypatch):
     (tmp_path / "pip.py").write_text("raise SystemExit('a' * 10_000_000 + 'the reason')")
     install_for_helpers(monkeypatch, tmp_path, "pip")
-    _, said = pip_runner._pip([], DeclaredDependencies(None, tmp_path, (), ()), PipOutput(print))
+    _, said = pip_runner._pip([], DeclaredDependencies(None, tmp_path, (), ()), print)
     assert len(said) < 5_000_000
     assert said.endswith("the reason\n")
 

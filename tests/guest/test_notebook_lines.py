@@ -34,7 +34,7 @@ def pip_calls(monkeypatch):
 def complete(guest, command, **options):
     """Return the ended process of a command that runs inside the session, or None for any other command."""
     process, options = SimpleNamespace(), {"args": command, **options}
-    return process if guest.commands.complete_process(process, options, needs_process=False) else None
+    return process if guest.commands.start_pip(process, options, None, needs_process=False) else None
 
 
 @pytest.mark.parametrize(

@@ -20,6 +20,7 @@ from wetware.wasm.python import command_files, data_package, fetch, module_code
 from wetware.wasm.python.build import build
 from wetware.wasm.python.bundle import BundleError, unbundle
 from wetware.wasm.python.compression import mentions_compression, with_compression
+from wetware.wasm.python.findings import Finding, Kind
 
 NATIVE = "cp314-cp314-wasi_0_0_0_wasm32"
 MODULE = {"fast/_c.cpython-314-wasm32-wasi.so": b"\0asm"}
@@ -172,12 +173,12 @@ def test_missing_compression_package_is_an_error_only_if_explicitly_required(uni
 
 
 def test_error_for_a_native_package_names_the_extra_that_provides_it(uninstalled, tmp_path):
-    error = fetch._error_for_pip_failure("No matching distribution found for pandas>=2", [], tmp_path, [])
+    error = fetch._error_for_pip_failure("", [], [Finding(Kind.NATIVE, "pandas", ">=2")])
     assert str(error).startswith("pandas>=2 has native code: wetware can build it for the sandbox: ")
 
 
 def test_error_for_the_requirement_sklearn_suggests_scikit_learn(uninstalled, tmp_path):
-    error = fetch._error_for_pip_failure("No matching distribution found for sklearn", [], tmp_path, [])
+    error = fetch._error_for_pip_failure("", [], [Finding(Kind.SOURCE, "sklearn")])
     assert "ask for the package scikit-learn" in str(error)
 
 

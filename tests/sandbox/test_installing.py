@@ -62,7 +62,7 @@ async def test_package_is_usable_at_once_and_after_resuming(tmp_path):
             keep="ada", installable=["Tree<2"], step_limits={"deadline": 300}
         ) as python:
             code, text = (await python.run(PIP + "pip(['install', 'tree==2.0'])")).value
-            assert (code, "no matching" in text) == (1, True)
+            assert (code, "conflicts with" in text) == (1, True)
             result = await python.run("said = pip(['install', 'tree'])\nimport leaf\n[*said, leaf.N]")
             assert result.value == [0, "Successfully installed leaf-1.0 tree-1.0\n", 7], result.stderr
             assert not result.files
@@ -189,7 +189,7 @@ async def test_downloads_are_bounded_in_size_and_number(fetched, monkeypatch):
     host = Installer(["tree"])
     with pytest.raises(LookupError, match="unpack to more"):
         await host.fetch(["tree"], [])
-    with pytest.raises(PermissionError, match="used its 1 downloads"):
+    with pytest.raises(LookupError, match="used its 1 downloads"):
         await host.fetch(["tree"], [])
 
 
@@ -385,7 +385,7 @@ async def test_installed_package_is_patched_like_a_granted_one(node, index, fetc
 
 @pytest.mark.slow
 async def test_refusal_names_an_alternative_and_is_not_recommended_again(node, fetched):
-    async with node.interpreter(installable=["tqdm"]) as python:
+    async with node.interpreter(installable=["tqdm"], limits={"subprocesses": 0}) as python:
         await python.run("from wetware.guest.runner import hints\nhints.set_hint_audience('agent')")
         assert "use sqlite3" in (await python.run("%pip install DuckDB==1")).stderr
         await python.run("%pip install fpdf2 tqdm")
@@ -409,10 +409,11 @@ asyncio.run(main())"""
         with subprocess.Popen([sys.executable, "-c", source], stdin=subprocess.PIPE) as program:
             try:
                 with silent.accept()[0] as pip, pip.makefile("rb") as request:
+                    assert request.read(3) == b"GET"
                     program.stdin.close()
                     assert program.wait(60) == 0
                     pip.settimeout(60)
-                    assert request.read().startswith(b"GET")  # this returns when pip has ended
+                    request.read()  # this returns when pip has ended
             finally:
                 program.kill()
 

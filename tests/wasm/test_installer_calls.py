@@ -36,7 +36,7 @@ MALFORMED = {
 @pytest.mark.parametrize("case", MALFORMED)
 async def test_malformed_call_to_the_installer_is_refused_and_downloads_nothing(case, monkeypatch, caplog):
     downloads, replies = [], asyncio.Queue()
-    monkeypatch.setattr("wetware.sandbox.installer._start_download", downloads.append)
+    monkeypatch.setattr("wetware.sandbox.installer._download_in_turn", downloads.append)
     root = SimpleNamespace(limits=Limits(), ending=None, usages=(), charge_for=id)
     calls = _InstallerCalls(root, as_capability(Installer(["listed"])))
     host = SimpleNamespace(

@@ -1,5 +1,6 @@
 """Bundling a Python program and its packages into one archive: inclusions, exclusions and errors."""
 
+import hashlib
 import io
 import json
 import subprocess
@@ -310,7 +311,7 @@ def test_requirement_hash_is_verified(app):
 
 def test_native_local_wheel_is_named_in_the_error(app):
     folder = app({"requirements.txt": "tiny"})
-    make_wheel(folder / "wheels", "tiny", files=TINY, tag="cp314-cp314-linux_x86_64")
+    make_wheel(folder / "wheels", "tiny", files={"tiny.so": ""}, tag="cp314-cp314-linux_x86_64")
     with pytest.raises(
         NativeCodeError, match=r"tiny has native code \(tiny-1\.0-cp314-cp314-linux_x86_64\.whl\)"
     ):
@@ -382,11 +383,10 @@ def test_package_with_optional_native_code_is_bundled_without_that_code(accelera
     assert build(accelerated).content == built.content
 
 
-def test_requirement_with_a_hash_is_refused_if_native_code_must_be_removed_from_its_wheel(accelerated):
+def test_hash_of_a_wheel_is_verified_before_its_native_code_is_removed(accelerated):
+    digest = hashlib.sha256(next(accelerated.glob("wheels/markupsafe-*")).read_bytes()).hexdigest()
+    (accelerated / "requirements.txt").write_text(f"markupsafe==3.0 --hash=sha256:{digest}\n")
+    assert "markupsafe/fast.so" not in unbundle(build(accelerated).content)
     (accelerated / "requirements.txt").write_text(f"markupsafe==3.0 --hash=sha256:{'0' * 64}\n")
-    with pytest.raises(
-        BundleError,
-        match="markupsafe is used without its native code, so the wheel differs from the published one "
-        "and has a different hash",
-    ):
+    with pytest.raises(BundleError, match="DO NOT MATCH THE HASHES"):
         build(accelerated)

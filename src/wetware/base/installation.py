@@ -3,15 +3,25 @@
 from __future__ import annotations
 
 import re
-from typing import Final
+import sys
+from pathlib import Path
+from typing import Final, TypedDict
 
 __all__ = [
     "ANY_PACKAGE",
     "ANY_VERSION",
     "INSTALLER_NAME",
+    "REFUSED_PACKAGES",
     "SHIPPED_WHEELS",
+    "SNIPPET_VARIABLE",
+    "SOURCE_SUFFIXES",
+    "WASI_PLATFORM_TAGS",
+    "Delivery",
+    "FindingRecord",
     "command_scripts",
     "has_version_bound",
+    "is_emscripten_wheel",
+    "real_pip_folder",
 ]
 
 INSTALLER_NAME: Final = "_installer"
@@ -22,10 +32,48 @@ ANY_VERSION: Final = ">=0.dev0"
 """A bound that admits pre-releases. At the end of every requested package, it stands for `--pre`."""
 SHIPPED_WHEELS: Final = "/usr/share/python-wheels"
 """The folder with the wheels of pip and the build back ends. Each is also unpacked, without its suffix."""
+REFUSED_PACKAGES: Final = "/tmp/.local/refused-packages"  # noqa: S108 - the sandbox's own
+"""The file that lists the packages which pip could not install, so that hints do not recommend it again."""
+SNIPPET_VARIABLE: Final = "WW_PIP_FOR_SNIPPET"
+"""The environment variable that tells pip that a snippet is going to import what it installs."""
+SOURCE_SUFFIXES: Final = (".tar.gz", ".tgz", ".zip")
+"""The suffixes of the source archives that a sandbox can unpack."""
+WASI_PLATFORM_TAGS: Final = ("wasi_0_0_0_wasm32", "wasm32_wasi", "pyemscripten_2026_0_wasm32")
+"""The platform tags of wheels for the sandbox: two spellings of WASI, and the tag from PEP 783."""
 
 _ENTRY_POINT: Final = re.compile(
     r"(\w[\w.+-]{0,99})\s*=\s*([\w.]{1,200})\s*:\s*(\w{1,100})([\w.]{0,100})\s*(?:\[.*)?", re.ASCII
 )
+
+
+class FindingRecord(TypedDict):
+    """A finding (`wasm/python/findings.py`), with a `message` that states it and any advice."""
+
+    kind: str
+    package: str
+    required_by: list[str]
+    extra: str
+    alternative: str
+    usable: str
+    message: str
+
+
+class Delivery(TypedDict):
+    """The installer's answer. If `size` is 0, `findings` say why; otherwise, what differs from Linux."""
+
+    size: int
+    findings: list[FindingRecord]
+
+
+def real_pip_folder() -> Path | None:
+    """Return the folder of the shell package's pip, in a sandbox that has it."""
+    wheels = Path(SHIPPED_WHEELS).glob("pip-*.whl") if sys.platform == "wasi" else ()
+    return next((each.with_suffix("") for each in wheels), None)
+
+
+def is_emscripten_wheel(file: str) -> bool:
+    """Return whether a wheel's file name says that its modules must be renamed for the sandbox."""
+    return file.endswith(f"{WASI_PLATFORM_TAGS[-1]}.whl")
 
 
 def has_version_bound(requirement: str) -> bool:

@@ -1,8 +1,7 @@
 """The `pip` command. It is the real pip (`real_pip.py`) in a subprocess, if the shell package is installed.
 
-Otherwise, and in a snippet's own process, a built-in pip has `install NAME`, `list`, `show` and `freeze`. It
-passes all other work to the real one. Missing packages come from the host, which decides what may be
-installed (`sandbox/installer.py`).
+Otherwise, or without subprocesses, a built-in pip has `install NAME`, `list`, `show` and `freeze`. Missing
+packages come from the host, which decides what may be installed (`sandbox/installer.py`).
 """
 
 from __future__ import annotations
@@ -17,7 +16,6 @@ import os
 import re
 import shlex
 import shutil
-import subprocess
 import sys
 import sysconfig
 import threading
@@ -25,9 +23,17 @@ import zipfile
 from concurrent.futures import ThreadPoolExecutor
 from importlib import metadata
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.installation import INSTALLER_NAME, SHIPPED_WHEELS, command_scripts
+from wetware.base.installation import (
+    ANY_VERSION,
+    INSTALLER_NAME,
+    REFUSED_PACKAGES,
+    SHIPPED_WHEELS,
+    command_scripts,
+    has_version_bound,
+    real_pip_folder,
+)
 from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError, WetwareError
 from wetware.guest import host
@@ -37,24 +43,27 @@ from wetware.guest.runner.site_packages import SITE_PACKAGES, use_site_packages
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Iterator
 
+    from wetware.base.installation import Delivery, FindingRecord
+
 __all__ = [
-    "FAILED_PACKAGES",
     "RUN_PIP_SOURCE",
     "NotInstallableError",
+    "RefusedError",
+    "Request",
     "download",
     "is_read_only",
     "main",
     "normalized",
     "run",
+    "subject_of",
 ]
 
 RUN_PIP_SOURCE: Final = "import sys, wetware.guest.pip_command as it; sys.exit(it.main(sys.argv[1:]))"
-FAILED_PACKAGES: Final[set[str]] = set()
-"""The packages that the host has refused, which hints must not recommend installing again."""
 
 _HOW_TO_GRANT: Final = (
     "Only the operator grants packages: at the start of a session with packages=[...] (`ww mcp --package`), "
-    "or for pip with installable=[...] (`ww mcp --installable`). `pip list` shows what is here."
+    "or for pip with installable=[...] (in a template, or as `--installable` of `ww mcp` and `ww gateway`). "
+    "`pip list` shows what is here."
 )
 _NOT_UPGRADED: Final = (
     "WARNING: {} stays as it is, since it is granted or not installable. Only the operator can change that."
@@ -78,7 +87,22 @@ _DOWNLOAD_LOCK: Final = "/tmp/.local/download.lock"  # noqa: S108 - the sandbox'
 """The host keeps only one archive at a time, for all processes of the sandbox."""
 
 
-class NotInstallableError(LocalError):
+class Request(NamedTuple):
+    """The arguments of the installer's method `deliver`."""
+
+    requested: list[str]
+    constraints: list[str]
+    present: list[str]
+    options: list[str]
+
+
+class RefusedError(LocalError):
+    """The host has not delivered the packages. `package` is the requested one that is to blame, if any."""
+
+    package = ""
+
+
+class NotInstallableError(RefusedError):
     """The operator has not allowed a package."""
 
 
@@ -88,7 +112,7 @@ class _UnsupportedError(LocalError):
 
 def main(arguments: list[str]) -> int:
     """Run pip as this process's program, and return its exit code."""
-    folder = _real_pip_folder()
+    folder = real_pip_folder()
     if folder is None:
         code, text = run(arguments)
         (sys.stderr if code else sys.stdout).write(text)
@@ -103,38 +127,13 @@ def main(arguments: list[str]) -> int:
 
 def run(arguments: list[str]) -> tuple[int, str]:
     """Run the built-in pip with the words that follow its name, and return its exit code and its output."""
-    has_real_pip = not host.IN_SUBPROCESS and _real_pip_folder() is not None
     try:
-        try:
-            lines = _run(arguments, is_exact=has_real_pip)
-        except _UnsupportedError:
-            if not has_real_pip:
-                raise
-            with contextlib.suppress(OSError):  # subprocesses are turned off
-                return _run_real_pip(arguments)
-            lines = _run(arguments, is_exact=False)
+        lines = _run(arguments)
     except _UnsupportedError as error:
         return 1, f"ERROR: {error}. The full pip needs wetware's extra `shell`, and subprocesses.\n"
     except (WetwareError, OSError, ValueError) as error:
         return 1, f"ERROR: {error}\n"
     return 0, "".join(f"{line}\n" for line in lines)
-
-
-def _real_pip_folder() -> Path | None:
-    wheels = Path(SHIPPED_WHEELS).glob("pip-*.whl") if sys.platform == "wasi" else ()
-    return next((each.with_suffix("") for each in wheels), None)
-
-
-def _run_real_pip(arguments: list[str]) -> tuple[int, str]:
-    done = subprocess.run(  # noqa: S603 - `-m pip` would come back here
-        ["/usr/bin/python3", "-P", "-c", RUN_PIP_SOURCE, *arguments],
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        check=False,
-    )
-    importlib.invalidate_caches()
-    return done.returncode, done.stdout.decode(errors="replace")
 
 
 def is_read_only(folder: str) -> bool:
@@ -143,7 +142,7 @@ def is_read_only(folder: str) -> bool:
     return is_program or folder.startswith(SHIPPED_WHEELS)
 
 
-def _run(arguments: list[str], *, is_exact: bool) -> list[str]:
+def _run(arguments: list[str]) -> list[str]:
     if arguments in (["--version"], ["-V"]):
         return [f"pip of the wetware sandbox (python {sys.version_info.major}.{sys.version_info.minor})"]
     words, style = _parse(arguments)
@@ -151,11 +150,9 @@ def _run(arguments: list[str], *, is_exact: bool) -> list[str]:
         case ["install", *requirements]:
             if arguments[-1] == "install":
                 raise LocalError("name at least one package to install")
-            if is_exact and {"--no-deps", "--pre"}.intersection(arguments):
-                raise _UnsupportedError
             replaces = any(map(_REPLACING_FLAG.fullmatch, arguments))
             alone = "--no-deps" in arguments
-            return _install(requirements, replaces=replaces, alone=alone, is_exact=is_exact)
+            return _install(requirements, replaces=replaces, alone=alone)
         case ["list"]:
             return _list(style)
         case ["freeze"]:
@@ -257,8 +254,8 @@ def _lacks_extras(package: metadata.Distribution, extras: list[str], present: Co
     )
 
 
-def _install(requirements: list[str], *, replaces: bool, alone: bool, is_exact: bool) -> list[str]:
-    """Add the missing packages. With `is_exact`, leave to the real pip what this one only approximates."""
+def _install(requirements: list[str], *, replaces: bool, alone: bool) -> list[str]:
+    """Add the missing packages."""
     present, lines = _present(), []
     wanted: dict[str, str] = {}  # the package of each requirement for the host
     optional: dict[str, str] = {}  # what to say instead if a requirement is not installable
@@ -275,10 +272,6 @@ def _install(requirements: list[str], *, replaces: bool, alone: bool, is_exact: 
                     f"session has started. {_HOW_TO_GRANT}"
                 )
             raise _UnsupportedError(f"cannot replace {name} {package.version} with {text}")
-        elif is_exact and (
-            replaces and not is_granted if package else name in _INSTALLATION_TOOLS and text != "pip"
-        ):
-            raise _UnsupportedError
         elif package is not None and (alone or not _lacks_extras(package, extras, present)):
             kept = f"Requirement already satisfied: {name} ({package.version})"
             if replaces and not is_granted:
@@ -300,9 +293,10 @@ def _install(requirements: list[str], *, replaces: bool, alone: bool, is_exact: 
             lines += _add(wanted, present, renewed.intersection(wanted.values()), alone=alone)
             break
         except NotInstallableError as error:
-            refused = re.split(",? ", str(error))[0]
-            if refused not in optional or wanted.pop(refused, None) is None:
+            refused = next((text for text in wanted if wanted[text] == error.package), "")
+            if refused not in optional:
                 raise
+            del wanted[refused]
             lines.append(optional[refused])
     return lines
 
@@ -312,9 +306,10 @@ def _add(
 ) -> list[str]:
     """Download and unpack packages, or change nothing. The `renewed` ones must keep their version."""
     omitted = [name for name in present if name not in renewed]
-    sent = _packages_in(archive := download("fetch", [*wanted], omitted))
-    if alone and (dependencies := sent.keys() - wanted.values()):
-        sent = _packages_in(archive := download("fetch", [*wanted], [*omitted, *dependencies]))
+    archive, notes = download(Request([*wanted], [], omitted, []))
+    if alone and (dependencies := _packages_in(archive).keys() - wanted.values()):
+        archive, notes = download(Request([*wanted], [], [*omitted, *dependencies], []))
+    sent = _packages_in(archive)
     if not sent:  # the operator's entry has a condition that does not hold here
         raise LocalError(f"the host sent nothing for {', '.join(wanted)}. {_HOW_TO_GRANT}")
     for name in renewed & sent.keys():
@@ -327,7 +322,8 @@ def _add(
     for name, package in _present().items():
         if name in sent:
             _add_commands(package)
-    return [f"Successfully installed {' '.join(names)}"]
+    warnings = [f"WARNING: {each['message']}" for each in notes if subject_of(each) in sent]
+    return [*warnings, f"Successfully installed {' '.join(names)}"]
 
 
 def _packages_in(archive: io.BytesIO) -> dict[str, metadata.Distribution]:
@@ -391,12 +387,17 @@ def pinned_packages() -> list[str]:
     return []
 
 
-def download(method: str, missing: list[str], *more: list[str]) -> io.BytesIO:
-    """Call a method of the host's installer, and return its archive. Raises `LocalError`."""
+def subject_of(finding: FindingRecord) -> str:
+    """Return the package that a finding starts at: the one that was requested, or whose version is older."""
+    return next((each.partition(" ")[0] for each in finding["required_by"]), finding["package"])
+
+
+def download(request: Request) -> tuple[io.BytesIO, list[FindingRecord]]:
+    """Return the host's archive, and how its packages differ from those on Linux. Raises `LocalError`."""
     with _installer_turn():
         loop: asyncio.AbstractEventLoop | None = asyncio._get_running_loop()  # noqa: SLF001 - as asyncio.run does
         abandoned = threading.Event()
-        work = _receive(method, missing, more, abandoned)
+        work = _receive(request, abandoned)
         if loop is None or not loop.is_running():
             return asyncio.run(work)
         # This call blocks the event loop, so only another thread can reach the host (`relay.py`).
@@ -409,36 +410,76 @@ def download(method: str, missing: list[str], *more: list[str]) -> io.BytesIO:
         return outcome.result()
 
 
-async def _receive(
-    method: str, missing: list[str], more: tuple[list[str], ...], abandoned: threading.Event
-) -> io.BytesIO:
+async def _receive(request: Request, abandoned: threading.Event) -> tuple[io.BytesIO, list[FindingRecord]]:
     from wetware.guest.session import NotGrantedError, granted
 
-    installer, archive = granted(INSTALLER_NAME), io.BytesIO()
+    archive = io.BytesIO()
     try:
-        size = await getattr(installer, method)(missing, *more)
-    except (PermissionError, LookupError, RuntimeError) as error:
-        raise _refusal(missing, str(error)) from None
+        delivery = await _deliver(request)
     except WetwareError as error:  # a subprocess without an installer has no connection either
         if not isinstance(error, NotGrantedError) and not host.IN_SUBPROCESS:
             raise
-        raise _refusal(missing, f"{', '.join(missing)} is not installable here") from None
-    while archive.tell() < size and not abandoned.is_set():
-        if not archive.write(await installer.read(archive.tell())):
+        delivery = _refused(request, f"{', '.join(request.requested)} is not installable here")
+    if not delivery["size"]:
+        raise _refusal(request, delivery["findings"])
+    while archive.tell() < delivery["size"] and not abandoned.is_set():
+        if not archive.write(await granted(INSTALLER_NAME).read(archive.tell())):
             raise LocalError("an interrupted `pip install` has taken the download: try again")
-    return archive
+    return archive, delivery["findings"]
 
 
-def _refusal(missing: list[str], why: str) -> LocalError:
+async def _deliver(request: Request) -> Delivery:
+    from wetware.guest.session import granted
+
+    installer = granted(INSTALLER_NAME)
+    with contextlib.suppress(AttributeError):  # the installer can be part of an older program
+        delivery: Delivery = await installer.deliver(*request)
+        return delivery
+    requested, present = request.requested, [each.partition("=")[0] for each in request.present]
+    if "pre" in request.options:
+        requested = [each + "," * has_version_bound(each) + ANY_VERSION for each in requested]
+    try:
+        if "wheels" in request.options:
+            return {
+                "size": await installer.fetch_wheels(requested, request.constraints, present),
+                "findings": [],
+            }
+        return {"size": await installer.fetch(requested, present), "findings": []}
+    except (PermissionError, LookupError, RuntimeError) as error:
+        return _refused(request, str(error))
+
+
+def _refused(request: Request, why: str) -> Delivery:
+    """Return the answer that stands for a refusal in words, from an older installer or for lack of one."""
+    names = [normalized(re.split(r"[^\w.-]", text)[0]) for text in (why, *request.requested)]
+    package = next((name for name in names if name in names[1:]), "")
+    alternative = ALTERNATIVES.get(package, "")
+    finding: FindingRecord = {
+        "kind": "not-installable" if "is not installable" in why else "index",
+        "package": package,
+        "required_by": [],
+        "extra": "",
+        "alternative": alternative,
+        "usable": "",
+        "message": "; ".join(filter(None, (why, alternative))),
+    }
+    return {"size": 0, "findings": [finding]}
+
+
+def _refusal(request: Request, findings: list[FindingRecord]) -> RefusedError:
     """Return the error for a refused installation, and record which packages caused it."""
-    names = [normalized(re.split(r"[^\w.-]", text)[0]) for text in missing]
-    kind = NotInstallableError if "is not installable" in why else LocalError
-    if unavailable := [name for name in names if name in ALTERNATIVES]:  # a grant would not help
-        rest = " Nothing was installed: install the others separately." if names != unavailable else ""
-        return kind(f"{why}; {'; '.join(ALTERNATIVES[name] for name in unavailable)}.{rest}")
-    blamed = re.findall(r"[\w-]+", normalized(why.partition(";")[0]))  # the rest lists what is installable
-    FAILED_PACKAGES.update(set(names).intersection(blamed) or names)
-    return kind(f"{why}. {_HOW_TO_GRANT}")
+    first, text = findings[0], "; ".join(each["message"] for each in findings) + "."
+    error: RefusedError
+    if first["kind"] == "not-installable":
+        error = NotInstallableError(text if first["alternative"] else f"{text} {_HOW_TO_GRANT}")
+    else:
+        has_others = first["package"] and len(request.requested) > len(findings)
+        error = RefusedError(text + " Nothing was installed." * bool(has_others))
+    error.package = subject_of(first)
+    if first["kind"] in {"not-installable", "native", "source", "unlinkable"}:  # a retry would not help
+        with contextlib.suppress(OSError), Path(REFUSED_PACKAGES).open("a", encoding="utf-8") as file:
+            file.write(f"{error.package}\n")
+    return error
 
 
 def _unpack(content: io.BytesIO) -> None:

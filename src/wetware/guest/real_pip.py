@@ -8,6 +8,9 @@ Invariants:
 2. With `--no-index` or another index, pip does not ask the host.
 3. A build environment uses the shipped back ends in place, with their bytecode.
 4. Granted packages are read-only: pip installs another version in front of them, and cannot uninstall them.
+   For a snippet, which would keep importing the granted version, it refuses instead.
+5. pip warns of each difference from Linux that the host reports for a package that it installs.
+6. If pip fails with a source archive whose package has an older wheel, it starts again with that wheel.
 
 The patches name pip's internals, so they fit only the version in `native/recipes/pip/recipe.toml`.
 """
@@ -17,12 +20,22 @@ from __future__ import annotations
 
 import functools
 import logging
+import os
+import subprocess
+import sys
 import tempfile
 import zipfile
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from wetware.base.installation import ANY_VERSION, SHIPPED_WHEELS, has_version_bound
+from wetware.base.installation import (
+    SHIPPED_WHEELS,
+    SNIPPET_VARIABLE,
+    WASI_PLATFORM_TAGS,
+    is_emscripten_wheel,
+)
+from wetware.base.package_extras import COMPRESSION
+from wetware.base.wrapping import wrap_method
 from wetware.errors import WetwareError
 from wetware.guest import pip_command
 from wetware.guest.runner.package_patches import MODULE_PATCHES
@@ -34,10 +47,15 @@ if TYPE_CHECKING:
     from pip._internal.index.package_finder import BestCandidateResult, PackageFinder
     from pip._internal.models.candidate import InstallationCandidate
     from pip._internal.req.req_install import InstallRequirement
+    from pip._internal.req.req_set import RequirementSet
+    from pip._internal.resolution.resolvelib.base import Candidate
     from pip._internal.resolution.resolvelib.factory import Factory
+    from pip._internal.resolution.resolvelib.provider import PipProvider
     from pip._internal.resolution.resolvelib.resolver import Resolver
     from pip._vendor.packaging.requirements import Requirement
     from pip._vendor.packaging.specifiers import SpecifierSet
+
+    from wetware.base.installation import FindingRecord
 
 __all__ = ["main"]
 
@@ -53,22 +71,6 @@ _DEFAULTS: Final = {
 _RESOLVING_COMMANDS: Final = frozenset({"download", "install", "lock", "wheel"})
 
 
-def _wrap(owner: object, name: str, wrapper: Callable[..., _Result]) -> None:
-    """Replace a method by a function that gets the original as its first argument."""
-    setattr(owner, name, functools.partialmethod(_call_wrapper, wrapper, getattr(owner, name)))
-
-
-def _call_wrapper(
-    instance: object,
-    wrapper: Callable[..., _Result],
-    original: Callable[..., object],
-    /,
-    *more: object,
-    **named: object,
-) -> _Result:
-    return wrapper(functools.partial(original, instance), instance, *more, **named)
-
-
 def _name_of(requirement: Requirement) -> str:
     return pip_command.normalized(requirement.name)
 
@@ -80,6 +82,27 @@ def _text_of(requirement: Requirement) -> str:
 
 def _is_shipped(candidate: InstallationCandidate) -> bool:
     return str(candidate.link.url).startswith(f"file://{SHIPPED_WHEELS}/")
+
+
+def _files_in(folder: Path, name: str) -> list[Path]:
+    wanted = pip_command.normalized(name)
+    found = (
+        each for each in folder.glob("*") if pip_command.normalized(each.name.partition("-")[0]) == wanted
+    )
+    return [each for each in found if each.is_file()]
+
+
+def _refuse_to_shadow(factory: Factory, chosen: RequirementSet) -> None:
+    from pip._internal.exceptions import InstallationError
+
+    for name, wanted in chosen.requirements.items():
+        granted = factory._installed_dists.get(name)
+        is_granted = granted is not None and pip_command.is_read_only(granted.installed_location or "")
+        if is_granted and wanted.original_link is None and sys.prefix == sys.base_prefix:
+            raise InstallationError(
+                f"cannot install {wanted.req}: snippets always import {granted}, with which the session has "
+                "started. Allow that version, or use a virtual environment."
+            )
 
 
 def _installed_dependents(wanted: InstallRequirement) -> Iterator[str]:
@@ -100,20 +123,52 @@ class _Resolution:
 
 
 class _HostIndex:
-    """Offers the shipped wheels, and those that the host sends to `folder`, to pip's finder."""
+    """Offers the shipped wheels, and the files that the host sends to `folder`, to pip's finder.
 
-    def __init__(self, folder: Path, *, allows_pre: bool) -> None:
-        self._folder, self._allows_pre = folder, allows_pre
+    Attributes:
+        options: The options of pip's command.
+        older_wheels: The newest version with a wheel, for each package of which a source archive came.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
         self._resolutions: list[_Resolution] = []
+        self._notes: dict[str, list[FindingRecord]] = {}
+        self.options: dict[str, object] = {}
+        self.older_wheels: dict[str, str] = {}
 
     def resolve(
-        self, original: Callable[..., _Result], resolver: Resolver, *more: object, **named: object
-    ) -> _Result:
+        self,
+        original: Callable[..., RequirementSet],
+        resolver: Resolver,
+        roots: list[InstallRequirement],
+        *more: object,
+        **named: object,
+    ) -> RequirementSet:
         self._resolutions.append(_Resolution(resolver.factory))
         try:
-            return original(*more, **named)
+            chosen = original(roots, *more, **named)
         finally:
             self._resolutions.pop()
+        requested = [_name_of(each.req) for each in roots if each.req and not each.constraint]
+        for name in dict.fromkeys([*requested, *chosen.requirements]):
+            for note in self._notes.pop(name, ()):
+                logging.getLogger("pip").warning("%s", note["message"])
+        is_installing = not self._resolutions and "target_dir" in self.options
+        if is_installing and SNIPPET_VARIABLE in os.environ:
+            _refuse_to_shadow(resolver.factory, chosen)
+        return chosen
+
+    def dependencies(
+        self, original: Callable[[Candidate], Iterable[object]], provider: PipProvider, candidate: Candidate
+    ) -> list[object]:
+        """Add the compression modules to those of a WebAssembly wheel, if the host has sent them along."""
+        found, link = list(original(candidate)), candidate.source_link
+        is_native = link is not None and link.filename.removesuffix(".whl").endswith(WASI_PLATFORM_TAGS)
+        is_due = is_native and candidate.name != COMPRESSION and not self.options.get("ignore_dependencies")
+        if is_due and _files_in(self._folder, COMPRESSION):
+            found += provider._factory.make_requirements_from_spec(COMPRESSION, None)
+        return found
 
     def note_roots(
         self, original: Callable[..., _Result], _factory: Factory, roots: list[InstallRequirement]
@@ -132,8 +187,9 @@ class _HostIndex:
     ) -> _Result:
         # The host has resolved the dependencies of its own wheels, and may choose other versions of them.
         source = getattr(wanted.comes_from, "link", None)
-        is_ours = source is not None and source.is_file and Path(source.file_path).parent == self._folder
-        if wanted.req and not wanted.link and not is_ours and wanted.match_markers(requested_extras):
+        is_wheel = source is not None and source.is_file and source.is_wheel
+        is_resolved = source is not None and is_wheel and Path(source.file_path).parent == self._folder
+        if wanted.req and not wanted.link and not is_resolved and wanted.match_markers(requested_extras):
             self._resolutions[-1].requirements.append(wanted)
         return original(wanted, requested_extras)
 
@@ -142,16 +198,10 @@ class _HostIndex:
     ) -> list[InstallationCandidate]:
         from pip._internal.models.link import Link
 
-        def wheels_in(folder: Path) -> list[Link]:
-            return [
-                Link(path.as_uri())
-                for path in folder.glob("*.whl")
-                if pip_command.normalized(path.name.partition("-")[0]) == pip_command.normalized(name)
-            ]
-
-        links = wheels_in(self._folder) if _HOST_INDEX in finder.index_urls else []
-        if not links or not self._prefers_host(name):
-            links += wheels_in(Path(SHIPPED_WHEELS))
+        files = _files_in(self._folder, name) if _HOST_INDEX in finder.index_urls else []
+        if not files or not self._prefers_host(name):
+            files += _files_in(Path(SHIPPED_WHEELS), name)
+        links = [Link(each.as_uri()) for each in files]
         return [*finder.evaluate_links(finder.make_link_evaluator(name), links), *original(name)]
 
     def _prefers_host(self, name: str) -> bool:
@@ -196,9 +246,11 @@ class _HostIndex:
                 self._download(resolution, [f"{project_name}{named['specifier']}"])
         except pip_command.NotInstallableError as error:
             if not is_upgrade and not is_shipped:
-                raise InstallationError(str(error)) from None
+                raise InstallationError(_with_origin(error, resolution)) from None
             if not is_shipped:  # the present version is the newest that may be used
                 logging.getLogger("pip").warning("%s is not upgraded: %s", installed, error)
+        except pip_command.RefusedError as error:
+            raise InstallationError(_with_origin(error, resolution)) from None
         except (WetwareError, OSError, ValueError) as error:
             raise InstallationError(str(error)) from None
         return find()
@@ -230,14 +282,51 @@ class _HostIndex:
         return sorted(missing) or [name]
 
     def _download(self, resolution: _Resolution, requested: list[str]) -> None:
-        if self._allows_pre:  # the host takes no options
-            requested = [each + ("," if has_version_bound(each) else "") + ANY_VERSION for each in requested]
-        if requested not in resolution.asked:
-            present = list(resolution.factory._installed_dists)
-            content = pip_command.download("fetch_wheels", requested, resolution.constraints, present)
-            resolution.asked.append(requested)
-            with zipfile.ZipFile(content) as archive:
-                archive.extractall(self._folder)
+        if requested in resolution.asked:
+            return
+        factory = resolution.factory
+        installed = {} if factory._force_reinstall else factory._installed_dists
+        options = {
+            "wheels": True,
+            "sources": ":all:" not in factory._finder.format_control.only_binary,
+            "pre": self.options.get("pre"),
+            "refresh": self.options.get("upgrade"),
+        }
+        present = [f"{name}=={each.raw_version}" for name, each in installed.items()]
+        chosen = [name for name, value in options.items() if value]
+        content, notes = pip_command.download(
+            pip_command.Request(requested, resolution.constraints, present, chosen)
+        )
+        resolution.asked.append(requested)
+        with zipfile.ZipFile(content) as archive:
+            archive.extractall(self._folder)
+        latest: dict[str, list[FindingRecord]] = {}
+        for note in notes:
+            if note["kind"] != "built":
+                latest.setdefault(pip_command.subject_of(note), []).append(note)
+            elif note["usable"]:
+                self.older_wheels[note["package"]] = note["usable"]
+        self._notes |= latest
+
+
+def _with_origin(error: pip_command.RefusedError, resolution: _Resolution) -> str:
+    """Name the project in the sandbox that needs a refused package, since the host does not know it."""
+    sources = (each.comes_from for each in resolution.requirements if _name_of(each.req) == error.package)
+    name = next(filter(None, (getattr(each, "name", None) for each in sources)), None)
+    return f"{name} needs {error.package}, but {error}" if name else str(error)
+
+
+def _refuse_foreign_wheel(original: Callable[..., None], wanted: InstallRequirement, **named: object) -> None:
+    """Refuse an Emscripten wheel whose modules the host has not renamed: imports would not find them."""
+    from pip._internal.exceptions import InstallationError
+
+    if is_emscripten_wheel(path := wanted.local_file_path or ""):
+        with zipfile.ZipFile(path) as wheel:
+            if any(each.endswith("-emscripten.so") for each in wheel.namelist()):
+                raise InstallationError(
+                    f"only the host can prepare {Path(path).name}: install it by its name"
+                )
+    original(**named)
 
 
 def _link_shipped_back_end(
@@ -267,7 +356,7 @@ def _refuse_granted(original: Callable[..., _Result], wanted: InstallRequirement
     return original(**named)
 
 
-def _patch_for(command: str, folder: Path, *, allows_pre: bool) -> None:
+def _patch_for(command: str, index: _HostIndex) -> None:
     """Patch only what the command uses, since the other modules are slow to import."""
     from pip._internal.metadata.base import BaseDistribution
 
@@ -278,7 +367,7 @@ def _patch_for(command: str, folder: Path, *, allows_pre: bool) -> None:
     if command == "uninstall":
         from pip._internal.req.req_install import InstallRequirement
 
-        _wrap(InstallRequirement, "uninstall", _refuse_granted)
+        wrap_method(InstallRequirement, "uninstall", _refuse_granted)
     elif command in _RESOLVING_COMMANDS:
         from pip._internal.index.package_finder import PackageFinder
         from pip._internal.models.search_scope import SearchScope
@@ -287,15 +376,15 @@ def _patch_for(command: str, folder: Path, *, allows_pre: bool) -> None:
         from pip._internal.resolution.resolvelib.provider import PipProvider
         from pip._internal.resolution.resolvelib.resolver import Resolver
 
-        index = _HostIndex(folder, allows_pre=allows_pre)
-        _wrap(Resolver, "resolve", index.resolve)
-        _wrap(Factory, "collect_root_requirements", index.note_roots)
-        _wrap(Factory, "_make_requirements_from_install_req", index.note_requirement)
-        _wrap(PackageFinder, "find_all_candidates", index.find_all)
-        _wrap(PackageFinder, "find_best_candidate", index.find_best)
-        _wrap(SearchScope, "get_index_urls_locations", _other_indexes)
-        _wrap(InstallRequirement, "install", _link_shipped_back_end)
-        _wrap(PipProvider, "get_dependencies", lambda original, _, candidate: list(original(candidate)))
+        wrap_method(Resolver, "resolve", index.resolve)
+        wrap_method(Factory, "collect_root_requirements", index.note_roots)
+        wrap_method(Factory, "_make_requirements_from_install_req", index.note_requirement)
+        wrap_method(PackageFinder, "find_all_candidates", index.find_all)
+        wrap_method(PackageFinder, "find_best_candidate", index.find_best)
+        wrap_method(SearchScope, "get_index_urls_locations", _other_indexes)
+        wrap_method(InstallRequirement, "install", _link_shipped_back_end)
+        wrap_method(InstallRequirement, "install", _refuse_foreign_wheel)
+        wrap_method(PipProvider, "get_dependencies", index.dependencies)
 
 
 def _other_indexes(original: Callable[[str], list[str]], _scope: object, name: str) -> list[str]:
@@ -319,6 +408,7 @@ def main(arguments: list[str]) -> int:
     from pip._internal.cli.base_command import Command
     from pip._internal.cli.main import main as run_pip
     from pip._internal.cli.parser import ConfigOptionParser
+    from pip._vendor.packaging import tags
 
     def parse(
         original: Callable[[list[str]], tuple[Values, list[str]]], command: Command, words: list[str]
@@ -334,13 +424,23 @@ def main(arguments: list[str]) -> int:
             raise SystemExit(
                 "ERROR: the host's index does not list its versions: use `pip install --dry-run -U NAME`"
             )
-        _patch_for(command.name, Path(folder), allows_pre=bool(vars(options).get("pre")))
+        index.options = vars(options)
+        _patch_for(command.name, index)
         return options, rest
 
+    tags.platform_tags = lambda: iter(WASI_PLATFORM_TAGS)
     MODULE_PATCHES[configuration.__name__](configuration)  # imports patch only granted and installed packages
-    _wrap(ConfigOptionParser, "_get_ordered_configuration_items", _with_defaults)
-    _wrap(Command, "parse_args", parse)
+    wrap_method(ConfigOptionParser, "_get_ordered_configuration_items", _with_defaults)
+    wrap_method(Command, "parse_args", parse)
     with tempfile.TemporaryDirectory(prefix="pip-host-") as folder:
         (script := Path(folder, "run_pip.py")).write_text(pip_command.RUN_PIP_SOURCE)
         main_parser.get_runnable_pip = lambda: str(script)  # for `--python`
-        return int(run_pip(arguments))
+        index = _HostIndex(Path(folder))
+        if not (code := int(run_pip(arguments))) or not index.older_wheels:
+            return code
+        older = [f"{name}<={version}" for name, version in index.older_wheels.items()]
+        sys.stderr.write(
+            f"WARNING: trying {', '.join(older)}, since newer releases have only source archives\n"
+        )
+        (pins := Path(folder, "older.txt")).write_text("\n".join(older))
+        return subprocess.call([sys.executable, script, *arguments, "--constraint", pins])  # noqa: S603 - pip

@@ -8,13 +8,14 @@ Invariants:
 2. An interpreter has one download at a time, of bounded size, and a bounded number in total.
 3. The snippet unpacks the files itself, so they count as its memory and are saved with its session.
 4. The unread archives of all interpreters share one bound. Beyond it, the least recently used are dropped.
-5. An account has one download at a time, so its sandboxes cannot fill the queue that all accounts share.
+5. A sandbox gets findings (`wasm/python/findings.py`), and never pip's words, which can include credentials.
+6. A download outlives an interrupted step, but not its interpreter's process.
+7. An account has one download at a time, so its sandboxes cannot fill the queue that all accounts share.
 """
 
 from __future__ import annotations
 
 import asyncio
-import csv
 import io
 import logging
 import re
@@ -24,16 +25,35 @@ import weakref
 import zipfile
 from collections import deque
 from concurrent.futures import Future
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.installation import ANY_PACKAGE, ANY_VERSION, INSTALLER_NAME, has_version_bound
+from wetware.base.installation import (
+    ANY_PACKAGE,
+    ANY_VERSION,
+    INSTALLER_NAME,
+    Delivery,
+    has_version_bound,
+    is_emscripten_wheel,
+)
+from wetware.base.package_extras import COMPRESSION
 from wetware.errors import WetwareError
+from wetware.wasm.python import data_package
 from wetware.wasm.python.data_package import package_name_of
+from wetware.wasm.python.fetch import Receiver
+from wetware.wasm.python.findings import Finding, Kind
 from wetware.wasm.python.index_wheels import check_requirements, fetch_index_wheels
-from wetware.wasm.python.wheels import NativeCodeError, is_library, merge, normalize_package_name
+from wetware.wasm.python.wheels import (
+    is_library,
+    merge,
+    normalize_package_name,
+    read_wheel,
+    with_record,
+    write_wheel,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
 
     from wetware.wasm.python.wheels import Wheel
 
@@ -55,29 +75,42 @@ _REQUEST: Final = re.compile(
     rf"(?P<name>[a-z0-9][a-z0-9._-]{{0,99}})(?P<extras>(?:\[[a-z0-9._,-]{{1,100}}\])?)"
     rf"(?P<versions>(?:{_VERSION}(?:,{_VERSION}){{0,15}})?)"
 )
-_METADATA: Final = re.compile(r"[^/]+\.dist-info/METADATA")
+_NO_MODULES: Final = "the native modules of {} cannot be loaded here, because the limit `module_size` is 0"
+_ONLY_AT_THE_START: Final = "the native modules of {} can only be granted when a session starts"
 _download_slots: Final = threading.Semaphore(2)
-_waiting: Final[deque[tuple[_Request, Future[_Archive | str]]]] = deque()
+_waiting: Final[deque[tuple[_Request, Future[None], Future[_Archive]]]] = deque()
 _turns: Final = weakref.WeakValueDictionary[tuple[asyncio.AbstractEventLoop, str], asyncio.Lock]()
 _archives: Final[weakref.WeakSet[_Archive]] = weakref.WeakSet()
 _archives_lock: Final = threading.Lock()
 
 
 class _Request(NamedTuple):
-    """A download. With `as_wheels`, the archive has the wheel files, and otherwise their unpacked files."""
+    """A download.
 
+    Attributes:
+        present: The packages that the sandbox has, as "NAME" or "NAME==VERSION".
+        as_wheels: Whether the archive has the wheel files, and not their unpacked files.
+        unlinkable: Why the sandbox cannot get native modules, with `{}` for their packages; "" if it can.
+    """
+
+    account: str
     requirements: list[str]
     constraints: list[str]
     present: frozenset[str]
     as_wheels: bool
+    unlinkable: str
     pre: bool = False
+    sources: bool = False
+    refresh: bool = False
 
 
 class _Archive:
-    """A zip file that waits for its snippet. `content` is None once it was dropped."""
+    """A zip file that waits for its snippet. `content` is empty for a refusal, and None once dropped."""
 
-    def __init__(self, content: bytes, packages: frozenset[str] = frozenset()) -> None:
-        self.packages = packages
+    def __init__(
+        self, content: bytes, findings: list[Finding], packages: frozenset[str] = frozenset()
+    ) -> None:
+        self.findings, self.packages = findings, packages
         self.content: bytes | None = content
         self.size = len(content)
         self.last_used = time.monotonic()
@@ -95,15 +128,21 @@ class Installer:
     """Serves one interpreter's requests for packages. Raises `LocalError` for an invalid `installable`.
 
     `listed` is the `packages` of the account's policy. A dependency that it lacks is installed, and logged.
+    `native` says whether the sandbox can link the native modules that it installs.
     """
 
     def __init__(
-        self, installable: Sequence[str], account: str = "", listed: frozenset[str] | None = None
+        self,
+        installable: Sequence[str],
+        account: str = "",
+        listed: frozenset[str] | None = None,
+        *,
+        native: bool = False,
     ) -> None:
         self._allows_any = ANY_PACKAGE in installable
         installable = [each for each in installable if each != ANY_PACKAGE]
         check_requirements(installable)
-        self._account, self._listed = account, listed
+        self._account, self._listed, self._links = account, listed, native
         self._installable = [(package_name_of(each), each) for each in installable]
         # The operator's versions also hold for a package that arrives as a dependency.
         self._pins = {
@@ -111,56 +150,109 @@ class Installer:
         }
         self._downloads = 0
         self._request: _Request | None = None
-        self._download: asyncio.Future[_Archive | str] | None = None
+        self._download: asyncio.Future[_Archive] | None = None
         self._archive: _Archive | None = None
 
+    async def deliver(
+        self, requested: list[str], constraints: list[str], present: list[str], options: list[str]
+    ) -> Delivery:
+        """Prepare a zip file of packages and their dependencies, for `read`.
+
+        Args:
+            requested: Requirements. With the option "wheels", one that is not installable only constrains the
+                versions, in case it is a dependency.
+            constraints: Versions for packages that are delivered only if something needs them.
+            present: What the sandbox has, as "NAME==VERSION", or as "NAME" if any version will do.
+            options: "wheels" for wheel files instead of their contents; "sources" if source archives are
+                welcome too; "pre" for pre-releases; "refresh" to ask the index again.
+        """
+        unlinkable = "" if self._links else _NO_MODULES
+        archive = await self._serve(requested, constraints, present, frozenset(options), unlinkable)
+        return {
+            "size": archive.size,
+            "findings": [
+                {
+                    "kind": each.kind.value,
+                    "package": each.package,
+                    "required_by": list(each.required_by),
+                    "extra": each.extra,
+                    "alternative": each.alternative,
+                    "usable": each.usable,
+                    "message": str(each) if archive.size else _with_advice(each),
+                }
+                for each in archive.findings
+            ],
+        }
+
     async def fetch(self, requested: list[str], present: list[str]) -> int:
-        """Prepare a zip file of packages and dependencies, except those `present`. Return its size."""
-        _check_counts(len(requested), len(present))
-        requirements = {each for text in requested for each in self._requirements(text)}
-        request = _Request(sorted(requirements), sorted(self._pins), frozenset(present), as_wheels=False)
-        return await self._prepare(request)
+        """Like `deliver` without options, for older interpreters. Return the size, or raise a refusal."""
+        return _size_of(await self._serve(requested, [], present, frozenset(), _ONLY_AT_THE_START))
 
     async def fetch_wheels(self, requested: list[str], constraints: list[str], present: list[str]) -> int:
-        """Prepare a zip file of the wheels of packages and dependencies. Return its size.
+        """Like `fetch`, with the option "wheels"."""
+        options = {"wheels", *["pre"] * all(each.endswith(ANY_VERSION) for each in requested)}
+        return _size_of(await self._serve(requested, constraints, present, options, _ONLY_AT_THE_START))
 
-        A requested package that is not installable only constrains the versions, in case it is a dependency.
-        Wheels with native modules are left out, and must be `present`.
-        """
+    def pinned(self) -> list[str]:
+        """Return the names of the packages whose versions the operator has restricted."""
+        return sorted(set(map(package_name_of, self._pins)))
+
+    def cancel(self) -> None:
+        """End the current download, and release its archive."""
+        if self._download is not None:
+            self._download.cancel()
+        self._download = self._archive = None
+
+    async def _serve(
+        self,
+        requested: list[str],
+        constraints: list[str],
+        present: list[str],
+        options: Collection[str],
+        why: str,
+    ) -> _Archive:
         _check_counts(len(requested), len(present) + len(constraints))
         requirements, refusals, pins = set(), [], {*self._pins, *map(_without_extras, constraints)}
         for text in requested:
             try:
                 requirements.update(self._requirements(text))
             except PermissionError as error:
-                refusals.append(str(error))
+                refusals.append(Finding(Kind.NOT_INSTALLABLE, package_name_of(text), detail=str(error)))
                 pins.add(_without_extras(text))
-        if not requirements:
-            raise PermissionError(refusals[0] if refusals else "name at least one package")
-        pre = all(each.endswith(ANY_VERSION) for each in requested)
-        request = _Request(sorted(requirements), sorted(pins), frozenset(present), as_wheels=True, pre=pre)
+        if not requested:
+            raise PermissionError("name at least one package")
+        if not requirements or (refusals and "wheels" not in options):
+            return _Archive(b"", refusals[:1])
+        request = _Request(
+            self._account,
+            sorted(requirements),
+            sorted(pins),
+            frozenset(present),
+            as_wheels="wheels" in options,
+            unlinkable=why,
+            pre="pre" in options,
+            sources="wheels" in options and "sources" in options,
+            refresh="refresh" in options,
+        )
         return await self._prepare(request)
 
-    def pinned(self) -> list[str]:
-        """Return the names of the packages whose versions the operator has restricted."""
-        return sorted(set(map(package_name_of, self._pins)))
-
-    async def _prepare(self, request: _Request) -> int:
-        # A thread cannot be cancelled. So a download outlives an interrupted step, and the next may take it.
+    async def _prepare(self, request: _Request) -> _Archive:
+        # The next step may take the download of an interrupted one.
         while self._download is not None and not self._download.done() and request != self._request:
             await asyncio.wait([self._download])
         if self._download is None or request != self._request:
             if self._downloads >= MAX_DOWNLOADS:
-                raise PermissionError(f"this session has used its {MAX_DOWNLOADS} downloads: start a new one")
+                problem = f"this session has used its {MAX_DOWNLOADS} downloads: start a new one"
+                return _Archive(b"", [Finding(Kind.LIMIT, detail=problem)])
             self._downloads += 1
             self._request, self._archive = request, None
-            self._download = asyncio.create_task(_download_in_turn(self._account, request))
-        outcome = await asyncio.shield(download := self._download)
+            self._download = asyncio.create_task(_download_in_turn(request))
+        await asyncio.wait([download := self._download])
         if self._download is download:
             self._download = None
-        if isinstance(outcome, str):
-            raise LookupError(outcome)  # noqa: TRY004 - the text is a refusal
-        if outcome.content is None:  # it was dropped after an interrupted step
+        if download.cancelled():
+            return _Archive(b"", [Finding(Kind.INDEX, detail="the download was cancelled: try again")])
+        if (outcome := download.result()).content is None:  # it was dropped after an interrupted step
             return await self._prepare(request)
         if self._listed is not None and (unlisted := outcome.packages - self._listed):
             self._listed |= unlisted  # one warning is enough
@@ -171,7 +263,7 @@ class Installer:
                 ", ".join(sorted(unlisted)),
             )
         self._archive = outcome
-        return outcome.size
+        return outcome
 
     def read(self, start: int) -> bytes:
         """Return a part of the archive. Reading the last part releases the archive."""
@@ -219,16 +311,41 @@ def _extras(requirement: str) -> set[str]:
     return set(map(normalize_package_name, names))
 
 
-async def _download_in_turn(account: str, request: _Request) -> _Archive | str:
-    if not account:  # the program's own user
-        return await _start_download(request)
-    async with _turns.setdefault((asyncio.get_running_loop(), account), asyncio.Lock()):
-        return await _start_download(request)
+def _size_of(archive: _Archive) -> int:
+    """Return an archive's size, or raise the error that an older interpreter expects."""
+    if archive.size:
+        return archive.size
+    is_forbidden = archive.findings[0].kind is Kind.NOT_INSTALLABLE
+    raise (PermissionError if is_forbidden else LookupError)("; ".join(map(str, archive.findings)))
 
 
-def _start_download(request: _Request) -> asyncio.Future[_Archive | str]:
-    outcome: Future[_Archive | str] = Future()
-    _waiting.append((request, outcome))
+def _with_advice(finding: Finding) -> str:
+    """Describe a refusal for the code in a sandbox, with what would help."""
+    advice = finding.alternative
+    if finding.package == "sklearn":
+        return "sklearn is the name of a module: install scikit-learn instead"
+    if finding.extra and finding.package not in data_package.wheels():
+        advice = f"wetware's extra `{finding.extra}` provides it, which only the operator can install"
+    elif finding.usable and finding.kind in {Kind.NATIVE, Kind.VERSION}:
+        advice = f"the newest version of {finding.package} with a wheel for this sandbox is {finding.usable}"
+    place = " that cannot run in this sandbox" * (finding.kind is Kind.NATIVE)
+    return "; ".join(filter(None, (f"{finding}{place}", advice)))
+
+
+async def _download_in_turn(request: _Request) -> _Archive:
+    stop: Future[None] = Future()
+    try:
+        if not request.account:  # the program's own user
+            return await _start_download(request, stop)
+        async with _turns.setdefault((asyncio.get_running_loop(), request.account), asyncio.Lock()):
+            return await _start_download(request, stop)
+    finally:
+        stop.set_result(None)
+
+
+def _start_download(request: _Request, stop: Future[None]) -> asyncio.Future[_Archive]:
+    outcome: Future[_Archive] = Future()
+    _waiting.append((request, stop, outcome))
     if _download_slots.acquire(blocking=False):
         # A program waits for the threads of a pool when it exits, which takes minutes if the index hangs.
         threading.Thread(target=_download_all, name="installer", daemon=True).start()
@@ -239,7 +356,7 @@ def _download_all() -> None:
     """Serve the waiting downloads, and then release the slot that the thread was started with."""
     while True:
         try:
-            request, outcome = _waiting.popleft()
+            request, stop, outcome = _waiting.popleft()
         except IndexError:
             _download_slots.release()
             # A download that arrived just before the release found no slot, and would wait forever.
@@ -248,55 +365,78 @@ def _download_all() -> None:
             return
         if outcome.set_running_or_notify_cancel():
             try:
-                outcome.set_result(_archive_or_refusal(request))
+                outcome.set_result(_archive_or_refusal(request, stop))
             except BaseException as error:  # noqa: BLE001 - it is for the caller
                 outcome.set_exception(error)
 
 
-def _archive_or_refusal(request: _Request) -> _Archive | str:
-    """Return the archive, or else the reason to give the snippet. This blocks."""
-    requirements, constraints, present, as_wheels, pre = request
+def _archive_or_refusal(request: _Request, stop: Future[None]) -> _Archive:
+    """Download the packages. This blocks."""
+    findings: list[Finding] = []
     try:
         fetched = fetch_index_wheels(
-            requirements,
-            constraints=constraints,
-            pre=pre,
-            prefer_pure=True,
-            max_bytes=MAX_INSTALL_BYTES,
-            warn=_log.warning,
+            request.requirements,
+            constraints=request.constraints,
+            pre=request.pre,
+            receiver=Receiver(prefers_pure=True, webassembly=not request.unlinkable, sources=request.sources),
+            note=findings.append,
+            cache_for=request.account,
+            refresh=request.refresh,
+            stop=stop,
         )
-        wheels = [wheel for wheel in fetched if normalize_package_name(wheel.name) not in present]
-        if as_wheels:
-            files = {each.file_name: each.content for each in fetched if not _is_native(each)}
-        else:
-            files = merge({}, wheels) | dict(record for each in wheels for record in _records(each))
+        missing = [each for each in fetched if not _is_present(each, request)]
+        native = [each.name for each in missing if _is_native(each)]
+        if native and request.unlinkable:
+            problem = request.unlinkable.format(", ".join(native))
+            return _Archive(
+                b"", [Finding(Kind.UNLINKABLE, normalize_package_name(native[0]), detail=problem)]
+            )
+        files = _files([*missing, *(_compression(fetched, request) if native else ())], request)
     except (WetwareError, OSError) as error:
-        # pip's words can include the index's address and credentials.
-        _log.warning("cannot install %s: %s", ", ".join(requirements), error)
-        why = (
-            "it needs native code that does not run in this sandbox"
-            if isinstance(error, NativeCodeError)
-            else f"the index gave no matching pure-Python wheels within {MAX_INSTALL_BYTES >> 20} MiB"
-        )
-        return f"cannot install {', '.join(requirements)}: {why}; the host's log has the details"
-    if native := [each.name for each in wheels if _is_native(each)]:
-        return f"the native modules of {', '.join(native)} can only be granted when a session starts"
+        if not stop.done():
+            _log.warning("cannot install %s: %s", ", ".join(request.requirements), error)
+        reasons = [each for each in findings if not each.is_note]
+        problem = f"the host cannot fetch {', '.join(request.requirements)}; its log tells the operator why"
+        return _Archive(b"", reasons or [Finding(Kind.INDEX, detail=problem)])
     if sum(map(len, files.values())) > MAX_INSTALL_BYTES:
-        return f"the packages unpack to more than {MAX_INSTALL_BYTES >> 20} MiB: install fewer at a time"
+        problem = f"the packages unpack to more than {MAX_INSTALL_BYTES >> 20} MiB: install fewer at a time"
+        return _Archive(b"", [Finding(Kind.LIMIT, detail=problem)])
     with zipfile.ZipFile(content := io.BytesIO(), "w") as archive:
         for name, data in files.items():
             archive.writestr(name, data)
-    return _Archive(content.getvalue(), frozenset(normalize_package_name(each.name) for each in fetched))
+    extras = {path.name for path in data_package.wheels().values()}
+    findings += [
+        Finding(Kind.PRECOMPILED, normalize_package_name(each.name), usable=each.version)
+        for each in missing
+        if each.file_name in extras and each.name in native
+    ]
+    names = frozenset(normalize_package_name(each.name) for each in fetched)
+    return _Archive(content.getvalue(), findings, names)
+
+
+def _is_present(wheel: Wheel, request: _Request) -> bool:
+    """Return whether a wheel is left out. The real pip gets all others, so that it can reinstall them."""
+    name = normalize_package_name(wheel.name)
+    is_there = not request.present.isdisjoint({name, f"{name}=={wheel.version}"})
+    return is_there and (not request.as_wheels or _is_native(wheel))
 
 
 def _is_native(wheel: Wheel) -> bool:
     return any(is_library(*file) for file in wheel.files.items())
 
 
-def _records(wheel: Wheel) -> list[tuple[str, bytes]]:
-    """Return the path and content of the list of files, without which pip cannot replace a package."""
-    folders = [name.partition("/")[0] for name in wheel.files if _METADATA.fullmatch(name)]
-    paths = [f"{folder}/RECORD" for folder in folders[:1]]
-    text = io.StringIO()
-    csv.writer(text).writerows((name, "", "") for name in (*wheel.files, *paths))
-    return [(path, text.getvalue().encode(errors="replace")) for path in paths]
+def _compression(fetched: list[Wheel], request: _Request) -> list[Wheel]:
+    """Return the wheel that accompanies other native modules (`wasm/python/compression.py`), if it is due."""
+    names = {*map(package_name_of, request.present), *(normalize_package_name(each.name) for each in fetched)}
+    path = data_package.wheels().get(COMPRESSION)
+    return [] if path is None or COMPRESSION in names else [read_wheel(path)]
+
+
+def _files(wheels: list[Wheel], request: _Request) -> dict[str, bytes]:
+    if not request.as_wheels:
+        return merge({}, [replace(each, files=with_record(each.files)) for each in wheels])
+    # `read_wheel` has renamed and marked the modules of an Emscripten wheel.
+    return {
+        each.file_name: write_wheel(each.files) if is_emscripten_wheel(each.file_name) else each.content
+        for each in wheels
+    }

@@ -25,6 +25,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Self, cast
 
 from wetware.base import snippet_request
+from wetware.base.installation import INSTALLER_NAME
 from wetware.base.keyword_arguments import positive_count, to_seconds
 from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import QUEUES
@@ -70,6 +71,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.commands import Commands
     from wetware.sandbox.connection import Connection
     from wetware.sandbox.files import Files
+    from wetware.sandbox.installer import Installer
     from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, Start
     from wetware.sandbox.spawner import Spawner
@@ -260,6 +262,8 @@ class Interpreter(StepRunner):
         self._streams = SessionStreams(self._process, self._token, self._output_limit, self._limits.files)
         self._streams.account = served_account(self._node) or id(self._node)
         self._streams.exit.add_done_callback(self._stop_idle_watch)
+        if installer := cast("Installer | None", self._own_capabilities.get(INSTALLER_NAME)):
+            self._streams.exit.add_done_callback(lambda _: installer.cancel())
         self._is_starting, self._cpu_used = True, None
         self._connection = self._startup = None
         try:

@@ -1,6 +1,7 @@
 """Runs a snippet's `!` lines, and its pip commands however it starts them.
 
-A line that has only pip commands runs in the session's own process, so it needs no shell or subprocess.
+pip is a process like any other if the real one can run. Otherwise, a line that has only pip commands runs the
+built-in pip in the session's own process, which needs no shell or subprocess.
 """
 
 from __future__ import annotations
@@ -19,12 +20,13 @@ from itertools import groupby
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, Final
 
+from wetware.base.installation import SNIPPET_VARIABLE, real_pip_folder
 from wetware.guest.processes import spawning
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
-__all__ = ["complete_process", "install_ahead", "run", "system"]
+__all__ = ["install_ahead", "run", "start_pip", "system"]
 
 _PIP_PATTERN: Final = re.compile(
     r"(sudo )?((((\S*/)?python[\d.]*|None|) )?(-[uIsE] )*-m |uv |\S*/)?pip[\d.]* "
@@ -38,6 +40,7 @@ _IGNORED_PATTERN: Final = re.compile(
 _SEPARATOR_CHARACTERS: Final = ";&|\n"
 _SHELL_WORD_PATTERN: Final = re.compile(r"\d?[<>]|.*[$`]")
 """A redirection or a substitution. `pip install name>=1` means a version, although a shell would redirect."""
+_VERSION_BOUND_PATTERN: Final = re.compile(r"[\w\]][<>]=?\d")
 _QUOTED_PATTERN: Final = re.compile(r"'[^']*'|\"[^\"$`]*\"")
 
 
@@ -61,24 +64,26 @@ def _split(line: str) -> list[tuple[str, list[str]]]:
     return found
 
 
-def _pip_arguments(words: list[str]) -> list[str] | None:
+def _pip_arguments(words: list[str]) -> list[str]:
     found = _PIP_PATTERN.match(" ".join([*words, ""]))
-    if found is None or _is_in_venv(words[words[0] == "sudo"]):
-        return None
-    return words[found[0].count(" ") :]
+    return words[found[0].count(" ") :] if found else []
 
 
-def _is_in_venv(command: str) -> bool:
+def _is_only_pip(parts: list[tuple[str, list[str]]], path: str | None = None) -> bool:
+    """Return whether each command is pip, and installs for the session's own Python."""
+    return all(
+        _PIP_PATTERN.match(" ".join([*words, ""]))
+        and not _is_in_venv(words[words[0] == "sudo"], path)
+        and not any(map(_SHELL_WORD_PATTERN.match, words))
+        for _, words in parts
+    )
+
+
+def _is_in_venv(command: str, path: str | None) -> bool:
+    command = shutil.which(command, path=path) or command
     if command.startswith("/"):
         return (Path(command).parent.parent / "pyvenv.cfg").exists()
     return "/" in command
-
-
-def _is_only_pip(parts: list[tuple[str, list[str]]]) -> bool:
-    return all(
-        _pip_arguments(words) is not None and not any(map(_SHELL_WORD_PATTERN.match, words))
-        for _, words in parts
-    )
 
 
 def install_ahead(_command: str, _directory: str = ".") -> None:
@@ -98,18 +103,18 @@ def _run_pip(parts: list[tuple[str, list[str]]]) -> tuple[int, str, str]:
 
 def system(line: str) -> int:
     """Run a shell line, and return a wait status, like `os.system`."""
-    if not _is_only_pip(parts := _split(line)):
+    if not _is_only_pip(_split(line)):
         return spawning.system(line)
-    code, output, errors = _run_pip(parts)
-    sys.stdout.write(output)
-    sys.stderr.write(errors)
-    return code << 8
+    return -code if (code := run(line)) < 0 else code << 8
 
 
 def run(line: str) -> int:
     """Run a notebook's shell line, and return its exit code. Raises `OSError` if it needs a missing shell."""
-    if _is_only_pip(parts := _split(line)):
-        return system(line) >> 8
+    if _is_only_pip(parts := _split(line)) and real_pip_folder() is None:
+        code, text, complaints = _run_pip(parts)
+        sys.stdout.write(text)
+        sys.stderr.write(complaints)
+        return code
     words = ["/bin/bash", "-c", line]
     if shutil.which(words[0]) is None and not set(_QUOTED_PATTERN.sub("", line.strip())) & set(
         ";&|<>$`*?(\n"
@@ -142,21 +147,43 @@ def _destination(stream: IO[str], original: IO[str] | None, copies: contextlib.E
     return file
 
 
-def complete_process(process: object, options: Mapping[str, Any], *, needs_process: bool) -> bool:
-    """Run the pip commands of a new `Popen`, and leave the object as if its process had ended.
+def start_pip(
+    process: object, options: Mapping[str, Any], start: Callable[..., object], *, needs_process: bool
+) -> bool:
+    """Start a new `Popen` that has only pip commands, or else return False.
 
-    Return False if the caller must start a real process. `options` are the arguments of `Popen`.
+    Args:
+        process: The object. After the built-in pip, it is left as if its process had ended.
+        options: The arguments of `Popen`.
+        start: Starts a real process with such arguments.
+        needs_process: Whether the built-in pip cannot stand in for one.
     """
     command = options["args"]
     listed = [command] if isinstance(command, str | bytes | os.PathLike) else command
     words = [os.fsdecode(word or "") for word in listed]
+    has_shell = bool(options.get("shell"))
     if words[:1] in (["bash"], ["sh"], ["/bin/bash"], ["/bin/sh"]) and words[1:2] in (["-c"], ["-lc"]):
-        words = words[2:3]
-    line = words[0] if len(words) == 1 and words[0] else words
-    parts = _split(line) if isinstance(line, str) else [("", line)]
-    directory = os.fsdecode(options.get("cwd") or ".")
-    if needs_process or not _is_only_pip(parts):
+        words, has_shell = words[2:3], True
+    line = words[0] if len(words) == 1 else ""
+    parts = _split(line) if line else [("", words)]
+    env = os.environ if options.get("env") is None else options["env"]
+    if not _is_only_pip(parts, path := os.pathsep.join(os.get_exec_path(env))):
         return False
+    if real_pip_folder() is not None:
+        changed: dict[str, object] = {"env": {**env, SNIPPET_VARIABLE: "1"}}
+        has_bound = _VERSION_BOUND_PATTERN.search(_QUOTED_PATTERN.sub("", line))
+        is_missing = not all(shutil.which(each[0], path=path) for _, each in parts)  # `uv pip`, `sudo pip`
+        if has_bound or is_missing or has_shell != bool(line):
+            plain = (
+                f"{operator or ';'} {shlex.join(['pip', *_pip_arguments(each)])}" for operator, each in parts
+            )
+            changed |= {"args": " ".join(plain).removeprefix(";"), "shell": True, "executable": None}
+        with contextlib.suppress(OSError):  # subprocesses are turned off
+            start(**{**options, **changed})
+            return True
+    if needs_process:
+        return False
+    directory = os.fsdecode(options.get("cwd") or ".")
     with contextlib.chdir(directory):
         code, output, errors = _run_pip(parts)
     if options.get("stderr") == subprocess.STDOUT:

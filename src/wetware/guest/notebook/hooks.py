@@ -33,14 +33,15 @@ def _system(command: str | bytes) -> int:
 
 @functools.wraps(_popen_init)
 def _start_process(process: subprocess.Popen[bytes], *given: object, **named: object) -> None:
+    is_started = False
     if "pip" in repr(given[0] if given else named.get("args")):
         from wetware.guest.notebook import commands
 
         is_awaited = sys._getframe(1).f_globals.get("__package__") == "asyncio"  # noqa: SLF001 - there is no public way
         options = inspect.signature(_popen_init).bind(process, *given, **named).arguments
-        if commands.complete_process(process, options, needs_process=is_awaited):
-            return
-    _popen_init(process, *given, **named)
+        is_started = commands.start_pip(process, options, _popen_init, needs_process=is_awaited)
+    if not is_started:
+        _popen_init(process, *given, **named)
     # `wait` would poll after an interrupt, and the host's next one could leave the object's lock held.
     vars(process)["_sigint_wait_secs"] = 0
 

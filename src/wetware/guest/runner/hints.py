@@ -21,6 +21,7 @@ from contextlib import suppress
 from traceback import walk_tb
 from types import TracebackType
 
+from wetware.base.installation import REFUSED_PACKAGES
 from wetware.base.package_extras import EXTRAS
 from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError
@@ -51,6 +52,7 @@ _DATABASE_ACCESS_ERROR_PATTERN = re.compile(
 
 _reader = ["shell", ""]
 """The audience of this process's hints, and a flag that is set if it has no standard input."""
+_in_subprocess = [False]
 
 # The hints, by audience: a shell user of `ww run` or `ww cluster run`, Python code that starts a program or a
 # snippet, or an agent. A missing entry means no hint, except that "cluster" falls back to "shell".
@@ -261,6 +263,7 @@ def hint(error: BaseException, files: Collection[str], *, in_subprocess: bool = 
         in_subprocess: Whether a parent, and not the host, chose the program's input and directory.
     """
     skipped = (_input_hint, _missing_file_hint) if in_subprocess else ()
+    _in_subprocess[0] = in_subprocess
     for each in _exception_and_its_causes(error, set()):
         if _traceback_includes(each, _STUB_MODULE_PATTERN):  # the stub's message already explains it
             return None
@@ -343,7 +346,7 @@ def _installation_advice(module: str, package: str, files: Collection[str]) -> s
     advice = _missing_package_hint(module, package, files)
     if needed not in EXTRAS:
         return advice
-    if _current_hint_audience(files) == "snippet":
+    if _current_hint_audience(files) == "snippet" and not _in_subprocess[0]:
         advice = f'pass packages=["{package}"]'
     subject = package if needed == package else f"{package} needs {needed}, which"
     group = "" if EXTRAS[needed] == "data" else f" {EXTRAS[needed]}"  # the command's default
@@ -351,8 +354,14 @@ def _installation_advice(module: str, package: str, files: Collection[str]) -> s
     return f"{subject} comes with the extra `{EXTRAS[needed]}`: if the host lacks it, {build}; then {advice}"
 
 
+def _was_refused(package: str) -> bool:
+    with suppress(OSError), open(REFUSED_PACKAGES, encoding="utf-8") as file:  # noqa: PTH123 - avoids importing pathlib
+        return package in file.read().split()
+    return False
+
+
 def _missing_package_hint(module: str, package: str, files: Collection[str]) -> str:
-    audience = _current_hint_audience(files)
+    audience = "agent" if _in_subprocess[0] else _current_hint_audience(files)
     if (needed := _NATIVE_DEPENDENCIES.get(package)) in ALTERNATIVES:
         problem = f"{package} needs {needed}, which has native code and no wheel for WASI in the index"
         return f"{problem}; {ALTERNATIVES[package]}"
@@ -364,12 +373,12 @@ def _missing_package_hint(module: str, package: str, files: Collection[str]) -> 
         default = "runs here only from a wheel for WASI: `ww build --find-links WHEELS` takes one"
         return f"{package} has native code, and {way.get(audience, default)}; {ALTERNATIVES[package]}"
     if audience == "agent":
-        failed = getattr(sys.modules.get("wetware.guest.pip_command"), "FAILED_PACKAGES", ())
-        if package in failed or (package == "PACKAGE" and module.lower().replace("_", "-") in failed):
-            return f"pip could not install it: do without {module}, or ask for `ww mcp --package {package}`"
-        is_native = package == "numpy" or (needed or package) in EXTRAS  # a session cannot add native code
-        install = "" if is_native else f"use `%pip install {package}` if it is installable; otherwise "
-        return f"{install}`ww mcp --package {package}` gives snippets the package"
+        if _was_refused(module.lower().replace("_", "-") if package == "PACKAGE" else package):
+            return f"pip could not install it, and has said why: do without {module}, or ask the operator"
+        if _in_subprocess[0]:
+            return f"use `pip install {package}`"
+        grant = f"`ww mcp --package {package}` gives snippets the package"
+        return f"use `%pip install {package}` if it is installable; otherwise {grant}"
     if audience == "snippet":
         return f'packages=["{package}"] gives the snippet the package'
     declared = next((name for name in ("requirements.txt", "pyproject.toml") if name in files), None)
@@ -415,7 +424,11 @@ def _network_hint(error: BaseException, files: Collection[str]) -> str | None:
     if isinstance(error, ConnectionRefusedError):  # the author may have meant the host's loopback
         addresses = (str(frame.f_locals.get("address")) for frame, _ in walk_tb(error.__traceback__))
         is_loopback = any(each.startswith(("('127.", "('localhost'", "('::1'")) for each in addresses)
-        return _hint_for_audience(_NETWORK_HINTS, files) if is_loopback else None
+        advice = _hint_for_audience(_NETWORK_HINTS, files) if is_loopback else None
+        return (
+            advice
+            and f"no server in the sandbox listens on that port; for one outside it, note that {advice}"
+        )
     if not isinstance(error, OSError) or isinstance(error, ConnectionError | TimeoutError):
         return None
     if error.errno == errno.EADDRINUSE:

@@ -1,73 +1,110 @@
-"""Packages whose native code is only an optional accelerator, and which are used without it.
+"""Decides whether a wheel works without its native code, and removes that code.
 
 Invariants:
 
-1. This applies only to the packages in `PACKAGES_WITH_PURE_FALLBACK`, which are known to work. Others would
-   fail at run time, so they are refused (`fetch.py`).
-2. No package code is run: the platform wheel is repacked without its native files.
-3. The wheel for one fixed platform is used on every host, and repacking is deterministic.
+1. A wheel is usable if its package is known to have a fallback, or if each of its native files is a module
+   that has its Python source beside it, or that the wheel imports only in a `try` that tolerates its absence.
+   A program or a library that modules link to makes it unusable.
+2. No package code is run, and repacking is deterministic.
+3. This runs in pip's process, whose memory, disk space and time are bounded for untrusted callers.
 """
 
 from __future__ import annotations
 
+import ast
 import re
 import zipfile
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.python.wheels import PYTHON_VERSION, is_machine_code_file, normalize_package_name
+from wetware.wasm.python.wheels import is_machine_code_file, normalize_package_name, write_wheel
+from wetware.wasm.python.zip_entries import read_entry
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterator
     from pathlib import Path
 
-__all__ = [
-    "PACKAGES_WITH_PURE_FALLBACK",
-    "PIP_PLATFORM_ARGUMENTS",
-    "PYTHON_VERSIONS",
-    "find_newest_wheel",
-    "without_native_code",
-]
+__all__ = ["PACKAGES_WITH_PURE_FALLBACK", "native_files", "without_native_code", "works_without_native_code"]
 
 PACKAGES_WITH_PURE_FALLBACK: Final = frozenset(
     {"frozenlist", "markupsafe", "msgpack", "multidict", "propcache", "pyyaml", "tornado", "wrapt", "yarl"}
+    | {"aiohttp", "coverage", "lazy-object-proxy", "pymongo", "simplejson", "zope-interface"}
 )
-"""Packages that import their native module inside a `try`, and have a pure-Python fallback."""
+"""Packages whose native code only makes them faster."""
 
-PIP_PLATFORM_ARGUMENTS: Final = [
-    *("--implementation", "cp"),
-    *(
-        part
-        for glibc in ("2014", "_2_5", "_2_17", "_2_28")
-        for part in ("--platform", f"manylinux{glibc}_x86_64")
-    ),
-]
-"""The pip arguments that select the wheel for one fixed platform."""
-PYTHON_VERSIONS: Final = (PYTHON_VERSION, "3.13", "3.12", "3.11")
-"""The Python versions whose wheels are tried, in order. Without native code, they are equivalent."""
-
-_ZIP_EPOCH: Final = (1980, 1, 1, 0, 0, 0)
+_PROGRAM_MAGIC: Final = b"\x7fELF"
+_IMPORT_ERRORS: Final = frozenset({"ImportError", "ModuleNotFoundError", "Exception", "BaseException"})
+_TESTS: Final = re.compile(r"(^|/)(tests?|benchmarks?)/")
 
 
-def without_native_code(wheel: Path, into: Path) -> Path:
-    """Repack a wheel as a pure-Python wheel without its native code, and return the new file.
+def native_files(wheel: Path) -> list[str]:
+    """Return the libraries and programs in a wheel."""
 
-    Raises:
-        OSError, zipfile.BadZipFile: The wheel cannot be read, or the new one cannot be written.
-    """
+    def is_program(name: str) -> bool:
+        with archive.open(name) as file:
+            return file.read(len(_PROGRAM_MAGIC)) == _PROGRAM_MAGIC
+
+    with zipfile.ZipFile(wheel) as archive:
+        return [name for name in archive.namelist() if is_machine_code_file(name) or is_program(name)]
+
+
+def works_without_native_code(wheel: Path) -> bool:
+    """Return whether a wheel is usable (invariant 1)."""
+    if normalize_package_name(wheel.name.partition("-")[0]) in PACKAGES_WITH_PURE_FALLBACK:
+        return True
+    with zipfile.ZipFile(wheel) as archive:
+        names = set(archive.namelist())
+        for name in native_files(wheel):
+            folder, slash, file = name.rpartition("/")
+            module = file.partition(".")[0]
+            # mypyc puts the code of all compiled modules into one more library.
+            has_source = f"{folder}{slash}{module}.py" in names or module.endswith("__mypyc")
+            if not file.endswith(".so") or not (has_source or _is_optional(module, archive)):
+                return False
+    return True
+
+
+def _is_optional(module: str, archive: zipfile.ZipFile) -> bool:
+    guards: list[bool] = []
+    for entry in archive.infolist():
+        is_source = entry.filename.endswith(".py") and not _TESTS.search(entry.filename)
+        if is_source and module.encode() in (source := read_entry(archive, entry)):
+            try:
+                guards += _imports_of(module, ast.parse(source), is_guarded=False)
+            except (SyntaxError, ValueError, RecursionError, MemoryError):
+                return False
+            if not all(guards):
+                return False
+    return bool(guards)
+
+
+def _imports_of(module: str, node: ast.AST, *, is_guarded: bool) -> Iterator[bool]:
+    """Yield for each import of a module whether the code goes on if it fails."""
+    if isinstance(node, ast.Import | ast.ImportFrom):
+        named = [getattr(node, "module", None) or "", *(each.name for each in node.names)]
+        if module in ".".join(named).split("."):
+            yield is_guarded
+    body = node.body if isinstance(node, ast.Try) and any(map(_tolerates_absence, node.handlers)) else []
+    for child in ast.iter_child_nodes(node):
+        if not isinstance(child, ast.expr):
+            yield from _imports_of(module, child, is_guarded=is_guarded or child in body)
+
+
+def _tolerates_absence(handler: ast.ExceptHandler) -> bool:
+    caught = handler.type is None or _IMPORT_ERRORS & set(re.findall(r"\w+", ast.unparse(handler.type)))
+    gives_up = any(
+        isinstance(each, ast.Raise) or (isinstance(each, ast.Attribute) and each.attr == "exit")
+        for each in ast.walk(handler)
+    )
+    return bool(caught) and not gives_up
+
+
+def without_native_code(wheel: Path, into: Path) -> None:
+    """Repack a wheel into a directory, as a pure-Python wheel without its native code."""
     name, version, *_ = wheel.name.split("-")
-    path = into / f"{name}-{version}-py3-none-any.whl"
-    with zipfile.ZipFile(wheel) as old, zipfile.ZipFile(path, "w") as new:
-        for inner in sorted(old.namelist()):
-            if not inner.endswith("/") and not is_machine_code_file(inner):
-                content = old.read(inner)
-                if inner.endswith(".dist-info/WHEEL"):  # or `pip check` finds it unsupported
-                    content = re.sub(rb"(?m)^Tag:.*", b"Tag: py3-none-any", content)
-                new.writestr(zipfile.ZipInfo(inner, _ZIP_EPOCH), content)
-    return path
-
-
-def find_newest_wheel(name: str, places: Iterable[Path]) -> Path | None:
-    """Search the given wheels and directories for a package, and return the wheel whose name sorts last."""
-    found = [wheel for place in places for wheel in ([place] if place.is_file() else place.glob("*.whl"))]
-    mine = [wheel for wheel in found if normalize_package_name(wheel.name.split("-")[0]) == name]
-    return max(mine, key=lambda wheel: wheel.name, default=None)
+    native = set(native_files(wheel))
+    with zipfile.ZipFile(wheel) as old:
+        kept = (each for each in old.infolist() if not each.is_dir() and each.filename not in native)
+        files = {each.filename: read_entry(old, each) for each in kept}
+    for inner in [each for each in files if each.endswith(".dist-info/WHEEL")]:  # for `pip check`
+        files[inner] = re.sub(rb"(?m)^Tag:.*", b"Tag: py3-none-any", files[inner])
+    (into / f"{name}-{version}-py3-none-any.whl").write_bytes(write_wheel(files))

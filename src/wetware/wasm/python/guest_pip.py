@@ -23,9 +23,12 @@ import sys
 import threading
 import time
 from pathlib import Path
-from typing import Any, Final, NoReturn
+from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from wetware.base.text import decode_text
+
+if TYPE_CHECKING:
+    from wetware.wasm.python.pip_choices import Chooser
 
 INDEX_ONLY_OPTION: Final = "--index-only"
 """The argument that rejects all requirements given as URLs, even wheels."""
@@ -35,6 +38,8 @@ LOCAL_PROJECTS_OPTION: Final = "--local-projects="
 """The prefix of an argument that lists packages which are not looked up in the index."""
 BOUNDS_OPTION: Final = "--bounds="
 """The prefix of an argument with the arguments of `_enforce_bounds`, as JSON."""
+CHOICES_OPTION: Final = "--choices="
+"""The prefix of an argument with the arguments of `Chooser`, as JSON."""
 OUT_OF_BOUNDS_EXIT_CODE: Final = 77
 """The exit code if a bound is exceeded. The last line of standard error says which."""
 NOT_ALLOWED_MESSAGE: Final = "the package {!r} is not allowed: add it to `packages` in the node's policy"
@@ -58,6 +63,10 @@ GUEST_ENVIRONMENT_MARKERS: Final = {
 
 def run() -> None:
     """Patch pip for guests, and run it with this program's arguments."""
+    from wetware.wasm.python.pip_choices import Chooser
+
+    choices = next(word for word in sys.argv if word.startswith(CHOICES_OPTION))
+    chooser = Chooser(**json.loads(choices.removeprefix(CHOICES_OPTION)))
     index_only = INDEX_ONLY_OPTION in sys.argv
     local = {
         name
@@ -67,23 +76,28 @@ def run() -> None:
     }
     for word in sys.argv:
         if word.startswith(BOUNDS_OPTION):
-            _enforce_bounds(**json.loads(word.removeprefix(BOUNDS_OPTION)))
+            _enforce_bounds(chooser, **json.loads(word.removeprefix(BOUNDS_OPTION)))
     if PREFER_PURE_OPTION in sys.argv:
         _prefer_pure_wheels()
-    own = INDEX_ONLY_OPTION, PREFER_PURE_OPTION, LOCAL_PROJECTS_OPTION, BOUNDS_OPTION
+    own = INDEX_ONLY_OPTION, PREFER_PURE_OPTION, LOCAL_PROJECTS_OPTION, BOUNDS_OPTION, CHOICES_OPTION
     sys.argv = [word for word in sys.argv if not word.startswith(own)]
     with contextlib.suppress(ImportError):
         markers: Any = importlib.import_module("pip._vendor.packaging.markers")
         if hasattr(markers, "default_environment"):
             markers.default_environment = GUEST_ENVIRONMENT_MARKERS.copy
-    _reject_source_archives(index_only=index_only)
+    _reject_source_archives(chooser, index_only=index_only)
     _accept_all_supported_encodings()
-    _allow_prereleases()
     _skip_index_for(local)
-    runpy.run_module("pip", run_name="__main__", alter_sys=True)
+    chooser.patch()
+    try:
+        runpy.run_module("pip", run_name="__main__", alter_sys=True)
+    finally:
+        chooser.write_report()
 
 
-def _enforce_bounds(allowed: list[str] | None, max_bytes: int, max_memory: int, deadline: float) -> None:
+def _enforce_bounds(
+    chooser: Chooser, allowed: list[str] | None, max_bytes: int, max_memory: int, deadline: float
+) -> None:
     """End pip if it looks for a package that is not allowed, or uses too much disk, memory or time."""
     finder = importlib.import_module("pip._internal.index.package_finder").PackageFinder
     find = finder.find_all_candidates
@@ -92,6 +106,7 @@ def _enforce_bounds(allowed: list[str] | None, max_bytes: int, max_memory: int, 
     def stop(reason: str) -> NoReturn:
         try:
             os.write(2, f"\n{reason}\n".encode())
+            chooser.note_limit(reason)
         finally:  # also if the parent is gone
             os._exit(OUT_OF_BOUNDS_EXIT_CODE)
 
@@ -119,13 +134,15 @@ def _enforce_bounds(allowed: list[str] | None, max_bytes: int, max_memory: int, 
     threading.Thread(target=watch, daemon=True).start()
 
 
-def _reject_source_archives(*, index_only: bool) -> None:
+def _reject_source_archives(chooser: Chooser, *, index_only: bool) -> None:
     """Make pip reject source archives, because building one would run its code on the host."""
     failed = importlib.import_module("pip._internal.exceptions").InstallationError
     preparer = importlib.import_module("pip._internal.operations.prepare").RequirementPreparer
     prepare = preparer.prepare_linked_requirement
 
     def prepare_wheel(self: Any, wanted: Any, *more: Any, **named: Any) -> Any:
+        if wanted.original_link is not None and index_only:
+            chooser.note_url(wanted)
         if not wanted.link.is_wheel:
             raise failed(f"{wanted} is not a wheel, and building a wheel would run the package's code")
         if index_only and wanted.original_link is not None:
@@ -167,26 +184,3 @@ def _accept_all_supported_encodings() -> None:
     for name in ("auto_decode", "_decode_req_file"):  # the names before and since pip 25
         if hasattr(files, name):
             setattr(files, name, lambda content, called="the file": decode_text(content, called, python=True))
-
-
-def _allow_prereleases() -> None:
-    """Make pip accept a pre-release, such as 2.6.0rc1, if a package has no other wheels for guests.
-
-    By default, pip accepts such a pre-release only if the requirement specifies no version.
-    """
-    finder: Any = importlib.import_module("pip._internal.index.package_finder")
-    evaluator: Any = getattr(finder, "CandidateEvaluator", None)
-    applicable: Any = getattr(evaluator, "get_applicable_candidates", None)
-
-    def with_prereleases(self: Any, candidates: Any) -> Any:
-        found = applicable(self, candidates)
-        if found or not candidates or not all(each.version.is_prerelease for each in candidates):
-            return found
-        specifier = self._specifier
-        return sorted(
-            (each for each in candidates if specifier.contains(str(each.version), prereleases=True)),
-            key=self._sort_key,
-        )
-
-    if applicable is not None:
-        evaluator.get_applicable_candidates = with_prereleases

@@ -3,32 +3,37 @@
 pip runs outside the sandbox, with this machine's configuration and credentials. Invariants:
 
 1. The caller chooses only names and versions. Neither it nor a wheel's metadata can give pip a URL, a path or
-   an option, so only wheels of the configured index are fetched, and no package code runs.
+   an option, so only files of the configured index are fetched, and no package code runs.
 2. The index is not asked about a package that is not allowed.
-3. Time, memory and size are bounded, and nothing stays on disk, not even in pip's cache.
+3. Time, memory and size are bounded, and nothing stays on disk, except in `download_cache.py` on request.
 
 Tests: `tests/accounts/test_account_packages.py`.
 """
 
 from __future__ import annotations
 
+import hashlib
 import json
 import time
+from dataclasses import astuple
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.installation import SOURCE_SUFFIXES
 from wetware.base.package_extras import COMPRESSION
 from wetware.base.private_paths import scratch_folder
-from wetware.wasm.python import guest_pip
-from wetware.wasm.python.accelerated import PACKAGES_WITH_PURE_FALLBACK, without_native_code
+from wetware.wasm.python import data_package, guest_pip
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, BundleError
 from wetware.wasm.python.data_package import package_name_of
 from wetware.wasm.python.declared import DeclaredDependencies, is_index_requirement
-from wetware.wasm.python.fetch import fetch
-from wetware.wasm.python.wheels import Wheel, read_wheel
+from wetware.wasm.python.download_cache import DownloadCache, stamp_of
+from wetware.wasm.python.fetch import Receiver, Resolution, pip_variables, resolve
+from wetware.wasm.python.findings import Finding, Kind
+from wetware.wasm.python.wheels import NativeCodeError, Wheel, read_wheel
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Sequence
+    from concurrent.futures import Future
 
 __all__ = ["check_allowed", "check_requirements", "fetch_index_wheels"]
 
@@ -36,6 +41,7 @@ MAX_REQUIREMENTS: Final = 500
 MAX_REQUIREMENT_LENGTH: Final = 500
 MAX_FETCH_SECONDS: Final = 600.0
 MAX_PIP_MEMORY_BYTES: Final = 1 << 30
+_PROGRAM: Final = Receiver()
 
 
 def check_requirements(requirements: Sequence[str]) -> None:
@@ -59,10 +65,13 @@ def fetch_index_wheels(
     *,
     constraints: Sequence[str] = (),
     pre: bool = False,
-    prefer_pure: bool = False,
+    receiver: Receiver = _PROGRAM,
     allowed: Collection[str] | None = None,
     max_bytes: int = MAX_BUNDLE_BYTES,
-    warn: Callable[[str], object] | None = None,
+    note: Callable[[Finding], object] = lambda _finding: None,
+    cache_for: str | None = None,
+    refresh: bool = False,
+    stop: Future[None] | None = None,
 ) -> list[Wheel]:
     """Return the unpacked wheels of packages and their dependencies. This blocks.
 
@@ -70,10 +79,13 @@ def fetch_index_wheels(
         requirements: Names with optional versions, such as "jinja2>=3".
         constraints: Versions for packages that are fetched only if they are dependencies.
         pre: Whether pre-releases count like other versions, also for dependencies.
-        prefer_pure: Whether to avoid native modules, because the receiver cannot load them.
+        receiver: What the files are for.
         allowed: The normalized names of the packages that may be used, including dependencies; None for all.
         max_bytes: The maximum size of the downloads.
-        warn: Called for each package of which an older version had to be chosen.
+        note: Called with each difference from Linux, or with the reasons for the error that follows.
+        cache_for: The account whose cache is used, if any.
+        refresh: Whether to ask the index even if the cache has a recent answer.
+        stop: When this is done, the download ends with an error.
 
     Raises:
         BundleError: A requirement is invalid, not allowed or unavailable, or exceeds a limit.
@@ -92,25 +104,55 @@ def fetch_index_wheels(
         "deadline": time.monotonic() + MAX_FETCH_SECONDS,
     }
     options = [guest_pip.INDEX_ONLY_OPTION, "--no-cache-dir", guest_pip.BOUNDS_OPTION + json.dumps(bounds)]
-    options += ["--pre"] * pre + [guest_pip.PREFER_PURE_OPTION] * prefer_pure
-    wheels, size = [], 0
+    options += ["--pre"] * pre
+    cache = None if cache_for is None else DownloadCache.of(cache_for, pip_variables())
+    extras = [stamp_of(str(each)) for each in data_package.wheels().values()]
+    request = [requirements, constraints, pre, astuple(receiver), bounds["allowed"], max_bytes, extras]
     with scratch_folder() as empty, scratch_folder() as downloads:
-        if constraints:
-            (pins := Path(downloads, "constraints.txt")).write_text("\n".join(constraints), encoding="utf-8")
-            options += "--constraint", str(pins)
-        # In any other working directory, pip might find a file with a requirement's name.
-        needed = DeclaredDependencies(None, Path(empty), tuple(requirements), (), pip_options=tuple(options))
-        for path in fetch(needed, Path(downloads), links=(), say=lambda _line: None, warn=warn):
-            wheel = read_wheel(path)
-            if prefer_pure and _has_optional_native_code(wheel):
-                wheel = read_wheel(without_native_code(path, Path(empty)))
-            wheels.append(wheel)
-            check_allowed([wheel.name], allowed)  # the extras' wheels are found without pip
-            if (size := size + sum(map(len, wheel.files.values()))) > MAX_BUNDLE_BYTES:
-                raise BundleError(f"the packages unpack to more than {MAX_BUNDLE_BYTES} bytes: use fewer")
+        if cache is not None and not refresh and (cached := cache.load(request, Path(downloads))):
+            found = Resolution(cached[0], [Finding.of(each) for each in cached[1]])
+        else:
+            # In any other working directory, pip might find a file with a requirement's name.
+            needed = DeclaredDependencies(None, Path(empty), tuple(requirements), (), (), tuple(options))
+            folder = None if cache is None else cache.folder
+            (into := Path(downloads, "chosen")).mkdir()
+            found = resolve(needed, into, receiver, constraints=constraints, cache=folder, stop=stop)
+            if cache is not None:
+                if found.stamps:  # pip has run, and succeeded
+                    cache.store(
+                        request, found.files, [each.encode() for each in found.findings], found.stamps
+                    )
+                cache.prune()
+        if found.error is not None:
+            for each in found.findings:
+                note(each)
+            raise found.error
+        wheels = _read(found.files, allowed, note)
+    for each in found.findings:
+        note(each)
     return wheels
 
 
-def _has_optional_native_code(wheel: Wheel) -> bool:
-    is_pure = wheel.file_name.endswith("-any.whl")
-    return not is_pure and package_name_of(wheel.name) in PACKAGES_WITH_PURE_FALLBACK
+def _read(
+    files: list[Path], allowed: Collection[str] | None, note: Callable[[Finding], object]
+) -> list[Wheel]:
+    wheels, size = [], 0
+    for path in files:
+        try:
+            wheel = read_wheel(path) if path.suffix == ".whl" else _unopened(path)
+        except NativeCodeError:  # a pure-Python or WebAssembly wheel with other libraries
+            note(Finding(Kind.NATIVE, package_name_of(path.name.partition("-")[0])))
+            raise
+        wheels.append(wheel)
+        check_allowed([wheel.name], allowed)  # the extras' wheels are found without pip
+        if (size := size + sum(map(len, wheel.files.values()))) > MAX_BUNDLE_BYTES:
+            problem = f"the packages unpack to more than {MAX_BUNDLE_BYTES} bytes: use fewer"
+            note(Finding(Kind.LIMIT, detail=problem))
+            raise BundleError(problem)
+    return wheels
+
+
+def _unopened(source: Path) -> Wheel:
+    suffix, content = next(filter(source.name.endswith, SOURCE_SUFFIXES)), source.read_bytes()
+    name, _, version = source.name.removesuffix(suffix).partition("-")
+    return Wheel(name, version, hashlib.sha256(content).hexdigest(), {}, source.name, content)

@@ -14,6 +14,7 @@ Source: the binary distribution format (packaging.python.org), its file names an
 
 from __future__ import annotations
 
+import csv
 import hashlib
 import io
 import re
@@ -22,6 +23,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.installation import WASI_PLATFORM_TAGS
 from wetware.errors import LimitError, WetwareError
 from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, MAX_FILES, BundleError, check_name
@@ -42,13 +44,13 @@ __all__ = [
     "native_platform_tag",
     "normalize_package_name",
     "read_wheel",
+    "with_record",
+    "write_wheel",
 ]
 
 PYTHON_VERSION: Final = "3.14"
 """The Python version of guests."""
 
-WASI_PLATFORM_TAGS: Final = ("wasi_0_0_0_wasm32", "wasm32_wasi", "pyemscripten_2026_0_wasm32")
-"""The platform tags of wheels for the sandbox: two spellings of WASI, and the tag from PEP 783."""
 LIBRARY_SUFFIXES: Final = (".cpython-314-wasm32-wasi.so", ".abi3.so")
 """The suffixes of native modules that can be linked."""
 _EMSCRIPTEN_SUFFIX: Final = ".cpython-314-wasm32-emscripten.so"
@@ -61,6 +63,8 @@ _NATIVE_SUFFIX: Final = re.compile(r"\.(so|pyd|dylib|dll|a|o)(\.\d+)*$")
 _OMITTED_METADATA_FILES: Final = frozenset(
     {"RECORD", "RECORD.jws", "RECORD.p7s", "INSTALLER", "REQUESTED", "direct_url.json"}
 )
+_METADATA: Final = re.compile(r"[^/]+\.dist-info/METADATA")
+_ZIP_EPOCH: Final = (1980, 1, 1, 0, 0, 0)
 _SITE_PACKAGES_INSTALL_SCHEMES: Final = ("purelib", "platlib")
 NATIVE_CODE_EXPLANATION: Final = (
     "programs run in a WebAssembly sandbox, which loads no code of this machine: take another version or "
@@ -80,7 +84,8 @@ class Wheel:
         name, version: The package name and version from the wheel's file name.
         sha256: The hash of the wheel file, in hexadecimal.
         files: The files to include in a bundle, by name.
-        file_name, content: The wheel file itself.
+        file_name, content: The wheel file itself. For a sandbox's pip, it can be a source archive, which
+            has no `files`.
     """
 
     name: str
@@ -201,6 +206,22 @@ def _name_in_bundle(name: str) -> str | None:
     if top.endswith(".dist-info") and rest in _OMITTED_METADATA_FILES:
         return None
     return None if "__pycache__/" in name or name.endswith(".pyc") else name
+
+
+def with_record(files: Mapping[str, bytes]) -> dict[str, bytes]:
+    """Return a package's files and a new list of them, without which pip cannot replace the package."""
+    paths = [f"{name.partition('/')[0]}/RECORD" for name in files if _METADATA.fullmatch(name)][:1]
+    text = io.StringIO()
+    csv.writer(text).writerows((name, "", "") for name in sorted({*files, *paths}))
+    return {**files, **dict.fromkeys(paths, text.getvalue().encode(errors="replace"))}
+
+
+def write_wheel(files: Mapping[str, bytes]) -> bytes:
+    """Return an uncompressed wheel that depends only on these files."""
+    with zipfile.ZipFile(content := io.BytesIO(), "w") as archive:
+        for name, data in sorted(with_record(files).items()):
+            archive.writestr(zipfile.ZipInfo(name, _ZIP_EPOCH), data)
+    return content.getvalue()
 
 
 def merge(program: Mapping[str, bytes], wheels: Iterable[Wheel]) -> dict[str, bytes]:

@@ -40,6 +40,7 @@ from wetware.wasm.python.data_package import (
     resolve_to_installed_wheels,
     usual_imports,
 )
+from wetware.wasm.python.findings import Finding, Kind
 from wetware.wasm.python.index_wheels import check_allowed, check_requirements, fetch_index_wheels
 
 if TYPE_CHECKING:
@@ -177,7 +178,7 @@ def _build(request: _Request) -> tuple[bytes, list[str]]:
     limit = MAX_BUNDLE_BYTES if request.limit is None else request.limit
 
     def fetch(requirements: Sequence[str]) -> list[Wheel]:
-        wheels = fetch_index_wheels(requirements, allowed=request.allowed, max_bytes=limit, warn=_log.warning)
+        wheels = fetch_index_wheels(requirements, allowed=request.allowed, max_bytes=limit, note=_log_finding)
         names.extend(wheel.name for wheel in wheels)
         return wheels
 
@@ -258,3 +259,8 @@ def _read_entry(entry: Path) -> tuple[BlobCid, list[str]] | None:
         return BlobCid.from_hex(digest), names
     except (FileNotFoundError, ValueError, LocalError):  # the program is built again
         return None
+
+
+def _log_finding(finding: Finding) -> None:
+    if finding.chosen or finding.kind is Kind.NATIVE_REMOVED:
+        _log.warning("%s", finding)

@@ -1,0 +1,298 @@
+"""What the host chooses for a sandbox's pip, from a local index with each kind of file."""
+
+import asyncio
+import hashlib
+import http.server
+import io
+import os
+import socket
+import tarfile
+import threading
+import zipfile
+from functools import partial
+from types import SimpleNamespace
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from test_real_pip import needs_shell, sh
+from tiny_wheels import make_wheel
+
+from wetware.errors import LocalError
+from wetware.sandbox import installer
+from wetware.sandbox.installer import Installer
+from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK
+from wetware.wasm.python import download_cache
+from wetware.wasm.python.accelerated import works_without_native_code
+from wetware.wasm.python.index_wheels import fetch_index_wheels
+
+pytestmark = PYTHON_GUESTS
+
+LINUX = "cp314-cp314-manylinux2014_x86_64"
+EMSCRIPTEN = "cp314-cp314-pyemscripten_2026_0_wasm32"
+ELF = b"\x7fELF"
+LIBRARY = b"\0asm\1\0\0\0\0\x0f\x08dylink.0\1\4\0\0\0\0"
+GUARDED = "try:\n    from . import _fast\nexcept ImportError:\n    "
+BACK_END = '[build-system]\nrequires = ["flit_core"]\nbuild-backend = "flit_core.buildapi"\n'
+
+
+@pytest.fixture
+def index(tmp_path, monkeypatch):
+    """Serve a folder like PyPI: with hashes, and with each wheel's metadata as a file of its own."""
+    folder, requests = tmp_path / "index", []
+    folder.mkdir()
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            requests.append(self.path[1:])
+            name = self.path.strip("/")
+            if self.path.endswith("/"):
+                content = "".join(map(link_to, folder.glob(f"{name.replace('-', '_')}-*"))).encode()
+            elif name.endswith(".metadata"):
+                with zipfile.ZipFile(folder / name.removesuffix(".metadata")) as archive:
+                    content = archive.read("-".join(name.split("-")[:2]) + ".dist-info/METADATA")
+            else:
+                content = (folder / name).read_bytes()
+            kind = "text/html" if self.path.endswith("/") else "application/octet-stream"
+            self.wfile.write(f"HTTP/1.0 200 OK\r\nContent-Type: {kind}\r\n\r\n".encode() + content)
+
+        def log_message(self, *_):
+            pass
+
+    def link_to(path):
+        metadata = 'data-dist-info-metadata="true"' * (path.suffix == ".whl")
+        return (
+            f'<a href="/{path.name}#sha256={hashlib.sha256(path.read_bytes()).hexdigest()}" {metadata}></a>'
+        )
+
+    def wheel(name, version="1", files=None, requires=(), tag="py3-none-any"):
+        make_wheel(folder, name, version, files=files or {f"{name}.py": ""}, requires=requires, tag=tag)
+
+    def source(name, version, code="", requires=()):
+        project = f'name = "{name}"\nversion = "{version}"\ndescription = ""\ndependencies = {list(requires)}'
+        files = {"pyproject.toml": f"{BACK_END}[project]\n{project}", f"{name}.py": code}
+        with tarfile.open(folder / f"{name}-{version}.tar.gz", "w:gz") as archive:
+            for path, text in files.items():
+                entry = tarfile.TarInfo(f"{name}-{version}/{path}")
+                entry.size, entry.mtime = len(text), 1e9
+                archive.addfile(entry, io.BytesIO(text.encode()))
+
+    for name in [name for name in os.environ if name.startswith("PIP_") or name.lower().endswith("_proxy")]:
+        monkeypatch.delenv(name)
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        monkeypatch.setenv("PIP_CONFIG_FILE", str(tmp_path / "pip.conf"))
+        monkeypatch.setenv("PIP_INDEX_URL", f"http://ada:hidden@127.0.0.1:{server.server_port}")
+        monkeypatch.setattr(download_cache, "cache_root", lambda: tmp_path / "cache")
+        wheel("cipher", files={"cipher.abi3.so": ELF}, tag=LINUX)
+        source("cipher", "1")
+        yield SimpleNamespace(folder=folder, wheel=wheel, source=source, requests=requests)
+        server.shutdown()
+
+
+async def deliver(*requested, account="", native=True, options=("wheels", "sources")):
+    """Return the files that a sandbox gets, and the findings."""
+    host = Installer(["*"], account, native=native)
+    answer = await host.deliver([*requested], [], [], [*options])
+    assert "hidden" not in str(answer)
+    if not answer["size"]:
+        return {}, answer["findings"]
+    content = b"".join(map(host.read, range(0, answer["size"], installer.CHUNK_BYTES)))
+    with zipfile.ZipFile(io.BytesIO(content)) as archive:
+        return {name: archive.read(name) for name in archive.namelist()}, answer["findings"]
+
+
+@pytest.mark.parametrize(
+    ("files", "works"),
+    [
+        ({"p/__init__.py": ""}, True),
+        ({"p/a.py": "", "p/a.cpython-314-x86_64-linux-gnu.so": ELF, "1f__mypyc.abi3.so": ELF}, True),
+        ({"p/__init__.py": GUARDED + "pass", "p/_fast.so": ELF}, True),
+        ({"p/__init__.py": GUARDED + "raise SystemError", "p/_fast.so": ELF}, False),
+        ({"p/__init__.py": GUARDED + "pass", "p/a.py": "import p._fast", "p/_fast.so": ELF}, False),
+        ({"p/__init__.py": GUARDED + "pass", "p/_fast.so": ELF, "p.libs/libz.so.1": ELF}, False),
+        ({"p/__init__.py": "# _fast is loaded by ctypes", "p/_fast.so": ELF}, False),
+        ({"p/__init__.py": "", "p-1.0.data/scripts/p": ELF}, False),
+    ],
+)
+def test_linux_wheel_is_usable_only_if_its_native_code_is_optional(tmp_path, files, works):
+    assert works_without_native_code(make_wheel(tmp_path, "p", files=files, tag=LINUX)) == works
+
+
+@pytest.mark.slow
+async def test_each_package_comes_in_its_newest_usable_form(index):
+    module = {"fast.cpython-314-wasm32-emscripten.so": LIBRARY}
+    optional = {"lean/__init__.py": GUARDED + "pass", "lean/_fast.so": ELF}
+    for name in ("both", "fast"):
+        index.wheel(name, files=module, tag=EMSCRIPTEN)
+        index.wheel(name, tag=LINUX)
+    index.wheel("both")
+    index.wheel("lean", "1.9")
+    index.wheel("lean", "1.10", optional, tag="cp311-cp311-manylinux2014_x86_64")
+    index.wheel("client", "1")
+    index.wheel("client", "2", requires=["middle"])
+    index.wheel("middle", requires=["cipher"])
+    index.wheel("stale", "1")
+    index.wheel("stale", "2", {"stale.so": ELF}, tag=LINUX)
+    (index.folder / "oldie-1.tar.gz").write_bytes(b"the host cannot have opened this")
+    files, findings = await deliver("both", "fast", "lean", "client", "stale", "oldie")
+    pure = [f"{each}-py3-none-any.whl" for each in ("both-1", "client-1", "lean-1.10", "stale-1")]
+    assert files.keys() == {*pure, f"fast-1-{EMSCRIPTEN}.whl", "oldie-1.tar.gz"} | {
+        name for name in files if name.startswith("wetware_compression")
+    }
+    assert "lean/_fast.so" not in zipfile.ZipFile(io.BytesIO(files[pure[2]])).namelist()
+    with zipfile.ZipFile(io.BytesIO(files[f"fast-1-{EMSCRIPTEN}.whl"])) as fast:
+        name = "fast.cpython-314-wasm32-wasi.so"
+        assert fast.read(name) == LIBRARY + EMSCRIPTEN_MARK
+        assert name.encode() in fast.read("fast-1.dist-info/RECORD")
+    assert {each["message"] for each in findings if each["kind"] != "precompiled"} == {
+        "client 1 is used instead of 2, which needs cipher (through middle 1), and that has native code",
+        "lean is used without its native code, which it treats as optional",
+        "oldie is built from its source archive",
+        "stale 1 is used instead of 2, which has native code",
+    }
+    assert index.requests.count("client/") == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("requested", "kind", "package", "required_by", "text"),
+    [
+        ("app", "native", "cipher", ["app 2", "middle 1"], "app 2 needs middle 1, which needs cipher, which"),
+        ("gensim", "native", "gensim", [], "instead of gensim, use nltk"),
+        ("absent", "unknown", "absent", [], "absent is not in the package index"),
+        ("app>2", "version", "app", [], "with a wheel for this sandbox is 2"),
+        ("linked", "url", "other", ["linked 1"], "is given as a URL"),
+    ],
+)
+async def test_refusal_names_the_blocker(index, requested, kind, package, required_by, text):
+    index.wheel("app", "2", requires=["middle"])
+    index.wheel("app", "1", requires=["relic"])  # neither archive may serve as a way out
+    index.source("app", "0.1")
+    index.source("relic", "1")
+    index.wheel("middle", requires=["cipher"])
+    index.wheel("gensim", "0.1")
+    index.wheel("gensim", "4", tag=LINUX)
+    index.wheel("linked", requires=[f"other @ {os.environ['PIP_INDEX_URL']}/other-1.tar.gz"])
+    files, [found] = await deliver(requested)
+    assert (files, found["kind"], found["package"], found["required_by"]) == ({}, kind, package, required_by)
+    assert text in found["message"]
+
+
+@pytest.mark.slow
+async def test_receiver_gets_nothing_that_it_cannot_use(index):
+    index.wheel("fast", files={"fast.abi3.so": LIBRARY}, tag=EMSCRIPTEN)
+    index.source("oldie", "1")
+    assert "`module_size` is 0" in (await deliver("fast", native=False))[1][0]["message"]
+    with pytest.raises(LookupError, match="oldie has only a source archive"):
+        await Installer(["*"], native=True).fetch_wheels(["oldie"], [], [])
+    with pytest.raises(LocalError, match="oldie has only a source archive, and building"):
+        await asyncio.to_thread(fetch_index_wheels, ["oldie"])
+    assert "oldie-1.tar.gz" not in index.requests
+
+
+@pytest.mark.slow
+async def test_cache_serves_one_account_and_configuration_and_lets_releases_appear(
+    index, tmp_path, monkeypatch
+):
+    async def asked(**options):
+        index.requests.clear()
+        return *(await deliver("tea", **options))[0], [
+            each for each in index.requests if "metadata" not in each
+        ]
+
+    old, new = "tea-1-py3-none-any.whl", "tea-2-py3-none-any.whl"
+    index.wheel("tea", "1")
+    assert await asked() == (old, ["tea/", old])
+    assert await asked() == (old, [])
+    assert await asked(account="bob") == (old, ["tea/", old])
+    (tmp_path / "pip.conf").write_text("[global]\ntimeout = 99")
+    assert await asked() == (old, ["tea/"])
+    index.wheel("tea", "2")
+    assert await asked(options=["wheels", "sources", "refresh"]) == (new, ["tea/", new])
+    monkeypatch.setattr(download_cache, "RESOLUTION_SECONDS", 0)
+    monkeypatch.setattr(download_cache, "MAX_CACHE_BYTES", 0)
+    assert await asked(account="bob") == (new, ["tea/", new])
+    assert not list(tmp_path.glob("cache/downloads/*/*"))
+
+
+@pytest.mark.slow
+async def test_download_ends_with_its_sandbox(node, index, monkeypatch):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        monkeypatch.setenv("PIP_INDEX_URL", f"http://127.0.0.1:{silent.getsockname()[1]}/")
+        monkeypatch.setenv("PIP_TIMEOUT", "600")
+        silent.settimeout(120)
+        async with node.interpreter(installable=["tea"], limits={"subprocesses": 0}) as python:
+            step = asyncio.create_task(python.run("%pip install tea", timeout=300))
+            pip, _ = await asyncio.to_thread(silent.accept)
+            assert await asyncio.to_thread(pip.recv, 3) == b"GET"
+        await asyncio.gather(step, return_exceptions=True)
+        with pip, pip.makefile("rb") as request:
+            pip.settimeout(60)
+            await asyncio.to_thread(request.read)  # this returns when pip has ended
+
+
+@pytest.mark.slow
+async def test_sandbox_works_with_the_installer_of_an_older_program(node, index, monkeypatch):
+    monkeypatch.delattr(Installer, "deliver")
+    index.wheel("tea")
+    async with node.interpreter(installable=["tea"]) as python:
+        assert (await python.run("%pip install tea\nimport tea", timeout=300)).ok
+        assert "Only the operator" in (await python.run("%pip install other", timeout=300)).stderr
+
+
+@needs_shell
+@pytest.mark.slow
+async def test_pip_installs_each_kind_and_names_the_differences(node, index, monkeypatch):
+    monkeypatch.setattr(installer, "Installer", partial(Installer, native=True))
+    index.wheel("fast", files={"fast.cpython-314-wasm32-emscripten.so": LIBRARY}, tag=EMSCRIPTEN)
+    index.wheel("pyyaml", files={"yaml.py": "", "_yaml.so": ELF}, tag=LINUX)
+    index.wheel("client", "1")
+    index.wheel("client", "2", requires=["cipher"])
+    index.source("oldie", "1", "print('built')", ["pyyaml"])
+    async with node.interpreter(installable=["*"]) as python:
+        said = await sh(python, "pip install -q client oldie && python -c 'import oldie, yaml'")
+        assert sorted(said.splitlines()) == [
+            "WARNING: client 1 is used instead of 2, which needs cipher, and that has native code",
+            "WARNING: pyyaml is used without its native code, which only makes it faster",
+            "built",
+        ]
+        said = await sh(python, "pip install -q fast && pip check && ls /usr/local/lib/*/site-packages")
+        assert "fast.cpython-314-wasm32-wasi.so" in said
+
+
+@needs_shell
+@pytest.mark.slow
+async def test_source_archive_needs_installable_dependencies_or_yields_to_an_older_wheel(node, index):
+    index.wheel("other")
+    index.wheel("tea", "1")
+    for name in ("tea", "oldie"):
+        index.source(name, "2", requires=["other"])
+    async with node.interpreter(installable=["oldie", "tea"]) as python:
+        assert "oldie needs other, but other is not installable" in await sh(
+            python, "pip install oldie", ok=False
+        )
+        assert "Successfully installed tea-1\n" in await sh(python, "pip install tea")
+    assert "other/" not in index.requests
+
+
+@needs_shell
+@pytest.mark.slow
+async def test_snippets_pip_installs_into_the_active_venv(node, index):
+    index.wheel("tea")
+    source = """import glob, os, subprocess, venv
+venv.create("/tmp/v")
+env = {**os.environ, "PATH": "/tmp/v/bin:/usr/bin"}
+subprocess.run("pip install tea", shell=True, env=env, check=True)
+len(glob.glob("/tmp/v/lib/*/*/tea.py"))"""
+    async with node.interpreter(installable=["tea"]) as python:
+        assert (await python.run(source, timeout=300)).value == 1
+
+
+@needs_shell
+@pytest.mark.nightly
+async def test_common_libraries_install_from_the_real_index(node):
+    limits = {"memory": "2GiB", "files": "1GiB"}
+    async with node.interpreter(installable=["*"], limits=limits) as python:
+        await sh(python, "pip install requests flask pymongo watchdog docopt google-auth && pip check")
+        await sh(python, "python -c 'import requests, flask, bson, watchdog.events, docopt, google.auth'")
+        assert "has native code" in await sh(python, "pip install psutil", ok=False)
