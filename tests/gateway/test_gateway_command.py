@@ -60,7 +60,7 @@ def test_installable_applies_only_to_the_built_in_templates_of_the_embedded_node
             "stored": {"accounts": "all"},
         }
     assert b"for the embedded node" in fleet.ww("gateway", "--installable", "*", "--cluster", code=2).stderr
-    assert b"invalid requirement" in fleet.ww("gateway", "--installable", "./a.whl", code=125).stderr
+    assert b"invalid requirement" in fleet.ww("gateway", "--installable", "./a.whl", code=1).stderr
 
 
 def test_gateway_of_a_cluster_outlives_its_node(fleet, tmp_path):

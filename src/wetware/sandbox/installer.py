@@ -107,6 +107,8 @@ class _Request(NamedTuple):
 class _Archive:
     """A zip file that waits for its snippet. `content` is empty for a refusal, and None once dropped."""
 
+    has_native = False
+
     def __init__(
         self, content: bytes, findings: list[Finding], packages: frozenset[str] = frozenset()
     ) -> None:
@@ -131,6 +133,8 @@ class Installer:
     `native` says whether the sandbox can link the native modules that it installs.
     """
 
+    has_sent_native = False
+
     def __init__(
         self,
         installable: Sequence[str],
@@ -142,7 +146,7 @@ class Installer:
         self._allows_any = ANY_PACKAGE in installable
         installable = [each for each in installable if each != ANY_PACKAGE]
         check_requirements(installable)
-        self._account, self._listed, self._links = account, listed, native
+        self._account, self._listed, self.native = account, listed, native
         self._installable = [(package_name_of(each), each) for each in installable]
         # The operator's versions also hold for a package that arrives as a dependency.
         self._pins = {
@@ -166,8 +170,9 @@ class Installer:
             options: "wheels" for wheel files instead of their contents; "sources" if source archives are
                 welcome too; "pre" for pre-releases; "refresh" to ask the index again.
         """
-        unlinkable = "" if self._links else _NO_MODULES
+        unlinkable = "" if self.native else _NO_MODULES
         archive = await self._serve(requested, constraints, present, frozenset(options), unlinkable)
+        self.has_sent_native |= archive.has_native
         return {
             "size": archive.size,
             "findings": [
@@ -411,7 +416,9 @@ def _archive_or_refusal(request: _Request, stop: Future[None]) -> _Archive:
         if each.file_name in extras and each.name in native
     ]
     names = frozenset(normalize_package_name(each.name) for each in fetched)
-    return _Archive(content.getvalue(), findings, names)
+    made = _Archive(content.getvalue(), findings, names)
+    made.has_native = bool(native)
+    return made
 
 
 def _is_present(wheel: Wheel, request: _Request) -> bool:

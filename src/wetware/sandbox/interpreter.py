@@ -268,7 +268,7 @@ class Interpreter(StepRunner):
         self._streams = SessionStreams(self._process, self._token, self._output_limit, self._limits.files)
         self._streams.account = served_account(self._node) or id(self._node)
         self._streams.exit.add_done_callback(self._stop_idle_watch)
-        if installer := cast("Installer | None", self._own_capabilities.get(INSTALLER_NAME)):
+        if installer is not None:
             self._streams.exit.add_done_callback(lambda _: installer.cancel())
         self._is_starting, self._cpu_used = True, None
         self._connection = self._startup = None
