@@ -135,7 +135,7 @@ async def test_confined_session_has_its_module_from_the_next_request_on(tmp_path
         async with AsyncSession(ada.node, installable=["shapes"], keep=keep) as session:
             assert (await session.run("x = 1\n%pip install shapes", timeout=900)).result.ok
             step = await session.run(
-                f"import os; os.spawnlp(os.P_WAIT, 'python', 'python', '-c', {USE!r}); x", timeout=900
+                f"import subprocess; subprocess.run(['python', '-c', {USE!r}]); x", timeout=900
             )
             assert (step.result.stdout, step.result.value, step.notice) == ("42\n", 1, ""), step.result.stderr
             step = await session.run("%restart")
@@ -156,6 +156,7 @@ async def test_kept_sandbox_has_its_module_on_another_node_without_the_index(tmp
         box = (await sandboxes_of(cluster, number=1))[box.id]
         assert await python(box) == "42\n"
         assert (await box.run("x")).value == 1
-        assert "without its variables" in (await box.run("%restart")).stderr
+        assert (await box.run("%restart")).ok
+        assert "without its variables" in box.notice
         result = await box.run(f"{USE}\n'x' in globals()", timeout=900)
         assert (result.stdout, result.value) == ("42\n", False), result.stderr

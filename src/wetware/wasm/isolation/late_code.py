@@ -174,5 +174,4 @@ class InterpreterReceiver:
         for begin, size in self._described.pages:
             received.write(begin, content[at : (at := at + size)])
             changed.append(MemoryRange(begin, size, received, begin))
-        base = MemoryImage(self._root.parts.image.file, size=self._described.image_bytes, lazy=True)
-        return base.with_private_pages(changed)
+        return self._root.parts.image.with_private_pages(changed, self._described.image_bytes)

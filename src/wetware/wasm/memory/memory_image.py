@@ -202,13 +202,14 @@ class MemoryImage:
         runs = visible_page_runs(self.runs, _store_in_new_file(self.overlay_ranges(files)))
         return MemoryImage(self.file, runs, self.size, lazy=True)
 
-    def with_private_pages(self, changed: Iterable[MemoryRange]) -> MemoryImage:
-        """Like `with_changed_pages`, without a new file or size, for a worker that can create no file.
+    def with_private_pages(self, changed: Iterable[MemoryRange], size: int = 0) -> MemoryImage:
+        """Like `with_changed_pages`, without a new file, for a worker that can create no file.
 
         The result serves only to start memories. Their snapshots must hold the differences from `stored`.
         """
-        other, content = copy.copy(self), Mapping(self.size, misaligned=True)
-        self._map_files(content)
+        other = copy.copy(self)
+        other.size = max(size, self.size)
+        other._map_files(content := Mapping(other.size, misaligned=True))  # noqa: SLF001 - the same class
         self.copy_overlay_pages(content)
         runs = list(self._copied_runs)
         for part in merge_nearby_page_ranges(changed):
