@@ -17,8 +17,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from types import ModuleType
 
-__all__ = ["install", "uninstall"]
+__all__ = ["RESTART_REQUESTS", "install", "uninstall"]
 
+RESTART_REQUESTS: Final[list[bool]] = []
+"""Not empty if the running snippet has used `%restart`."""
 _IPYTHON_MODULES: Final = frozenset({"IPython", "IPython.core", "IPython.core.display", "IPython.display"})
 _popen_init: Final[Callable[..., None]] = subprocess.Popen.__init__
 
@@ -33,14 +35,15 @@ def _system(command: str | bytes) -> int:
 
 @functools.wraps(_popen_init)
 def _start_process(process: subprocess.Popen[bytes], *given: object, **named: object) -> None:
+    is_started = False
     if "pip" in repr(given[0] if given else named.get("args")):
         from wetware.guest.notebook import commands
 
         is_awaited = sys._getframe(1).f_globals.get("__package__") == "asyncio"  # noqa: SLF001 - there is no public way
         options = inspect.signature(_popen_init).bind(process, *given, **named).arguments
-        if commands.complete_process(process, options, needs_process=is_awaited):
-            return
-    _popen_init(process, *given, **named)
+        is_started = commands.start_pip(process, options, _popen_init, needs_process=is_awaited)
+    if not is_started:
+        _popen_init(process, *given, **named)
     # `wait` would poll after an interrupt, and the host's next one could leave the object's lock held.
     vars(process)["_sigint_wait_secs"] = 0
 
