@@ -1,6 +1,7 @@
 """`ww build`: its output for each kind of source, and its error messages."""
 
 import json
+import re
 import sys
 
 import pytest
@@ -12,6 +13,7 @@ from wetware.base import compilers
 from wetware.cli.build import find_source
 from wetware.toolchains import compilers as toolchains
 from wetware.toolchains.compilers import compile_c, compile_go
+from wetware.toolchains.rust import find_rust
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python.bundle import bundle, unbundle
 
@@ -157,6 +159,26 @@ def test_c_files_in_a_folder_build_into_one_program(ww, zig, tmp_path):
     assert made["language"] == "c"
     done = ww("run", tmp_path / "b" / "two.wasm")
     assert (done.returncode, done.stdout) == (3, b"said\n")
+
+
+CRASHES = {
+    "main.c": "__attribute__((noinline)) void parse_order(int n) { if (n) __builtin_trap(); }\n"
+    "int main(int n, char **_) { parse_order(n); }",
+    "main.zig": "noinline fn parse_order() void { @trap(); }\npub fn main() void { parse_order(); }",
+    "main.rs": "#[inline(never)] fn parse_order() { std::process::abort() }\nfn main() { parse_order() }",
+}
+
+
+@pytest.mark.nightly  # each compiler builds its standard library
+@pytest.mark.parametrize("name", CRASHES)
+def test_built_program_keeps_function_names_but_no_paths(ww, zig, tmp_path, name):
+    if name == "main.rs" and find_rust() is None:
+        pytest.skip("needs Rust with a WASI target")
+    (tmp_path / name).write_text(CRASHES[name])
+    done = ww("build", name, cwd=tmp_path, timeout=1200)
+    assert done.returncode == 0, done.stderr
+    assert bytes(tmp_path) not in (tmp_path / "main.wasm").read_bytes()
+    assert re.search(rb"\n  in \S*parse_order\n", ww("run", tmp_path / "main.wasm").stderr)
 
 
 @pytest.mark.nightly  # zig builds its standard library

@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import shutil
+import socket
+import struct
 from pathlib import Path
 
 import pytest
@@ -13,6 +15,7 @@ from stream_server import stream_server
 from web_server import WebServer, certificate
 
 from wetware.services.http.capability import Http
+from wetware.services.tcp.capability import Tcp
 
 PROGRAMS = Path(__file__).parent.parent / "guests" / "py"
 CAP = 60
@@ -162,3 +165,40 @@ async def test_go_guest_can_make_http_requests_and_open_tcp_connections(node, go
         limits=Limits(memory=1 << 30),
     )
     assert lines == ["200 hello", "ping"]
+
+
+READ_TO_THE_END = """
+import socket
+link, size, ends = socket.create_connection(("db.test", 1)), 0, []
+link.sendall(b"go")
+while size < 300_000:
+    size += len(link.recv(65_536))
+link.sendall(b"ok")
+for _ in range(2):
+    try:
+        ends.append(link.recv(1))
+    except OSError as error:
+        ends.append(type(error).__name__)
+ends
+"""
+
+
+@python_guest
+@pytest.mark.parametrize("ending", ["reset", "revoked", "closed"])
+async def test_lost_connection_never_reads_as_finished(node, ending):
+    async def serve(reader, writer):
+        await reader.readexactly(2)
+        writer.write(bytes(300_000))
+        await reader.readexactly(2)
+        if ending == "reset":
+            linger = struct.pack("ii", 1, 0)
+            writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, linger)
+            writer.transport.abort()
+        elif ending == "revoked":
+            grant.revoke()
+            await reader.read()
+
+    async with stream_server(serve) as port, asyncio.timeout(CAP):
+        grant = Tcp(f"db.test:1=127.0.0.1:{port}")
+        result = await node.run(READ_TO_THE_END, capabilities={"tcp": grant})
+    assert result.value == 2 * [b"" if ending == "closed" else "ConnectionResetError"], result.stderr

@@ -63,7 +63,7 @@ async def test_shortage_of_workers_ends_only_new_processes(node, short, monkeypa
 
 def test_worker_closes_a_connection_that_arrives_after_its_guest_gave_up():
     relayed = []
-    network = NodeNetwork(SimpleNamespace(send_in_full=lambda *_: None), relayed.append)
+    network = NodeNetwork(SimpleNamespace(send_in_full=lambda *_: None), relayed.append, relayed.append)
     network.connect("a.test", 80).close()
     own, theirs = socket.socketpair()
     with own:

@@ -25,7 +25,7 @@ from wetware.cli.interrupts import SIGNALS, Interrupts, interruptible
 from wetware.cli.loading import INSPECT_HINT, translate_load_errors
 from wetware.cli.results import Block, Text
 from wetware.errors import LimitError
-from wetware.process.reasons import Exited, Trapped
+from wetware.process.reasons import Exited, Trapped, with_backtrace
 from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE
 
 if TYPE_CHECKING:
@@ -229,7 +229,7 @@ async def _load_and_run(
     return RunResult(
         name=request.name,
         exit_code=status,
-        reason=lost if usual and lost else words,
+        reason=lost if usual and lost else with_backtrace(reason),
         summary={
             "program": request.name,
             "cid": str(program.cid),

@@ -50,7 +50,7 @@ class ExitRecord:
             args = tuple(word[:MAX_TEXT_LENGTH] for word in info.args[:MAX_ARGUMENTS])
             info = replace(info, name=info.name[:MAX_TEXT_LENGTH], args=args)
         if isinstance(reason, Trapped):
-            reason = Trapped(reason.message[:MAX_TEXT_LENGTH])
+            reason = Trapped(reason.message[:MAX_TEXT_LENGTH], reason.backtrace)
             info = replace(info, reason=reason)
         self.info = info
         self.id = process.known_id

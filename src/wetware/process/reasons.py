@@ -46,6 +46,7 @@ __all__ = [
     "Shutdown",
     "Trapped",
     "amount",
+    "with_backtrace",
 ]
 
 DEADLINE: Final = "deadline"
@@ -62,6 +63,8 @@ _FORMATTER_BY_LIMIT: Final[dict[str, Callable[[float], str]]] = {
 }
 """Formatters for the limits that are durations or sizes rather than counts."""
 
+MAX_FRAMES: Final = 20
+MAX_FRAME_LENGTH: Final = 160
 _UINT32_MAX: Final = 0xFFFF_FFFF
 _MAX_EXIT_STATUS: Final = 255
 
@@ -252,20 +255,45 @@ class Trapped(_Reason):
 
     Attributes:
         message: the engine's description. It may quote names that the program chose.
+        backtrace: the innermost functions, starting with the one that trapped; empty if the program has no
+            function names. Only a printable start of each name is kept. Comparisons ignore the backtrace.
     """
 
     message: str
+    backtrace: tuple[str, ...] = ()
     kind: ClassVar[Literal["trapped"]] = "trapped"
     _wait_code: ClassVar[int] = 0xDFFF_FFFF
     _exit_status: ClassVar[int] = 134
 
+    def __post_init__(self) -> None:
+        if self.backtrace:
+            names = tuple(_printable(name[:MAX_FRAME_LENGTH]) for name in self.backtrace[:MAX_FRAMES])
+            object.__setattr__(self, "backtrace", names)
+
+    def __eq__(self, other: object) -> bool:
+        return self.message == other.message if isinstance(other, Trapped) else NotImplemented
+
+    def __hash__(self) -> int:
+        return hash(self.message)
+
+    def __repr__(self) -> str:
+        return f"Trapped(message={self.message!r})"
+
     def __str__(self) -> str:
-        # Function names come from the program and may contain terminal escapes or line breaks.
-        plain = "".join(c if c.isprintable() else " " for c in self.message)
-        return f"trapped: {plain}"
+        return f"trapped: {_printable(self.message)}"
 
     def _fields(self) -> dict[str, object]:
-        return {"message": self.message}
+        return {"message": self.message} | ({"backtrace": [*self.backtrace]} if self.backtrace else {})
+
+
+def _printable(text: str) -> str:
+    # Function names come from the program and may contain terminal escapes or line breaks.
+    return "".join(c if c.isprintable() else " " for c in text)
+
+
+def with_backtrace(reason: ExitReason) -> str:
+    """Return a reason as text, followed by one line for each function of a trap's backtrace."""
+    return "\n  in ".join([str(reason), *(reason.backtrace if isinstance(reason, Trapped) else ())])
 
 
 @record(frozen=True, slots=True)

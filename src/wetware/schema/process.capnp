@@ -70,9 +70,10 @@ interface Process {
   readStderr @16 (limit :UInt32) -> (content :Data);
   # Read captured output: 1 to `limit` bytes, or none at the end of the stream.
 
-  bootstrap @17 () -> (capability :Capability);
+  bootstrap @17 () -> (capability :Capability, isExports :Bool);
   # Wait for the capability that the program provides to holders of its process (`ProcessInit.provide`). Once
-  # the process has ended, fails with `disconnected` and the exit reason.
+  # the process has ended, fails with `disconnected` and the exit reason. With `isExports`, the capability is
+  # a `HostObject` that calls a component's exported functions.
 
   address @18 () -> (node :Data, reference :Data, pid :UInt32, lease :AddressLease);
   # Return the node's peer id, and a secret with which other nodes can look up the process. This grants
@@ -205,6 +206,8 @@ struct ExitReason {
     trapped @9 :Text;
     nodeLost @10 :Text;
   }
+  backtrace @12 :List(Text);
+  # For `trapped`: the names of the innermost functions, starting with the one that trapped.
 }
 
 interface Events {

@@ -294,10 +294,11 @@ class Process_ReadStderrResults(_rt.StructReader, size=(0, 1), id=0xa36078bd5855
 class Process_ReadStderrResults_Builder(Process_ReadStderrResults, _rt.StructBuilder): __slots__ = ()
 class Process_ReadStderrResults_Promise(_rt.PendingCall[Process_ReadStderrResults]): __slots__ = ()
 
-class Process_BootstrapResults(_rt.StructReader, size=(0, 1), id=0xc2a805060f933369):
+class Process_BootstrapResults(_rt.StructReader, size=(1, 1), id=0xc2a805060f933369):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Process_BootstrapResults_Builder"
     capability: _rt.Capability = _rt.at(0)
+    is_exports: _rt.Bool = _rt.at(0)
     @staticmethod
     def new(**fields: _rt.Unpack[Process_BootstrapResults_Fields]) -> Process_BootstrapResults_Builder:
         return _rt.new_message(Process_BootstrapResults_Builder, fields)
@@ -474,7 +475,8 @@ class Process(_rt.Client, id=0xda23f0d3a8250633):
     @_rt.method(17)
     def bootstrap(self) -> Process_BootstrapResults_Promise:
         """Wait for the capability that the program provides to holders of its process (`ProcessInit.provide`). Once
-        the process has ended, fails with `disconnected` and the exit reason.
+        the process has ended, fails with `disconnected` and the exit reason. With `isExports`, the capability is
+        a `HostObject` that calls a component's exported functions.
         """
         ...
     @_rt.method(18)
@@ -693,7 +695,7 @@ class Usage(_rt.StructReader, size=(5, 0), id=0xcf89bbaec3905986):
 class Usage_Builder(Usage, _rt.StructBuilder): __slots__ = ()
 class Usage_Promise(_rt.PendingCall[Usage]): __slots__ = ()
 
-class ExitReason_Linked(_rt.StructReader, size=(3, 2), id=0xe639f2584b68cefb):
+class ExitReason_Linked(_rt.StructReader, size=(3, 3), id=0xe639f2584b68cefb):
     __slots__ = ()
     Builder: _rt.TypeAlias = "ExitReason_Linked_Builder"
     origin: _rt.Text = _rt.at(0)
@@ -701,7 +703,7 @@ class ExitReason_Linked(_rt.StructReader, size=(3, 2), id=0xe639f2584b68cefb):
     lost: _rt.Bool = _rt.at(0, doc="""True if the origin's node was lost, so that the process itself is not known to have ended.""")
 class ExitReason_Linked_Builder(ExitReason_Linked, _rt.StructBuilder): __slots__ = ()
 
-class ExitReason_Limit(_rt.StructReader, size=(3, 2), id=0xb580a771a6cc7bad):
+class ExitReason_Limit(_rt.StructReader, size=(3, 3), id=0xb580a771a6cc7bad):
     __slots__ = ()
     Builder: _rt.TypeAlias = "ExitReason_Limit_Builder"
     which_: _rt.Text = _rt.at(0)
@@ -710,7 +712,7 @@ class ExitReason_Limit(_rt.StructReader, size=(3, 2), id=0xb580a771a6cc7bad):
     then: _rt.Text = _rt.at(1)
 class ExitReason_Limit_Builder(ExitReason_Limit, _rt.StructBuilder): __slots__ = ()
 
-class ExitReason(_rt.StructReader, size=(3, 2), id=0x8822180def448314):
+class ExitReason(_rt.StructReader, size=(3, 3), id=0x8822180def448314):
     __slots__ = ()
     Linked: _rt.TypeAlias = "ExitReason_Linked"
     Limit: _rt.TypeAlias = "ExitReason_Limit"
@@ -725,6 +727,7 @@ class ExitReason(_rt.StructReader, size=(3, 2), id=0x8822180def448314):
     limit: _rt.Group[ExitReason_Limit, ExitReason_Limit_Builder] = _rt.at(tag=4)
     trapped: _rt.Text = _rt.at(0, 5)
     node_lost: _rt.Text = _rt.at(0, 6)
+    backtrace: _rt.TextList = _rt.at(2, doc="""For `trapped`: the names of the innermost functions, starting with the one that trapped.""")
     @staticmethod
     def new(**fields: _rt.Unpack[ExitReason_Fields]) -> ExitReason_Builder:
         return _rt.new_message(ExitReason_Builder, fields)
@@ -732,6 +735,7 @@ class ExitReason_Builder(ExitReason, _rt.StructBuilder):
     __slots__ = ()
     init_linked: _rt.InitStruct[ExitReason_Linked_Builder] = _rt.init("linked")
     init_limit: _rt.InitStruct[ExitReason_Limit_Builder] = _rt.init("limit")
+    init_backtrace: _rt.InitList[str] = _rt.init("backtrace")
 class ExitReason_Promise(_rt.PendingCall[ExitReason]): __slots__ = ()
 
 class Events(_rt.Client, id=0xe9b5ea42655a6266):
@@ -819,7 +823,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "content": "_rt.Bytes",
     }, total=False)
     Process_BootstrapResults_Fields = _rt.TypedDict("Process_BootstrapResults_Fields", {
-        "capability": "_rt.AnyClient | _rt.AnyServer | None",
+        "capability": "_rt.AnyClient | _rt.AnyServer | None", "is_exports": "bool",
     }, total=False)
     Process_AddressResults_Fields = _rt.TypedDict("Process_AddressResults_Fields", {
         "node": "_rt.Bytes", "reference": "_rt.Bytes", "pid": "int",
@@ -866,4 +870,5 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     ExitReason_Fields = _rt.TypedDict("ExitReason_Fields", {
         "exited": "int", "killed": "int", "shutdown": "bool", "linked": "ExitReason_Linked_Fields",
         "limit": "ExitReason_Limit_Fields", "trapped": "str", "node_lost": "str",
+        "backtrace": "_rt.Iterable[str]",
     }, total=False)

@@ -6,7 +6,7 @@ import math
 from typing import TYPE_CHECKING, Final, get_args
 
 from wetware.base.records import record
-from wetware.process.reasons import Exited, Killed, Limit, Linked, NodeLost, Shutdown, Trapped
+from wetware.process.reasons import MAX_FRAMES, Exited, Killed, Limit, Linked, NodeLost, Shutdown, Trapped
 from wetware.process.states import DisplayState
 from wetware.spawn.lineage import Lineage, printable
 from wetware.spawn.tree_status import WaitingChild, read_waiting
@@ -101,8 +101,8 @@ def exit_reason_fields(reason: ExitReason) -> ExitReason_Fields:
         case Limit(which, used, allowed, then):
             allowed = 0.0 if allowed is None else allowed or -0.0  # a positive zero means "unknown"
             return {"limit": {"which_": which, "used": used or 0.0, "allowed": allowed, "then": then}}
-        case Trapped(message):
-            return {"trapped": message}
+        case Trapped(message, backtrace):
+            return {"trapped": message, "backtrace": [*backtrace]} if backtrace else {"trapped": message}
         case NodeLost(node):
             return {"node_lost": node}
     raise TypeError(f"not an exit reason: {reason!r}")
@@ -132,7 +132,7 @@ def reason_of(wire: WireReason, node: str) -> ExitReason:
                 _sanitize_text(limit.then),
             )
         case "trapped":
-            return Trapped(_sanitize_text(wire.trapped))
+            return Trapped(_sanitize_text(wire.trapped), tuple(wire.backtrace[:MAX_FRAMES]))
         case "node_lost":
             return NodeLost(_sanitize_text(wire.node_lost))
         case "killed":

@@ -5,6 +5,7 @@ Invariants:
 1. Builds are reproducible: the output contains no paths, timestamps or version control information.
 2. Compiler messages reach the user unchanged.
 3. The output stays in the compiler's own directory until it is complete.
+4. The output keeps the names of its functions, for backtraces.
 """
 
 from __future__ import annotations
@@ -67,7 +68,6 @@ def compile_c(sources: Sequence[Path], folder: Path, output: Path) -> None:
             mode,
             *_TARGET_ARGUMENTS,
             "-O2",
-            "-s",
             "-I",
             str(folder),
             "-o",
@@ -76,17 +76,28 @@ def compile_c(sources: Sequence[Path], folder: Path, output: Path) -> None:
         ],
         folder,
     )
+    _strip_debug_information(output)
 
 
 def compile_zig(source: Path, folder: Path, output: Path) -> None:
     """Compile a Zig program from the file with its `main`."""
-    options = [*_TARGET_ARGUMENTS, "-O", "ReleaseSmall", "-fstrip", "-lc", f"-femit-bin={output}"]
+    options = [*_TARGET_ARGUMENTS, "-O", "ReleaseSmall", "-fno-strip", "-lc", f"-femit-bin={output}"]
     run_compiler([*_require_zig_command(), "build-exe", str(source), *options], folder)
+    _strip_debug_information(output)
+
+
+def _strip_debug_information(program: Path) -> None:
+    """Remove the sections that name source files. zig's own option also removes the function names."""
+    from wetware.wasm.loading.module import read_module
+
+    content = program.read_bytes()
+    kept = [each for each in read_module(content).sections if each.id or each.name == "name"]
+    program.write_bytes(content[:8] + b"".join(content[each.start : each.end] for each in kept))
 
 
 def compile_go(what: str, folder: Path, output: Path) -> None:
     """Compile a Go package or file for WASI preview 1; modules come from Go's cache or its proxy."""
-    arguments = ["build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", str(output), what]
+    arguments = ["build", "-trimpath", "-buildvcs=false", "-ldflags=-w", "-o", str(output), what]
     run_go(arguments, folder, {"GOOS": "wasip1", "GOARCH": "wasm"})
 
 

@@ -134,10 +134,10 @@ def compile_rust(source: Path | None, folder: Path, output: Path) -> None:
 
 def _compile(rust: RustToolchain, source: Path | None, folder: Path, output: Path) -> None:
     if source is not None:
-        options = ["--edition", "2021", "-O", "-C", "strip=symbols", f"--remap-path-prefix={folder}=."]
+        options = ["--edition", "2021", "-O", "-C", "strip=debuginfo", f"--remap-path-prefix={folder}=."]
         run_compiler([rust.rustc, *options, "--target", rust.target, "-o", str(output), str(source)], folder)
         return
-    environment = {"RUSTC": rust.rustc, "CARGO_PROFILE_RELEASE_STRIP": "symbols"}
+    environment = {"RUSTC": rust.rustc, "CARGO_PROFILE_RELEASE_STRIP": "debuginfo"}
     hidden = {"cargo": os.environ.get("CARGO_HOME") or str(Path.home() / ".cargo")}
     if uses_sdk(folder):
         if problem := sdk_problem(rust, folder):

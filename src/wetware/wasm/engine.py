@@ -100,7 +100,10 @@ class InvalidModuleError(LocalError):
 
 
 def configuration(*, worker: bool = False, command: bool = False) -> str:
-    """Return the settings that native code depends on, as text for cache keys."""
+    """Return the settings that native code depends on, as text for cache keys.
+
+    "threads=0" stands for shared memories. The engine also accepts code from one without atomic instructions.
+    """
     if worker or command:
         epochs = int(not worker)
         return (
@@ -191,6 +194,7 @@ class Engine(NativeEngine):
             stack_bytes=deep_stack + MIB if python else FIBER_STACK_BYTES,
             threads=threads,
             data_images=not interpreted,
+            atomics=not interpreted,
         )
         self._stacks = Stacks(settings.stack_bytes)
         super().__init__(settings, self.memories.new_memory, self._stacks.new_stack)
@@ -364,15 +368,16 @@ def describe_compile_error(error: Exception) -> str:
     return summary if has_advice else f"the program cannot be compiled: {summary}"
 
 
-_THREADS_ADVICE: Final = "the program uses threads, but a guest has only one: build it without"
+_ATOMICS_ADVICE: Final = (
+    "the program uses atomic instructions, which cannot be interpreted: build it without them"
+)
 _GC_ADVICE: Final = (
     "the program needs WebAssembly's garbage collector, which guests do not have: build it "
     "for WASI, without WasmGC"
 )
 # The engine's messages about features that are disabled for guests (see `Engine`), with advice for each.
 _DISABLED_FEATURE_ADVICE: Final = (
-    ("threads must be enabled", _THREADS_ADVICE),
-    ("threads support is not enabled", _THREADS_ADVICE),
+    ("threads support is not enabled", _ATOMICS_ADVICE),
     ("without the gc feature", _GC_ADVICE),
     ("gc support is not enabled", _GC_ADVICE),
 )

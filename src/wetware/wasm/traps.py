@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
+from itertools import islice
 from typing import Final
 
-from wetware.process.reasons import ExitReason, Trapped
+from wetware.process.reasons import MAX_FRAMES, ExitReason, Trapped
 
 __all__ = ["UNCAUGHT_EXCEPTION", "EndOfProcess", "trap", "trap_reason"]
 
@@ -42,6 +43,10 @@ _TRAP_CODES: Final = {
     "wasm `unreachable` instruction executed": 9,
 }
 
+_FRAME_PATTERN: Final = re.compile(r"^ +\d+: +0x[0-9a-f]+ - [^!\n]*!(.*)", re.MULTILINE)
+"""Matches a frame of the engine's backtrace, up to the function's name."""
+_RUST_HASH_PATTERN: Final = re.compile(r"::h[0-9a-f]{16}$|\[[0-9a-f]{14,16}\]")
+_UNNAMED_FUNCTION: Final = "<wasm function "
 _NATIVE_MODULE_PATTERN: Final = re.compile(r" - /([\w./-]{1,200}\.so)!")
 """Matches the innermost native Python module in the engine's backtrace (`linking/shared_library.py`)."""
 _ABSENT_FUNCTION_PATTERN: Final = re.compile(r"!ww:absent:(\w{1,200})")
@@ -63,8 +68,16 @@ def trap(problem: str) -> EndOfProcess:
 
 def trap_reason(code: int | None, text: str) -> Trapped:
     """Convert a failed call's trap code, if it has one, and wasmtime's message to an exit reason."""
+    names = tuple(
+        islice((_RUST_HASH_PATTERN.sub("", at[1]) for at in _FRAME_PATTERN.finditer(text)), MAX_FRAMES)
+    )
+    is_named = not all(name.startswith(_UNNAMED_FUNCTION) for name in names)
+    return Trapped(_message(code, text), names if is_named else ())
+
+
+def _message(code: int | None, text: str) -> str:
     if code is not None and code in _TRAP_MESSAGES:
-        return Trapped(_TRAP_MESSAGES[code])
+        return _TRAP_MESSAGES[code]
     last = text.strip().splitlines()[-1].strip() if text.strip() else "unknown trap"
     description = last.partition("wasm trap: ")[2]
     found = _TRAP_MESSAGES[_TRAP_CODES[description]] if description in _TRAP_CODES else last
@@ -74,5 +87,5 @@ def trap_reason(code: int | None, text: str) -> Trapped:
     place = "" if module is None else f", in the native module {module[1]}"
     if absent := _ABSENT_FUNCTION_PATTERN.search(text):
         remedy = "avoid this feature of the package, or use another build of it"
-        return Trapped(f"call of the unsupported C function {absent[1]}{place}: {remedy}")
-    return Trapped(found + place)
+        return f"call of the unsupported C function {absent[1]}{place}: {remedy}"
+    return found + place

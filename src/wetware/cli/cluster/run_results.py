@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Literal
 
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import Block, Text
-from wetware.process.reasons import NodeLost
+from wetware.process.reasons import NodeLost, with_backtrace
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -69,7 +69,7 @@ class ExitedProcesses:
             return []
         several = len(self.ends) > 1
         lines = [
-            f"ww: {process if several else self.name}: {reason}"
+            f"ww: {process if several else self.name}: {with_backtrace(reason)}"
             for process, _, _, reason in self.ends
             if reason.wait_code != reason.exit_status or (several and reason.wait_code)
         ]

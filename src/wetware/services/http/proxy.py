@@ -75,6 +75,10 @@ class _GuestConnection:
         """Charge the guest for `size` more bytes, until the end of the current request."""
         self._stream.body_bytes += size
 
+    def reset(self) -> None:
+        """Make the guest's reads fail."""
+        self._stream.fail()
+
     async def next_event(self) -> Any:
         """Return the next h11 event, reading from the socket as needed."""
         while (event := self.state.next_event()) is h11.NEED_DATA:
@@ -217,6 +221,8 @@ async def _forward_response(
                 await guest.send(h11.Data(data=piece))
         except WetwareError:
             guest.state.send_failed()  # lets the client see that the body is truncated
+            if request.http_version < b"1.1":  # without chunks, an EOF would end the body
+                guest.reset()
             return
     await guest.send(h11.EndOfMessage())
 

@@ -88,6 +88,11 @@ class ChannelStream:
         self._channel.end()
         self._wake_guest()
 
+    def fail(self) -> None:
+        """Like `close`, but the guest's reads fail after the buffered bytes, unless EOF was sent."""
+        self._channel.fail()
+        self.close()
+
     def close(self) -> None:
         """End both directions."""
         self._channel.close()

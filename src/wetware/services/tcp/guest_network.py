@@ -10,6 +10,7 @@ Invariants:
    The exception is a loopback address that is known not to be granted: a program may be polling for its own
    server there, and must not find the port open.
 4. Bytes written before a socket is closed are still sent.
+5. A connection that has failed never reads as finished.
 
 The named test is in `tests/guest/test_network.py`.
 """
@@ -169,10 +170,12 @@ class _GuestSocket:
             if self.closed_by_guest:
                 reading.cancel()
 
-        with contextlib.suppress(ExceptionGroup):  # the connection was lost: both sides see EOF
+        try:
             async with asyncio.TaskGroup() as both:
                 reading = both.create_task(relay_to_guest())
                 both.create_task(relay_from_guest())
+        except ExceptionGroup:  # the connection was lost, or its grant was revoked
+            stream.fail()
 
 
 class GuestNetwork:

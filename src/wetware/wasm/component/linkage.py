@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 import wetware.wasm.needs_linux  # noqa: F401 - gives a clear error on other systems
 from wetware.errors import LocalError
 from wetware.wasm.component.handles import Handles
-from wetware.wasm.loading.runnable import ImportTypeError
+from wetware.wasm.loading.runnable import ImportTypeError, check_memories
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.unsafe.component import ComponentImports, ComponentLinker
 from wetware.wasm.wasi2.file_store_factory import FileStores
@@ -86,7 +86,7 @@ def check_component(
                 "wasi:cli/command"
             )
         )
-    return problems
+    return problems + check_memories(info.memories)
 
 
 def _missing_import_message(name: str, kind: str) -> str:

@@ -29,9 +29,16 @@ class ChannelSocket:
         connection: The socket to the worker.
         channel: The channel.
         ended: Called once the guest has stopped writing, and all its bytes are in the channel.
+        failed: Called in place of sending EOF if the channel has failed, once its bytes are in the socket.
     """
 
-    def __init__(self, connection: socket.socket, channel: Channel, ended: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        connection: socket.socket,
+        channel: Channel,
+        ended: Callable[[], None],
+        failed: Callable[[], None] | None = None,
+    ) -> None:
         connection.setblocking(False)
         self._socket = connection
         self._channel = channel
@@ -43,7 +50,7 @@ class ChannelSocket:
         self._writes = True  # the worker still accepts data
         self._woken = False
         self._closed = False
-        self._ended = ended
+        self._ended, self._failed = ended, failed
         self._loop.add_reader(connection.fileno(), self._on_readable)
         self._send()
 
@@ -116,7 +123,13 @@ class ChannelSocket:
             return
         while self._writes:
             if not self._unsent:
-                content = self._reader.read(self, _CHUNK_BYTES)
+                try:
+                    content = self._reader.read(self, _CHUNK_BYTES)
+                except ConnectionResetError:
+                    self._writes = False
+                    if self._failed is not None:
+                        self._loop.call_soon(self._failed)  # the worker may not have this socket yet
+                    break
                 if content is None:
                     break
                 if not content:

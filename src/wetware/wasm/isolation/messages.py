@@ -110,6 +110,8 @@ CALL_REPLY: Final = 28
 """The number (u64) of a direct call, and its reply."""
 CHANNEL_SOCKET: Final = 29
 """The socket for a component's channel is attached. Most never use it, so it is sent only when needed."""
+CONNECTION_LOST: Final = 30
+"""The id (u32) of a connection that has failed. All bytes that it has received are in its socket."""
 
 MAX_CHUNK_BYTES: Final = 64 * 1024
 """The maximum number of output bytes in one message."""
@@ -272,7 +274,7 @@ def decode_exit_report(fields: object) -> ExitReport:
         case Exited.kind:
             reason = Exited(_count(fields, "code", bits=32))
         case Trapped.kind:
-            reason = Trapped(_text(fields, "message"))
+            reason = Trapped(_text(fields, "message"), _backtrace(fields.get("backtrace", [])))
         case Limit.kind:
             used, allowed = _amount(fields, "used"), _amount(fields, "allowed")
             reason = Limit(_text(fields, "which")[:64], used, allowed, _text(fields, "then"))
@@ -284,6 +286,12 @@ def decode_exit_report(fields: object) -> ExitReport:
 
 def _invalid_field(name: str) -> MessageError:
     return MessageError(f"the exit report's field {name!r} is missing or invalid")
+
+
+def _backtrace(names: object) -> tuple[str, ...]:
+    if not isinstance(names, list) or not all(isinstance(name, str) for name in names):
+        raise _invalid_field("backtrace")
+    return tuple(names)
 
 
 def _count(fields: Mapping[str, object], name: str, bits: int = 60) -> int:

@@ -81,9 +81,14 @@ class NetworkServer:
                 self._send(messages.CONNECT_RESPONSE, U32.pack(number) + b"new-socket-limit", None)
                 continue
             theirs.setblocking(False)
-            carrier = ChannelSocket(own, connecting.channel, partial(self._close_if_drained, number))
+            ended, failed = partial(self._close_if_drained, number), partial(self._report_loss, number)
+            carrier = ChannelSocket(own, connecting.channel, ended, failed)
             self._open[number] = connecting, carrier
             self._send(messages.CONNECT_RESPONSE, U32.pack(number), theirs)
+
+    def _report_loss(self, number: int) -> None:
+        if number in self._open and number not in self._hung_up:
+            self._send(messages.CONNECTION_LOST, U32.pack(number), None)
 
     def hang_up(self, number: int) -> None:
         """Send a connection's remaining bytes and close it, because the guest has closed its socket."""

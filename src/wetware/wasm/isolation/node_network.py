@@ -60,12 +60,18 @@ class NodeNetwork:
     Args:
         link: The link to the node.
         make_channel: Wraps a socket in a channel, whose bytes the worker then relays.
+        fail_channel: Fails such a channel, after the bytes that are in its socket.
     """
 
-    def __init__(self, link: Link, make_channel: Callable[[socket.socket], Channel]) -> None:
+    def __init__(
+        self,
+        link: Link,
+        make_channel: Callable[[socket.socket], Channel],
+        fail_channel: Callable[[Channel], None],
+    ) -> None:
         self._link = link
-        self._make_channel = make_channel
-        self._connecting: dict[int, _ConnectionAttempt] = {}
+        self._make_channel, self._fail_channel = make_channel, fail_channel
+        self._attempts: dict[int, _ConnectionAttempt] = {}  # until the guest closes them
         self._count = 0
         self._lookup_responses: list[list[str]] = []  # the response, once it has arrived
         self.activity = self._seen = 0  # counts of events on the sockets
@@ -84,12 +90,12 @@ class NodeNetwork:
         self._count += 1
         number = U32.pack(self._count)
         connecting = _ConnectionAttempt(partial(self._hang_up, self._count))
-        self._connecting[self._count] = connecting
+        self._attempts[self._count] = connecting
         self._link.send_in_full(messages.CONNECT_REQUEST, number + U32.pack(port) + address.encode())
         return connecting
 
     def _hang_up(self, number: int) -> None:
-        self._connecting.pop(number, None)
+        self._attempts.pop(number, None)
         self._link.send_in_full(messages.CONNECTION_CLOSED, U32.pack(number))
 
     def poll_activity(self, _waker: Waker) -> bool:
@@ -102,7 +108,11 @@ class NodeNetwork:
             self._lookup_responses.append(json.loads(content))
             return
         self.activity += 1
-        connecting = self._connecting.pop(U32.unpack_from(content)[0], None)
+        connecting = self._attempts.get(U32.unpack_from(content)[0])
+        if kind == messages.CONNECTION_LOST:
+            if connecting is not None and connecting.channel is not None:
+                self._fail_channel(connecting.channel)
+            return
         problem = content[U32.size :].decode()
         if connecting is None:  # the guest has given up; the node counts the connection until it is closed
             if not problem:

@@ -178,7 +178,7 @@ class Link:
                 self.on_channel_socket(socket_from_descriptor(self._files.pop(0)))
             elif kind == messages.SANDBOX_SOCKET:
                 self.sandbox_socket = socket_from_descriptor(self._files.pop(0))
-            elif kind in {messages.LOOKUP_RESPONSE, messages.CONNECT_RESPONSE}:
+            elif kind in {messages.LOOKUP_RESPONSE, messages.CONNECT_RESPONSE, messages.CONNECTION_LOST}:
                 if self.network is not None:
                     self.network.on_response(kind, content, self._files)
             elif self.stdin is not None:

@@ -154,8 +154,14 @@ class SingleFiberScheduler:
 
     def open_network(self) -> NodeNetwork:
         """Return the network for the guest's sockets."""
-        self._network = self._link.network = NodeNetwork(self._link, self.socket_channel)
+        self._network = self._link.network = NodeNetwork(self._link, self.socket_channel, self._fail_channel)
         return self._network
+
+    def _fail_channel(self, channel: Channel) -> None:
+        self._woken = True  # no event of the socket follows
+        for carrier in self._relays:
+            if carrier.relays(channel):
+                carrier.fail()
 
     def finish(self) -> None:
         """Send the guest's remaining bytes, because the guest has ended."""
@@ -304,6 +310,17 @@ class _ChannelSocket:
     def close(self) -> None:
         self._socket.close()
 
+    def relays(self, channel: Channel) -> bool:
+        return channel is self._channel
+
+    def fail(self) -> None:
+        """Pass on the bytes in the socket, to which the node adds none, and then fail the channel."""
+        with contextlib.suppress(OSError):
+            while content := self._socket.recv(_RECEIVE_BYTES):
+                self._channel.reader.put(content)
+        self._reads = False
+        self._channel.fail()
+
     def _has_space(self) -> bool:
         return self._channel.unread_byte_count < _RECEIVE_BYTES
 
@@ -323,7 +340,7 @@ class _ChannelSocket:
         except OSError:
             self._writes = False
             self._unsent = b""
-            self._channel.close()
+            self._channel.writer.reject_further_writes()  # the node says how the other direction ends
             return True
         self._unsent = self._unsent[sent:]
         if not self._unsent:

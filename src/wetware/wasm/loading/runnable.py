@@ -16,7 +16,7 @@ from wetware.wasm.wasi.abi import MODULE_NAME as PREVIEW1
 from wetware.wasm.wasi.abi import SIGNATURES
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
 __all__ = [
     "PROVIDED_IMPORTS",
@@ -25,7 +25,9 @@ __all__ = [
     "MissingStartError",
     "NotACommandError",
     "ProgramRequirements",
+    "SharedMemoryError",
     "UnknownImportError",
+    "check_memories",
     "check_runnable",
     "module_requirements",
 ]
@@ -55,6 +57,10 @@ class ImportTypeError(LocalError):
 
 class MissingMemoryError(LocalError):
     """The program calls WASI, but does not export the `memory` that WASI needs."""
+
+
+class SharedMemoryError(LocalError):
+    """The program defines a memory for several threads."""
 
 
 class NotACommandError(LocalError):
@@ -111,12 +117,21 @@ def check_runnable(info: ModuleInfo, provided: Mapping[tuple[str, str], FuncType
     start = _start_export_problem(info)
     if start is not None:
         problems.append(start)
+    imported = sum(each.kind == "memory" for each in info.imports)
+    problems += check_memories(info.memories[imported:])
     asks_through_memory = any(i.module == PREVIEW1 and i.name != "proc_exit" for i in info.imports)
     if asks_through_memory and info.export("memory", "memory") is None:
         problems.append(
             MissingMemoryError("the program calls WASI but exports no memory named 'memory'; export it")
         )
     return problems
+
+
+def check_memories(memories: Iterable[MemoryType]) -> list[LocalError]:
+    """Return the reason why a program cannot have the memories that it defines, if there is one."""
+    if any(memory.shared for memory in memories):
+        return [SharedMemoryError(f"the program has a shared memory; {_THREADS_ADVICE}")]
+    return []
 
 
 def _import_problem(wanted: Import, provided: Mapping[tuple[str, str], FuncType]) -> LocalError | None:
@@ -138,7 +153,7 @@ def _import_problem(wanted: Import, provided: Mapping[tuple[str, str], FuncType]
 def _missing_import_advice(wanted: Import) -> str:
     if isinstance(wanted.type, MemoryType):
         if wanted.type.shared:
-            return "it was built with threads, but a guest has only one: build it without -pthread"
+            return _THREADS_ADVICE
         return "build it with a memory of its own (without --import-memory)"
     match wanted.module:
         case "wasi_snapshot_preview1":
@@ -166,6 +181,7 @@ def _missing_import_advice(wanted: Import) -> str:
             return "build it without this import"
 
 
+_THREADS_ADVICE = "it was built with threads, but a guest has only one: build it without -pthread"
 _WASM_BINDGEN_ADVICE = "it was built for a browser: build it for wasm32-wasip1 without wasm-bindgen"
 _EMSCRIPTEN_IMPORT_PATTERN = re.compile(
     r"_*emscripten|invoke_|__syscall_|__cxa_|__assert_fail|_abort_js|setTempRet0|_mmap_js|_munmap_js"

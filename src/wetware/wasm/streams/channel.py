@@ -8,7 +8,7 @@ Invariants:
    suspends it, or gives EAGAIN if non-blocking. The host's `feed` accepts everything, but returns False.
 3. Bytes that the guest writes while the loop is busy are delivered as one chunk, with one wake-up.
 4. Each direction ends once, after all earlier bytes: the guest's when it closes, shuts down or exits, and the
-   host's on `end` or `close`.
+   host's on `end`, `close` or `fail`. After `fail`, the guest never reads an EOF.
 5. An unused channel costs only two empty buffers.
 """
 
@@ -44,13 +44,17 @@ class Reader:
     """
 
     filetype = FILETYPE_SOCKET_STREAM
-    __slots__ = ("_buffer", "_ended", "_guest_closed", "_lock", "_loop", "_on_space", "_waiting", "emptied")
+    __slots__ = (
+        *("_buffer", "_ended", "_failed", "_guest_closed", "_lock", "_loop", "_on_space", "_waiting"),
+        "emptied",
+    )
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._lock = threading.Lock()
         self._loop = loop
         self._buffer = bytearray()
         self._ended = False  # the host has stopped writing
+        self._failed = False  # and it has not written everything
         self._guest_closed = False  # the guest has stopped reading
         self._waiting: Waker | None = None
         self._on_space: Callable[[], None] | None = None
@@ -61,6 +65,8 @@ class Reader:
         with self._lock:
             buffer = self._buffer
             if not buffer:
+                if self._failed and not self._guest_closed:
+                    raise ConnectionResetError(errno.ECONNRESET, "the connection was lost")
                 if self._ended or self._guest_closed:
                     return b""
                 self._waiting = waker
@@ -119,8 +125,9 @@ class Reader:
             waiting.wake()
         return has_space
 
-    def feed_eof(self) -> None:
+    def feed_eof(self, *, failed: bool = False) -> None:
         with self._lock:
+            self._failed |= failed and not self._ended
             self._ended = True
             waiting, self._waiting = self._waiting, None
         if waiting is not None:
@@ -427,6 +434,11 @@ class Channel:
     def end(self) -> None:
         """Send EOF, which the guest reads after the buffered bytes."""
         self.reader.feed_eof()
+
+    def fail(self) -> None:
+        """Like `close`, but the guest gets `ConnectionResetError` in place of an EOF that is not yet sent."""
+        self.reader.feed_eof(failed=True)
+        self.close()
 
     def close(self) -> None:
         """Close both directions: the guest reads the buffered bytes and EOF, and its writes fail.

@@ -103,6 +103,7 @@ config_signals_based_traps = _bind_holding_gil(
 )
 config_memory_init_cow = _bind_holding_gil("wasmtime_config_memory_init_cow_set", None, _ptr, ctypes.c_bool)
 config_wasm_threads = _bind_holding_gil("wasmtime_config_wasm_threads_set", None, _ptr, ctypes.c_bool)
+config_shared_memory = _bind_holding_gil("wasmtime_config_shared_memory_set", None, _ptr, ctypes.c_bool)
 config_wasm_gc = _bind_holding_gil("wasmtime_config_wasm_gc_set", None, _ptr, ctypes.c_bool)
 config_concurrency_support = _bind_holding_gil(
     "wasmtime_config_concurrency_support_set", None, _ptr, ctypes.c_bool

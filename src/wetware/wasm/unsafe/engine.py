@@ -65,6 +65,7 @@ class EngineSettings(NamedTuple):
         threads: Whether the engine may start threads for compilation.
         data_images: Whether wasmtime merges a module's data segments into an image. For code that was not
             loaded from a file, it then creates a memfd, which a confined worker cannot.
+        atomics: Whether programs may use atomic instructions, which Pulley lacks.
     """
 
     target: str
@@ -75,6 +76,7 @@ class EngineSettings(NamedTuple):
     stack_bytes: int
     threads: bool
     data_images: bool
+    atomics: bool
 
 
 class MemoryRequest(NamedTuple):
@@ -253,7 +255,8 @@ class NativeEngine:
         capi.config_async_stack_size(config, settings.stack_bytes)
         if not settings.threads:
             capi.config_parallel_compilation(config, False)
-        capi.config_wasm_threads(config, False)
+        capi.config_wasm_threads(config, settings.atomics)
+        capi.config_shared_memory(config, False)  # waiting on one would block a thread
         capi.config_wasm_gc(config, False)  # the GC heap would escape every memory limit
         # Processes run concurrently on separate fibers; there is no concurrency inside a store.
         # With this option on, every host call that borrows two resources (splice, link) would fail.

@@ -162,6 +162,8 @@ class _SocketInput(InputStream):
             content = super().read(caller, limit)
         except OSError as error:
             self._socket.record(error)
+            if self._socket.connecting is not None:
+                self._failed = False  # or the next read of a lost connection would find a normal end
             raise
         if content is None and is_interrupted:
             raise self._socket.record(InterruptedError(errno.EINTR, "a signal has arrived"))
