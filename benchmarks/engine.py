@@ -20,6 +20,7 @@ sys.path.insert(0, str(Path(__file__).parent))
 import wetware
 from compiling import part_compiling  # noqa: F401 - one of the parts
 from components import part_components  # noqa: F401 - likewise
+from exports import part_exports  # noqa: F401 - likewise
 from guests import build
 from isolated import COUNT, LINES, SPIN, STAT, part_isolated  # noqa: F401 - one of the parts
 from loop_delay import round_trips

@@ -165,6 +165,10 @@ ENGINE = {  # the label, its row in the report, and the bottleneck if its goal i
     "writing single lines": ("lines written one by one: wetware / plain wasmtime", OVERHEAD),
     "`stat`": ("stat: wetware / plain wasmtime", OVERHEAD),
     "`stat` from a WASI 0.2 component": ("stat from a component: wetware / plain wasmtime", OVERHEAD),
+    "a call of a component's export, relative to a Python guest's call of a host object": (
+        "a call of an export / of a Python guest's host object",
+        "the RPC layer",
+    ),
     "Python writes a file": ("Python: writes a file, per CPU second", "the engine's writes"),
     "Python reads a file": ("Python: reads a file, per CPU second", "the engine's reads"),
     "`os.stat` in Python": ("Python: os.stat", "Python in WebAssembly"),

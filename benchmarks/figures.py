@@ -51,7 +51,7 @@ RUNS = {  # table: the benchmark and its parts
     "topics": ("cluster", "pubsub"),
     "services": ("services",),
     "raft": ("raft", "puts"),
-    "engine": ("engine", "command", "calls", "components", "compiling"),
+    "engine": ("engine", "command", "calls", "components", "exports", "compiling"),
     "native": ("native",),
     "computing": ("computing",),
     "busy": ("busy",),

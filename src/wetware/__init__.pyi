@@ -33,6 +33,7 @@ from wetware.services.channels import Channel
 from wetware.services.http.capability import Http
 from wetware.services.tcp.capability import Tcp
 from wetware.serving.settings import Serve
+from wetware.spawn.exports import Exports
 from wetware.spawn.host_objects import call_number, exported, idempotency_key
 from wetware.spawn.spec import SpawnSpec
 from wetware.spawn.usage import Usage
@@ -49,6 +50,7 @@ __all__ = [
     "ClusterClient",
     "DataAccess",
     "Dir",
+    "Exports",
     "Extension",
     "FailoverSpawner",
     "Functions",

@@ -71,6 +71,7 @@ class RunRequest:
         serve: the address and settings if the program is a web application, else None.
         compile_time: the compile timeout in seconds; None for the node's default.
         fetch: whether to download the packages listed in a Python file's script block.
+        invoke: the exported function to call with `arguments`; None to run a command.
     """
 
     program: Path | bytes
@@ -91,6 +92,7 @@ class RunRequest:
     serve: Serve | None = None
     compile_time: float | None = None
     fetch: bool = True
+    invoke: str | None = None
 
 
 @record(frozen=True, slots=True)
@@ -209,16 +211,24 @@ async def _load_and_run(
             program = await (load_for_isolation(loading) if isolated else loading)
         loaded = time.perf_counter()
         on_loaded()
+        call = None
+        if request.invoke is not None or (program.functions is not None and program.functions.exports):
+            from wetware.cli import invocation
+
+            call = invocation.parse_invocation(program, request.invoke, request.arguments)
         process = await _spawn(node, program, request)
         interrupts.on_first = process.kill
         if process.site is not None:
             _announce_site(process.site, interrupts)
+        returned = None if call is None else await invocation.invoke(process, *call)
         reason = await process.monitor()
         ended = time.perf_counter()
         info = process.info()
         if interrupts.received is None:
             interrupts.on_first = interrupts.cancel
             await outputs.drain()
+    if returned:
+        invocation.print_result(returned)
     status = int(SIGNALS[interrupts.received]) if interrupts.received else reason.exit_status
     words = str(reason)
     usual = reason.wait_code == reason.exit_status
@@ -298,7 +308,7 @@ async def _spawn(node: Node, program: Program, request: RunRequest) -> Process:
     try:
         return await node.spawn(
             program,
-            args=list(request.arguments),
+            args=list(request.arguments) if request.invoke is None else [],
             name=request.name,
             env=request.environment,
             dirs=[Dir(grant.host, grant.guest, writable=grant.writable) for grant in request.grants],

@@ -20,6 +20,7 @@ from wetware.errors import WetwareError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from wetware.wasm.component.own_functions import OwnFunctions
     from wetware.wasm.loading.module import ModuleInfo
 
 __all__ = ["Inspection", "group_wasi_imports", "inspect", "inspect_bytes"]
@@ -141,7 +142,7 @@ def inspect(*, file: str) -> Inspection:
     """Show FILE's type, imports and exports, and check whether it can run here, without running it.
 
     FILE may be anything that `ww run` accepts, including a folder with a Python program. A component is
-    compiled, to check the types of its imports.
+    compiled, to check the types of its imports and to list the signatures of its own functions.
 
     The exit code is 0 if it can run, 126 if it cannot, and 127 if there is no such file.
     """
@@ -215,33 +216,49 @@ def _inspect_component(name: str, content: bytes, binary: bytes, kind: str) -> I
     from wetware.wasm.loading.cid import Cid
 
     info = read_component(binary)
+    problems, functions = [str(problem) for problem in check_component(info)], None
+    if not problems:
+        problems, functions = _load_component(binary)
+    imports, exports = ([], {}) if functions is None else (functions.imports, functions.exports)
     return Inspection(
         name=name,
         cid=str(Cid.of(binary)),
         kind=kind,
         size=len(content),
-        problems=[str(problem) for problem in check_component(info)] or _loading_problems(binary),
+        problems=problems,
         memory=sum(memory.minimum_bytes for memory in info.memories),
-        imports=[("", wanted, what) for wanted, what in info.imports.items()],
-        exports=list(info.exports.items()),
+        imports=[
+            *(("".join(each.path[:-1]), each.path[-1], each.in_full()) for each in imports),
+            *(
+                ("", wanted, what)
+                for wanted, what in info.imports.items()
+                if what != "function" or not imports
+            ),
+        ],
+        exports=[
+            *(
+                (method, f"cannot be called: {each.problem}" if each.problem else each.in_full())
+                for method, each in exports.items()
+            ),
+            *(each for each in info.exports.items() if each[1] != "function" or not exports),
+        ],
     )
 
 
-def _loading_problems(component: bytes) -> list[str]:
+def _load_component(component: bytes) -> tuple[list[str], OwnFunctions | None]:
     """Compile a component as `ww run` would, because only the engine can resolve the types of its imports."""
     import asyncio
 
     from wetware import Node, NotRunnableError
 
-    async def load() -> None:
+    async def load() -> OwnFunctions | None:
         async with Node(features=False) as node:
-            await node.load(component)
+            return (await node.load(component)).functions
 
     try:
-        asyncio.run(load())
+        return [], asyncio.run(load())
     except NotRunnableError as problem:
-        return [str(problem)]
-    return []
+        return [str(problem)], None
 
 
 def _inspect_bundle(name: str, content: bytes) -> Inspection:

@@ -81,6 +81,12 @@ class _OutputFile(click.File):
     allow_from_autoenv=False,
     help="Treat FILE as a command for bash: ww run --shell 'ls | wc -l'.",
 )
+@click.option(
+    "--invoke",
+    metavar="NAME",
+    allow_from_autoenv=False,
+    help="Call this function of a component with ARGUMENTS, which are text or JSON, and print its result.",
+)
 @dir_option
 @environment_options
 @click.option(
@@ -122,6 +128,7 @@ def run(
     *,
     file: str,
     shell: bool,
+    invoke: str | None,
     arguments: tuple[str, ...],
     dir: tuple[Grant, ...],  # noqa: A002  # click names the environment variable after the parameter
     granted: Literal["executor", "all"] | None,
@@ -154,6 +161,8 @@ def run(
     serve, isolation = pop_serving_options(options), pop_isolation_options(options)
     if serve is not None and stdin:
         raise click.UsageError("--serve and --stdin cannot be used together: a web application has no input")
+    if serve is not None and invoke is not None:
+        raise click.UsageError("--serve and --invoke cannot be used together")
     cid = None if shell else cid_of(file)
     if cid is None and http is None and tcp is None and serve is None and not objects:
         from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
@@ -182,6 +191,7 @@ def run(
         serve=serve,
         compile_time=compile_time,
         fetch=not no_fetch,
+        invoke=invoke,
     )
     try:
         if cid is not None:

@@ -14,7 +14,7 @@ import asyncio
 import logging
 import time
 from collections import Counter, deque
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -79,6 +79,7 @@ if TYPE_CHECKING:
     from wetware.capnp.runtime import Server
     from wetware.process.owner import Owner
     from wetware.spawn.usage import Usage, UsageTotals
+    from wetware.wasm.component.own_functions import OwnFunctions
     from wetware.wasm.isolation.guest import IsolatedGuest
     from wetware.wasm.isolation.workers import Workers
     from wetware.wasm.loading.loader import Loader
@@ -192,6 +193,7 @@ class Executor:
         if link is not None:
             self.check_is_local(link)
         limits = Limits.of(plan.get("limits"))
+        imported = () if program.functions is None else _imported_capabilities(plan, program.functions)
         committed, counted = program.initial_memory_charge(limits.memory)  # raises if the memory cannot fit
         check_recursion_headroom()
         connect, kind = plan.get("connect"), plan.get("channel", "auto")
@@ -225,7 +227,9 @@ class Executor:
                     limits.deadline, _distinct(capabilities.values())
                 )
                 # A trace lists the messages on the connection, so a traced process must send its calls there.
-                if connect is not None and not plan.get("trace"):
+                if imported or (connect is not None and not plan.get("trace")):
+                    if imported and not program.can_talk:
+                        capabilities = {name: capabilities[name] for name in imported}
                     if isinstance(fiber, Fiber):
                         fiber.calls = process.open_direct_calls(capabilities)
                     elif program.is_component:
@@ -322,6 +326,10 @@ class Executor:
         process.fiber = fiber
         if requests := plan.get("requests"):
             fiber.attach_request_stream(requests, plan.get("application", ""))
+        elif program.functions is not None and program.functions.exports:
+            from wetware.host.exports import offer_exports  # loads the RPC layer
+
+            offer_exports(process, program.functions.exports)
         return fiber
 
     def _launcher_for(self, fiber: Fiber) -> Launcher:
@@ -640,6 +648,15 @@ def _open_isolated_sandbox(process: Process) -> None:
     from wetware.host.isolated_subprocesses import sandbox_server_of  # most runs start no subprocess
 
     sandbox_server_of(process)
+
+
+def _imported_capabilities(plan: SpawnPlan, functions: OwnFunctions) -> Collection[str]:
+    """Return the names of the capabilities that a component's imports call. Raises `LocalError`."""
+    if plan.get("trace") and (functions.imports or functions.exports):
+        raise LocalError(
+            "the calls of a component's own functions cannot be traced; use a leash with `record`"
+        )
+    return functions.required_capabilities(plan.get("capabilities") or ())
 
 
 def _grants_any_capability(plan: SpawnPlan) -> bool:

@@ -325,7 +325,8 @@ class Process:
         """Wait until the program exports a capability to its callers, and return that capability.
 
         Args:
-            kind: the generated class of the capability's interface. Without it, the client has no methods.
+            kind: the generated class of the capability's interface. Without it, the client has no methods,
+                or is the `Exports` of a component.
 
         Raises:
             NothingOfferedError: the process has ended, before or during the wait; see its `reason`.

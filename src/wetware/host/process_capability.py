@@ -13,6 +13,7 @@ from wetware.host.handle_charge import charge_for
 from wetware.process.entry import INIT_PID, Entry
 from wetware.process.stimuli import Kill, Link, Pause, Resume, Unlink
 from wetware.schema.process_capnp import Process_InfoResults, Process_Server
+from wetware.spawn.exports import Exports
 from wetware.spawn.process_info import exit_reason_fields, info_fields
 
 if TYPE_CHECKING:
@@ -141,7 +142,8 @@ class ProcessFacade(Process_Server):
         return {"content": await self._checked(_read_output, self.process.stderr, limit)}
 
     async def bootstrap(self, *, context: Any) -> Any:
-        return {"capability": await self._checked(self.process.capability)}
+        offered = await self._checked(self.process.capability)
+        return {"capability": offered, "is_exports": isinstance(offered, Exports)}
 
     async def log(self, *, stderr: bool, offset: int, limit: int, wait: bool, context: Any) -> Any:
         at, content, ended = await self._checked(

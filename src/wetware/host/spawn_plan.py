@@ -145,7 +145,9 @@ def build_spawn_plan(
         plan["connect"] = lambda process: connect(process, given, trace)
     elif capabilities or spec.get("executor") or spec.get("cap_store"):
         through_sockets = not (spec.get("executor") or spec.get("cap_store"))
-        if not (through_sockets and program.has_sockets and capabilities.keys() <= NETWORK_GRANT_NAMES):
+        has_imports = program.functions is not None and program.functions.imports
+        only_network = program.has_sockets and capabilities.keys() <= NETWORK_GRANT_NAMES
+        if not (through_sockets and (has_imports or only_network)):
             raise LocalError(
                 "this program has no way to use capabilities: "
                 + (

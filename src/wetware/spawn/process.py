@@ -22,6 +22,7 @@ from wetware.capnp.rpc.stream import drained
 from wetware.errors import BrokenError
 from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.schema.process_capnp import Process_Server
+from wetware.spawn.exports import Exports
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -67,12 +68,16 @@ class ProcessCapability(ProcessClient):
         """Wait for the capability that the program offers (`Host.provide`), and return it.
 
         Args:
-            kind: The generated class of the capability's interface. Without it, the client has no methods.
+            kind: The generated class of the capability's interface. Without it, the client has no methods,
+                or is the `Exports` of a component.
 
         Raises:
             BrokenError: The process has ended (the message says why), or offers nothing in time.
         """
-        offered: Client = (await self._ask(self.bootstrap())).capability
+        response = await self._ask(self.bootstrap())
+        offered: Client = response.capability
+        if kind is None and response.is_exports:
+            return offered._as(Exports)  # noqa: SLF001 - as above
         return offered if kind is None else offered._as(kind)  # noqa: SLF001 - as above
 
 

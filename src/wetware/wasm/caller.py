@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.threads import Threads
     from wetware.wasm.unsafe.memory import Region
+    from wetware.wasm.unsafe.store import Store
     from wetware.wasm.wasi.setup import WasiSetup
     from wetware.wasm.wasi2.network import Network
 
@@ -95,6 +96,7 @@ class Caller(Waker, Protocol):
         interrupt: Interrupts the guest's computation; None unless the guest has enabled interrupts.
         has_own_data: Whether a component has made a host call that other processes could not share.
         handles: A component's resource table.
+        store: The wasmtime store of its main thread.
         threads: The scheduler of a Python process's threads; None until it creates one or waits for a lock.
         posix: Its place in a sandbox with subprocesses; None until it needs one (`posix/sandbox.py`).
         subprocess_ns: The CPU time of its subprocesses, in nanoseconds.
@@ -130,6 +132,7 @@ class Caller(Waker, Protocol):
     interrupt: Callable[[], None] | None
     has_own_data: bool
     handles: Any
+    store: Store | None
     threads: Threads | None
     posix: SandboxProcess | None
     subprocess_ns: int

@@ -28,6 +28,7 @@ from wetware.wasm.wasi.descriptor_router import REFUSED_DESCRIPTOR_COUNT_EXPORT,
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller, Guest
+    from wetware.wasm.component.own_functions import OwnFunctions
     from wetware.wasm.engine import Engine, Module
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.memory.memory_budget import MemoryBudget
@@ -111,6 +112,7 @@ class Program:
         explains: Whether a failing process prints its own hints.
         serves: Whether the program can handle HTTP requests (`guest/serving`).
         reads_first: Whether a process does nothing observable before it reads standard input.
+        functions: A component's own imports and exports, if it has any.
         spent_ns: The CPU time that counts as already used when a process starts, in nanoseconds.
         given_arguments: Whether the host passes the arguments and environment to a process, so that the
             process does not query them.
@@ -126,6 +128,7 @@ class Program:
     memory: ClassVar[bytes | None] = None
     opaque: ClassVar[bool] = False
     reads_first = False
+    functions: OwnFunctions | None = None
     spent_ns = 0
 
     __slots__ = (

@@ -6,10 +6,17 @@ decoders and encoders (`unsafe/values.py`) and the fuzzer's guests are all deriv
 
 from __future__ import annotations
 
+from itertools import zip_longest
 from typing import Final, Literal, NamedTuple
 
 MAX_CALL_BYTES: Final = 128 << 20
 """The number of bytes that wasmtime lets a guest pass in one call."""
+MAX_VALUE_BYTES: Final = 96 << 20
+"""The maximum cost of the arguments or the result of a component's own function."""
+_VALUE_COST: Final = 400
+"""The memory for one value: in wasmtime, in its C API, and twice in Python."""
+_LIST_BYTE_COST: Final = 88
+_STRING_BYTE_COST: Final = 16
 
 Form = Literal["text", "utf-8", "latin-1", "encoded"]
 """How a string reaches a handler.
@@ -29,6 +36,8 @@ class ValueType(NamedTuple):
         limit: For a parameter, the maximum length of a list or string, or the maximum value of a number.
         shortens: Whether a larger argument is shortened to `limit`. Otherwise the call is refused.
         form: For a string, how it is passed. The `limit` of the last two forms counts the carried bytes.
+        cost: For a component's own type, the memory that the host needs to pass a value, in bytes, without
+            the content of its lists and strings. It is 0 for the host's types.
     """
 
     kind: str
@@ -37,6 +46,16 @@ class ValueType(NamedTuple):
     limit: int = 0
     shortens: bool = False
     form: Form = "text"
+    cost: int = 0
+
+    def in_full(self) -> str:
+        """Like `str`, but with all fields and cases."""
+        parts = [part.in_full() if part else "" for part in self.parts]
+        if not self.names:
+            return f"{self.kind}<{', '.join(part or '_' for part in parts)}>" if any(parts) else self.kind
+        form = "{}: {}" if self.kind == "record" else "{}({})"
+        pairs = zip_longest(self.names, parts)
+        return f"{self.kind} {{ {', '.join(form.format(*pair) if pair[1] else pair[0] for pair in pairs)} }}"
 
     def __str__(self) -> str:
         """Return the type as in WIT, but without the fields and cases of types that WIT would name."""
@@ -62,6 +81,54 @@ class Signature(NamedTuple):
     def __str__(self) -> str:
         returns = "" if self.result is None else f" -> {self.result}"
         return f"func({', '.join(map(str, self.parameters))}){returns}"
+
+
+class FunctionType(NamedTuple):
+    """One of a component's own functions, whose type the component defines.
+
+    Attributes:
+        path: The name of its interface if it has one, and its own.
+        names: The names of its parameters.
+        signature: Its type.
+        problem: Why it cannot be called with plain data; empty if it can.
+        position: For an export, its number in calls (`component/export_calls.py`).
+    """
+
+    path: tuple[str, ...]
+    names: tuple[str, ...] = ()
+    signature: Signature = Signature()
+    problem: str = ""
+    position: int = 0
+
+    def __str__(self) -> str:
+        return ".".join(self.path)
+
+    def in_full(self) -> str:
+        """Return the function's type as in WIT."""
+        pairs, result = zip(self.names, self.signature.parameters, strict=True), self.signature.result
+        parameters = ", ".join(f"{name}: {kind.in_full()}" for name, kind in pairs)
+        return f"func({parameters}){'' if result is None else f' -> {result.in_full()}'}"
+
+
+def guest_type(kind: str, parts: tuple[ValueType | None, ...], names: tuple[str, ...]) -> ValueType:
+    """Return a type that a component has defined, with its cost."""
+    costs = [
+        (part.cost if part else 0) + _STRING_BYTE_COST * len(name or "")
+        for part, name in zip_longest(parts, names)
+    ]
+    if kind in ("record", "tuple", "flags"):
+        inner = sum(costs) + (kind == "flags") * len(names) * _VALUE_COST
+    else:  # the search for a case counts too, as a bound on time
+        inner = 0 if kind == "list" else max(costs, default=0) + len(names)
+    limit = MAX_CALL_BYTES if kind in ("list", "string") else 0
+    return ValueType(kind, parts, names, limit, cost=_VALUE_COST + inner)
+
+
+def content_cost(kind: ValueType, length: int) -> int:
+    """Return the cost of a list's elements, or of a string's bytes. The type is a component's own."""
+    if not kind.parts or (element := kind.parts[0]) is None:
+        return length * _STRING_BYTE_COST
+    return length * (_LIST_BYTE_COST if element.kind == "u8" else element.cost)
 
 
 BOOL, U8, U16, U32, U64, S32, S64 = map(ValueType, ("bool", "u8", "u16", "u32", "u64", "s32", "s64"))

@@ -4,12 +4,14 @@ Invariants:
 
 1. Everything comes from the table of host functions (`wasi2/signatures.py`). A component that imports any
    other interface is refused before it is compiled (`check_component`). One that imports a function with
-   another type is refused afterwards (`check_import_types`).
+   another type is refused afterwards (`check_import_types`). The exception is a program's own imports, which
+   call its capabilities (`own_functions.py`). An interpreter has none.
 2. Calling a function that has no entry in the table ends the process.
 """
 
 from __future__ import annotations
 
+import re
 import threading
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Final
@@ -43,8 +45,10 @@ __all__ = [
     "ComponentLinkage",
     "UnknownInterfaceError",
     "WrongWorldError",
+    "capability_name",
     "check_component",
     "check_import_types",
+    "is_callable",
 ]
 
 RUN_INTERFACE: Final = "wasi:cli/run"
@@ -52,6 +56,9 @@ RUN_INTERFACE: Final = "wasi:cli/run"
 MAX_IMPORTED_ITEMS: Final = 2000
 """The maximum total of a component's imports, and of their functions and types. All of WASI has about 300."""
 _MAX_LISTED_EXPORTS: Final = 8
+_OWN_NAME_PATTERN: Final = re.compile(
+    r"(?:(?!wasi:|ww:)[a-z0-9-]+:[a-z0-9-]+/)?([a-z][a-z0-9-]*)(?:@[a-z0-9.+-]+)?", re.IGNORECASE | re.ASCII
+)
 
 
 class UnknownInterfaceError(LocalError):
@@ -60,6 +67,17 @@ class UnknownInterfaceError(LocalError):
 
 class WrongWorldError(LocalError):
     """The component cannot be run as a command, because it does not export the entry point interface."""
+
+
+def capability_name(name: str) -> str:
+    """Return the name of the capability that an import calls, or "" if the name is reserved or unusual."""
+    return match[1].replace("-", "_") if (match := _OWN_NAME_PATTERN.fullmatch(name)) else ""
+
+
+def is_callable(info: ComponentInfo) -> bool:
+    """Return whether a component waits for calls of its exports: it has no entry point of WASI."""
+    names = [name for name, kind in info.exports.items() if kind in ("function", "instance")]
+    return any(map(capability_name, names)) and not any(name.startswith("wasi:") for name in names)
 
 
 def check_component(
@@ -73,12 +91,14 @@ def check_component(
         threads: Whether the component may import `THREADS_INTERFACE`, as interpreters do.
     """
     provided = SIGNATURES.keys() - (() if threads else {THREADS_INTERFACE})
+    is_program = runs == RUN_INTERFACE
     problems: list[LocalError] = [
         UnknownInterfaceError(_missing_import_message(name, kind))
         for name, kind in info.imports.items()
         if kind != "type" and (kind != "instance" or base_name(name) not in provided)
+        if not (is_program and kind in ("function", "instance") and capability_name(name))
     ]
-    if not any(base_name(name) == runs for name in info.exports):
+    if not any(base_name(name) == runs for name in info.exports) and not (is_program and is_callable(info)):
         shown = ", ".join(list(info.exports)[:_MAX_LISTED_EXPORTS]) or "nothing"
         problems.append(
             WrongWorldError(
@@ -104,17 +124,20 @@ def _missing_import_message(name: str, kind: str) -> str:
 
 
 def check_import_types(
-    engine: Engine, component: Component, modules: int = 0
+    engine: Engine, component: Component, modules: int = 0, *, is_program: bool = False
 ) -> tuple[list[ImportedInterface], list[LocalError]]:
     """Return a component's imports, and an error for each function whose type is not the host's.
 
     `modules` is the number of core modules that the host supplies, which do not count towards the limit.
+    With `is_program`, the component may have imports of its own.
     """
     try:
         with ComponentImports(engine, component, MAX_IMPORTED_ITEMS, modules) as imports:
             numbered = _has_threads(imports.interfaces)
             problems: list[LocalError] = []
             for interface in imports.interfaces:
+                if is_program and capability_name(interface.name):
+                    continue
                 table = SIGNATURES.get(base_name(interface.name))
                 if table is None:  # `check_component` has read the name with our parser, not with wasmtime's
                     return [], [UnknownInterfaceError(_missing_import_message(interface.name, "instance"))]
@@ -193,6 +216,7 @@ class ComponentLinkage:
         if interfaces is None:
             with ComponentImports(self.engine, component, MAX_IMPORTED_ITEMS, len(modules)) as imports:
                 interfaces = imports.interfaces
+        interfaces = [each for each in interfaces if not capability_name(each.name)]
         numbered = _has_threads(interfaces)
         ours = [each for each in interfaces if base_name(each.name) not in PROVIDED_BY_WASMTIME]
         linker = ComponentLinker(self.engine, component, modules, wasi=len(ours) < len(interfaces))

@@ -6,6 +6,7 @@ Invariants:
 2. A command's process is one call of `run` in `wasi:cli/run`. If that returns an error, the exit code is 1.
 3. The memory limit bounds the sum of all memories and tables in the component, each counted once. A component
    that instantiates a module with its own memory more than once fails to start.
+4. A callable component's process serves calls of its exports until it is ended (`export_calls.py`).
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.process.reasons import Exited, ExitReason, Limit
-from wetware.wasm.component.linkage import RUN_INTERFACE, ComponentLinkage
+from wetware.wasm.component.linkage import RUN_INTERFACE, ComponentLinkage, capability_name, is_callable
 from wetware.wasm.memory.memory_budget import memory_budget
 from wetware.wasm.memory.memory_maps import memory_map_count
 from wetware.wasm.program import Program
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from wetware.wasm.caller import Guest
+    from wetware.wasm.component.export_calls import ExportedFunction
     from wetware.wasm.component.reader import ComponentInfo
     from wetware.wasm.engine import Component, Engine
     from wetware.wasm.loading.bytecode import BytecodeCache
@@ -99,9 +101,12 @@ class ComponentProgramBase(Program):
 
 
 class ComponentProgram(ComponentProgramBase):
-    """A compiled command with its imports resolved; `info` has the component's declarations."""
+    """A compiled component with its imports resolved; `info` has the component's declarations.
 
-    __slots__ = ("_run", "component", "info")
+    Raises `NotRunnableError` if its own functions have unsupported types.
+    """
+
+    __slots__ = ("_exports", "_run", "component", "functions", "info")
 
     def __init__(
         self,
@@ -129,10 +134,36 @@ class ComponentProgram(ComponentProgramBase):
         self.can_talk = any(base_name(name) == _HOST_INTERFACE for name in info.imports)
         self.has_sockets = any(base_name(name) == _TCP_INTERFACE for name in info.imports)
         self.info = info
-        interface = next(name for name in info.exports if base_name(name) == RUN_INTERFACE)
+        self.functions, self._exports = None, list["ExportedFunction"]()
+        if is_callable(info) or any(capability_name(name) for name in info.imports):
+            self._link_own_functions()
+        interface = next((name for name in info.exports if base_name(name) == RUN_INTERFACE), "")
         self._run = Export([interface, "run"], Signature(result=result(None, None)))
 
-    def start_next_phase(self, _fiber: Guest, store: Store, phase: int) -> bool:
+    def _link_own_functions(self) -> None:
+        # Most components have none. A worker gets here before its confinement.
+        from wetware.wasm.component.export_calls import exported_functions
+        from wetware.wasm.component.import_calls import define_imports
+        from wetware.wasm.component.own_functions import read_own_functions
+
+        self.functions = read_own_functions(self.engine, self.component, is_callable=is_callable(self.info))
+        self._exports = exported_functions(self.functions.exports.values())
+        define_imports(self._linker, self.functions.imports)
+
+    def begin_instance(self, fiber: Guest, store: Store) -> None:
+        super().begin_instance(fiber, store)
+        if self.functions is not None:
+            from wetware.wasm.component.export_calls import ExportCalls
+            from wetware.wasm.component.plain_values import ValueCharge
+
+            store.charge = ValueCharge(fiber.handles.memory)
+            if self._exports:
+                fiber.keep = ExportCalls(fiber, self._exports)
+
+    def start_next_phase(self, fiber: Guest, store: Store, phase: int) -> bool:
+        if self._exports:
+            fiber.attempt, fiber.arguments = fiber.keep.begin_next, (store,)
+            return True
         if not phase:
             self._run.begin(store)
         return not phase

@@ -282,15 +282,15 @@ class Loader:
         component = await self.compiler.compile_component(cid, ready)
         # If a cancellation did not wait for the thread, the node could close the engine that it is using.
         imported, problems = await uninterrupted(
-            asyncio.to_thread(check_import_types, self._engine, component)
+            asyncio.to_thread(check_import_types, self._engine, component, is_program=True)
         )
         if problems:
             raise NotRunnableError([*problems])
         linkage = self._linkage_of_components()
-        program = ComponentProgram(
-            self._engine, linkage, self._bytecode, component, cid, len(source), info, imported
-        )
-        return program, _kept_bytes(source, component.native_bytes)
+        parts = self._engine, linkage, self._bytecode, component, cid, len(source), info, imported
+        program = await uninterrupted(asyncio.to_thread(ComponentProgram, *parts))
+        types = 0 if program.functions is None else program.functions.size
+        return program, _kept_bytes(source, component.native_bytes) + types
 
     def _linkage_of_components(self) -> ComponentLinkage:
         from wetware.wasm.component.linkage import ComponentLinkage

@@ -231,12 +231,12 @@ global_get = _bind_holding_gil("wasmtime_global_get", None, _ptr, _ptr, _ptr)
 # --- the types of components ---
 component_type = _bind_holding_gil("wasmtime_component_type", _ptr, _ptr)
 component_type_delete = _bind_holding_gil("wasmtime_component_type_delete", None, _ptr)
-COMPONENT_IMPORTS, COMPONENT_INSTANCE_EXPORTS = (
+COMPONENT_EXPORTS, COMPONENT_IMPORTS, COMPONENT_INSTANCE_EXPORTS = (
     (
         _bind_holding_gil(f"wasmtime_component_{name}_count", _ptr, _ptr, _ptr),
         _bind_holding_gil(f"wasmtime_component_{name}_nth", ctypes.c_bool, *[_ptr] * 6),
     )
-    for name in ("type_import", "instance_type_export")
+    for name in ("type_export", "type_import", "instance_type_export")
 )
 component_func_type_async = _bind_holding_gil("wasmtime_component_func_type_async", ctypes.c_bool, _ptr)
 component_func_type_param_count = _bind_holding_gil("wasmtime_component_func_type_param_count", _ptr, _ptr)

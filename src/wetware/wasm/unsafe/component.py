@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from wetware.wasm.unsafe.engine import Component, Module, NativeEngine
+    from wetware.wasm.unsafe.values import Decoder, Encoder
     from wetware.wasm.value_types import Signature, ValueType
 
 __all__ = [
@@ -44,7 +45,7 @@ __all__ = [
 
 _SIZE: Final = capi.COMPONENT_VAL_SIZE
 _CALLBACKS: Final[list[object]] = []
-"""All callbacks. wasmtime has only their addresses, and ctypes frees a callback that nothing refers to."""
+"""Permanent callbacks. wasmtime has only their addresses, and ctypes frees one that nothing refers to."""
 
 
 def _keep_forever(callback: capi.Callback) -> int:
@@ -234,7 +235,7 @@ class ComponentCallback:
     """
 
     add: Callable[..., int] = capi.component_linker_instance_add_func_async
-    __slots__ = ("_encode", "address")
+    __slots__ = ("_encode", "_native", "address")
 
     def __init__(
         self,
@@ -272,7 +273,8 @@ class ComponentCallback:
             except BaseException as error:  # noqa: BLE001 - no exception may unwind through the engine
                 on_error(error)
 
-        self.address = _keep_forever(capi.COMPONENT_CALLBACK(callback))
+        self._native = capi.COMPONENT_CALLBACK(callback)  # a linker keeps this object alive
+        self.address = capi.callback_address(self._native)
 
     def set_result(self, store: Store, value: object) -> None:
         """Set the result of the call in which a store is suspended."""
@@ -334,7 +336,7 @@ class ComponentLinker:
         wasi: Whether to start with wasmtime's own WASI 0.2, whose functions `define_interface` replaces.
     """
 
-    __slots__ = ("_component", "_handle", "_missing", "_wasi")
+    __slots__ = ("_component", "_functions", "_handle", "_missing", "_wasi")
 
     def __init__(
         self, engine: NativeEngine, component: Component, modules: Mapping[str, Module], *, wasi: bool
@@ -342,6 +344,7 @@ class ComponentLinker:
         self._handle = 0
         self._component, self._wasi = component, wasi
         self._missing: list[str] = []
+        self._functions: list[object] = []
         self._handle = capi.component_linker_new(engine.handle)  # SAFETY: the engine is open
         if wasi:
             capi.component_linker_allow_shadowing(self._handle, True)
@@ -366,6 +369,13 @@ class ComponentLinker:
         finally:
             capi.component_linker_instance_delete(root)
 
+    def define_function(self, name: str, function: _Definable) -> None:
+        """Define an imported function that belongs to no interface."""
+        label = name.encode()
+        self._functions.append(function)
+        with self._root() as root:  # SAFETY: this object keeps the callback alive
+            capi.raise_if_error(function.add(root, label, len(label), function.address, 0, 0))
+
     def define_interface(
         self, name: str, resources: Mapping[str, str], functions: Mapping[str, _Definable | None]
     ) -> None:
@@ -377,12 +387,13 @@ class ComponentLinker:
             functions: Its functions. A call of one that is None fails with a message that names it.
         """
         out, label = Buffer(8), name.encode()
+        self._functions += functions.values()
         with self._root() as root:
             capi.raise_if_error(
                 capi.component_linker_instance_add_instance(root, label, len(label), out.address)
             )
             instance = capi.pointer_in(out)
-            # SAFETY: `instance` is valid until it is deleted below, and the callbacks are never freed.
+            # SAFETY: `instance` is valid until it is deleted below, and this object keeps the callbacks.
             try:
                 for item, resource in resources.items():
                     kind, label = (
@@ -425,9 +436,14 @@ class _Call:
 
     __slots__ = ("buffer", "count", "export")
 
-    def __init__(self, export: Export, arguments: Sequence[bytes]) -> None:
+    def __init__(self, export: Export, function: bytes, arguments: Sequence[bytes]) -> None:
         self.export, self.count = export, len(arguments)
-        self.buffer = Buffer(bytes(capi.COMPONENT_FUNC_SIZE + _SIZE) + b"".join(arguments))
+        self.buffer = Buffer(function + bytes(_SIZE) + b"".join(arguments))
+
+    def free_arguments(self) -> None:
+        first, count, self.count = self.buffer.address + capi.COMPONENT_FUNC_SIZE, self.count, 0
+        for index in range(1, count + 1):
+            capi.component_val_delete(first + index * _SIZE)  # SAFETY: valid; deleted once
 
     def free(self) -> None:
         first, count, self.count = self.buffer.address + capi.COMPONENT_FUNC_SIZE, self.count, -1
@@ -441,17 +457,19 @@ class Export:
     wasmtime fails a call if the component's parameters differ from the signature.
     """
 
-    __slots__ = ("_path", "_signature")
+    __slots__ = ("_coders", "_path", "_signature")
 
     def __init__(self, path: Sequence[str], signature: Signature) -> None:
         self._path, self._signature = [name.encode() for name in path], signature
+        self._coders: tuple[list[Encoder], Decoder | None] | None = None
 
-    def prepare(self) -> None:
-        """Build and cache the encoders and the decoder, which the first call would otherwise do."""
-        for kind in self._signature.parameters:
-            encoder(kind, numbered=False)
-        if self._signature.result is not None:
-            decoder(self._signature.result, numbered=False)
+    def prepare(self) -> tuple[list[Encoder], Decoder | None]:
+        """Build and keep the encoders and the decoder, which the first call would otherwise do."""
+        if self._coders is None:
+            parameters, result, _ = self._signature
+            encoders = [encoder(kind, numbered=False) for kind in parameters]
+            self._coders = encoders, None if result is None else decoder(result, numbered=False)
+        return self._coders
 
     def was_called_last(self, store: Store) -> bool:
         """Return whether the store's latest call is of this export."""
@@ -462,11 +480,9 @@ class Export:
         _, error = store._out_pointers()
         call = store._borrowed
         if arguments or not isinstance(call, _Call) or call.export is not self:
-            pairs = zip(self._signature.parameters, arguments, strict=True)
-            call = _Call(self, [encoder(kind, numbered=False)(value, store) for kind, value in pairs])
-            if not self._find(store, call.buffer.address):
-                call.free()
-                raise trap(f"the component exports no function {b'.'.join(self._path).decode()}")
+            pairs = zip(self.prepare()[0], arguments, strict=True)
+            function = store._functions.get(self) or self._look_up(store)
+            call = _Call(self, function, [encode(value, store) for encode, value in pairs])
         result = call.buffer.address + capi.COMPONENT_FUNC_SIZE
         returns = int(self._signature.result is not None)
         # SAFETY: The store keeps the buffer alive. wasmtime replaces the result, which is a valid value.
@@ -474,6 +490,12 @@ class Export:
             call.buffer.address, store.context, result + _SIZE, call.count, result, returns, error
         )
         store._begin(future, call)
+
+    def _look_up(self, store: Store) -> bytes:
+        function = Buffer(capi.COMPONENT_FUNC_SIZE)
+        if not self._find(store, function.address):
+            raise trap(f"the component exports no function {b'.'.join(self._path).decode()}")
+        return store._functions.setdefault(self, function.read(0, capi.COMPONENT_FUNC_SIZE))
 
     def _find(self, store: Store, function: int) -> bool:
         instance, context, index = store.instance, store.context, 0
@@ -495,7 +517,20 @@ class Export:
 
     def result(self, store: Store) -> object:
         """Return the result of the call that has just finished. Raises `EndOfProcess` for another type."""
-        call, kind = store._borrowed, self._signature.result
+        call, decode = store._borrowed, self.prepare()[1]
         assert isinstance(call, _Call)
-        assert kind is not None
-        return decoder(kind, numbered=False)(call.buffer.read(capi.COMPONENT_FUNC_SIZE, _SIZE), store)
+        assert decode is not None
+        return decode(call.buffer.read(capi.COMPONENT_FUNC_SIZE, _SIZE), store)
+
+    def free_arguments(self, store: Store) -> None:
+        """Free the arguments of the call that has just finished. `free_result` must follow."""
+        store._out_pointers()  # raises if wasmtime still borrows them
+        assert isinstance(store._borrowed, _Call)
+        store._borrowed.free_arguments()
+
+    def free_result(self, store: Store) -> None:
+        """Free all that remains of the call that has just finished."""
+        store._out_pointers()  # as above
+        call, store._borrowed = store._borrowed, None
+        assert call is not None
+        call.free()

@@ -10,7 +10,7 @@ Invariants:
    because a Python callback could raise where only a bool may be returned.
 4. The address of a host call's result is valid only while the store is suspended in that call. It is recorded
    on the store that this thread is polling, and forgotten when the call completes or is cancelled.
-5. Callbacks of host functions are never freed.
+5. Callbacks of host functions are never freed, unless the store keeps them alive through its linker.
 """
 
 from __future__ import annotations
@@ -70,6 +70,13 @@ class Resources(Protocol):
     def drop(self, number: int) -> None: ...
 
 
+class Charge(Protocol):
+    """The charge for the values that leave a component (`component/plain_values.py`)."""
+
+    def add(self, size: int) -> None: ...
+    def release(self) -> None: ...
+
+
 class Borrowed(Protocol):
     """The arguments and the result of a call."""
 
@@ -90,11 +97,13 @@ class Store:
         is_calling: Whether a call is in progress.
         memory: The memory that a core module exports to its host functions; empty before the first one runs.
         resources: The host objects of a component.
+        charge: Set if a component has functions of its own types.
     """
 
     __slots__ = (
         *("_address", "_block", "_borrowed", "_context", "_engine", "_errno_result", "_future", "_handle"),
         *("_has_wasi", "_linker", "_scratch", "_value_result", "is_calling", "memory", "resources"),
+        *("_functions", "charge"),
     )
 
     def __init__(
@@ -112,9 +121,11 @@ class Store:
         self._future = self._errno_result = self._value_result = 0
         self._borrowed: Borrowed | None = None
         self._linker: object = None
+        self._functions: dict[object, bytes] = {}  # the handles of a component's exports that were called
         self._has_wasi = self.is_calling = False
         self.memory = _NO_MEMORY
         self.resources: Resources | None = None
+        self.charge: Charge | None = None
         # SAFETY: The engine is open, and the context is valid until `close`.
         self._handle = capi.store_new(engine.handle, 0, 0)
         self._context = context = capi.store_context(self._handle)
@@ -229,7 +240,7 @@ class Store:
             capi.store_delete(handle)  # SAFETY: deleted once; `context` now raises
         if self._borrowed is not None:
             self._borrowed.free()
-        self._borrowed = self._linker = self._engine = self.resources = None
+        self._borrowed = self._linker = self._engine = self.resources = self.charge = None
 
     # --- host calls ---
     def _suspend(self, continuation: int, errno_result: int, value_result: int) -> None:

@@ -1,4 +1,4 @@
-"""Converts component model values between Python and wasmtime, according to the host's own types.
+"""Converts component model values between Python and wasmtime, according to their types.
 
 A `wasmtime_component_val_t` is 32 bytes: its kind, and at offset 8 either a number or pointers to data that
 wasmtime has allocated.
@@ -10,6 +10,8 @@ Invariants:
 2. A decoder checks a length against its limit before it copies anything. It returns only values of its type.
 3. An encoded value owns what it points to, which is allocated with wasmtime's functions. It must be freed
    exactly once: by wasmtime if it is a result, and by `component.py` if it is an argument.
+4. A component's own types have a `cost`. Their lists and strings are charged before they are decoded, and
+   their decoders and encoders are not cached, so that they are freed with the program.
 """
 
 from __future__ import annotations
@@ -25,6 +27,7 @@ from wetware.wasm.component.bytes_as_text import ASCII_PREFIX, HEX_PREFIX
 from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.unsafe import capi
 from wetware.wasm.unsafe.memory import read_native, write_native
+from wetware.wasm.value_types import content_cost
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -48,7 +51,20 @@ Encoder = Callable[[object, "Store"], bytes]
 _SIZE: Final = capi.COMPONENT_VAL_SIZE
 _FIELD_SIZE: Final = capi.VECTOR.size + _SIZE  # a record's field: a name and a value
 _KINDS: Final = {name: number for number, name in enumerate(capi.COMPONENT_VALUE_KINDS)}
-_FORMATS: Final = {"bool": "?", "u8": "B", "u16": "H", "u32": "I", "u64": "Q", "s32": "i", "s64": "q"}
+_FORMATS: Final = {
+    "bool": "?",
+    "u8": "B",
+    "u16": "H",
+    "u32": "I",
+    "u64": "Q",
+    "char": "I",
+    "s8": "b",
+    "s16": "h",
+    "s32": "i",
+    "s64": "q",
+    "f32": "f",
+    "f64": "d",
+}
 _HANDLES: Final = ("own", "borrow")
 _VECTOR: Final = struct.Struct("<B7xQQ8x")  # kind, size, address
 _POINTER: Final = struct.Struct("<B7xQ16x")
@@ -124,9 +140,17 @@ def _value_kind(kind: ValueType, *, numbered: bool) -> str:
     return kind.kind if kind.kind not in _HANDLES else "u32" if numbered else "resource"
 
 
-@cache
+def _charge(kind: ValueType, length: int, store: Store) -> None:
+    assert store.charge is not None
+    store.charge.add(content_cost(kind, length))
+
+
 def decoder(kind: ValueType, *, numbered: bool) -> Decoder:
     """Return the decoder for a type."""
+    return (_new_decoder if kind.cost else _cached_decoder)(kind, numbered=numbered)
+
+
+def _new_decoder(kind: ValueType, *, numbered: bool) -> Decoder:
     name = _value_kind(kind, numbered=numbered)
     tag = _KINDS[name]
     if name in _FORMATS:
@@ -160,6 +184,8 @@ def decoder(kind: ValueType, *, numbered: bool) -> Decoder:
                 if first > kind.limit and not kind.shortens:
                     raise _too_long(kind, first)
                 count = min(first, kind.limit)
+                if kind.cost:
+                    _charge(kind, count, store)
                 if kind.parts[0] is not None and kind.parts[0].kind == "u8":
                     return _read_byte_list(second, count)
                 return [part_at(0, second + at * _SIZE, store) for at in range(count)]
@@ -206,7 +232,7 @@ def _string_decoder(kind: ValueType) -> Decoder:
     unpack, tag, limit, form = _VECTOR.unpack, _KINDS["string"], kind.limit, kind.form
     longest = 2 * limit if form == "latin-1" else limit  # a character above 127 takes two bytes
 
-    def decode(raw: bytes, _store: Store) -> object:
+    def decode(raw: bytes, store: Store) -> object:
         found, size, address = unpack(raw)
         if found != tag:
             raise wrong_type()
@@ -214,6 +240,8 @@ def _string_decoder(kind: ValueType) -> Decoder:
             return _read_encoded_bytes(kind, address, size)
         if size > longest and not kind.shortens:
             raise _too_long(kind, size)
+        if kind.cost:
+            _charge(kind, size, store)
         content = read_native(address, min(size, longest))  # SAFETY: a string of `size` bytes
         if form == "text":
             return content.decode(errors="ignore")  # shortening may have split the last character
@@ -317,9 +345,12 @@ def _handle_encoder(resource: str, *, numbered: bool) -> Encoder:
     return encode
 
 
-@cache
 def encoder(kind: ValueType, *, numbered: bool) -> Encoder:
     """Return the encoder for a type. With `numbered`, handles are passed as plain numbers."""
+    return (_new_encoder if kind.cost else _cached_encoder)(kind, numbered=numbered)
+
+
+def _new_encoder(kind: ValueType, *, numbered: bool) -> Encoder:
     name = kind.kind
     if name in _HANDLES:
         return _handle_encoder(kind.names[0], numbered=numbered)
@@ -376,3 +407,7 @@ def encoder(kind: ValueType, *, numbered: bool) -> Encoder:
         return _new_vector(name, b"".join(items), len(items), store)
 
     return encode
+
+
+_cached_decoder: Final = cache(_new_decoder)
+_cached_encoder: Final = cache(_new_encoder)

@@ -1,0 +1,79 @@
+"""The client through which Python code calls a component's exported functions."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from wetware.base import plain_data
+from wetware.capnp.client import hook_of, resolved
+from wetware.capnp.rpc.core.local import LocalCap
+from wetware.errors import RemoteError
+from wetware.schema.host_object_capnp import HostObject, HostObject_Server
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable
+    from typing import Protocol
+
+    from wetware.schema.host_object_capnp import HostObject_CallResults_Fields
+
+    class Function(Protocol):
+        def __call__(self, *args: object, **named: object) -> Awaitable[object]: ...
+
+
+__all__ = ["Exports", "LocalExports"]
+
+_ERRORS: Final = {kind.__name__: kind for kind in (AttributeError, PermissionError, TypeError, ValueError)}
+
+
+class Exports(HostObject):
+    """A capability whose methods are the functions that a component exports: `await cart.add(40, 2)`.
+
+    `process.capability()` returns it. It can be granted, leashed and stored like any other capability.
+    Arguments and results are plain data (`docs/reference/components.md`).
+
+    A call raises:
+        AttributeError: There is no such function.
+        TypeError: The arguments do not match the function's type, or are too large.
+        ValueError: The function has returned an error.
+        PermissionError: A leash has refused the call.
+        RemoteError: The process has ended, or its result is too large.
+    """
+
+    __slots__ = ()
+
+    def __getattr__(self, name: str) -> Function:
+        if name.startswith("_"):
+            raise AttributeError(f"a capability has no attribute {name!r}")
+        return partial(_call, self, name)
+
+    @property
+    def call(self) -> Function:  # type: ignore[override]  # the schema's method would hide this export
+        """The exported function `call`."""
+        return partial(_call, self, "call")
+
+
+class LocalExports(HostObject_Server):
+    """The server behind `Exports`. A client on its node needs no messages, which take much of the time."""
+
+    __slots__ = ()
+
+    async def call_here(self, method: str, arguments: bytes) -> HostObject_CallResults_Fields:
+        """Like `call`, for a caller that holds this server itself, and not a leash or another proxy."""
+        raise NotImplementedError
+
+
+async def _call(target: Exports, method: str, /, *args: object, **named: object) -> object:
+    arguments = plain_data.encode_converted([args, named])
+    end = resolved(hook_of(target))  # `local` would also see through the membranes that only revoke
+    if type(end) is LocalCap and isinstance(end.server, LocalExports):
+        fields = await end.server.call_here(method, arguments)
+    else:
+        reply = await HostObject(hook_of(target)).call(method=method, arguments=arguments)
+        fields = {"result": reply.result, "raised": reply.raised, "message": reply.message}
+    if raised := fields.get("raised"):
+        raise _ERRORS.get(raised, RemoteError)(fields.get("message"))
+    try:
+        return plain_data.decode(bytes(fields["result"]))
+    except ValueError as error:  # it must not pass for the function's own error
+        raise RemoteError(f"the result of {method} is invalid: {error!s:.200}") from None

@@ -1,0 +1,394 @@
+"""A component's exports are a capability, and its imports call the capabilities of its spawn."""
+
+import asyncio
+import gc
+import struct
+import weakref
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from typed_components import ALLOCATOR, CALCULATOR, OPTIONS, mirror, named
+
+from wetware import Cluster, Exports, Node, NotRunnableError, connect, leash
+from wetware.capnp.rpc.vat import local
+from wetware.errors import BrokenError, LocalError, RemoteError
+from wetware.host.exports import MAX_SENT_CALLS
+from wetware.process.reasons import Exited, Killed
+from wetware.schema.host_object_capnp import HostObject
+from wetware.wasm.component.export_calls import MAX_CONTENT_BYTES
+from wetware.wasm.component.linkage import check_component, check_import_types
+from wetware.wasm.component.reader import read_component
+from wetware.wasm.engine import wat_to_wasm
+
+ISOLATED = [pytest.param("process", marks=[pytest.mark.slow, pytest.mark.one_case])]
+ISOLATED += [pytest.param(mode, marks=pytest.mark.nightly) for mode in ("account", "auto")]
+LINE = named("mode", '(enum "fast" "very-slow")') + named("off", '(variant (case "no") (case "by" u8))')
+LINE += named(
+    "line",
+    """(record (field "unit-count" u32) (field "note" (option string)) (field "mode" $mode) (field "off" $off)
+    (field "data" (list u8)) (field "pair" (tuple char f32)) (field "state" (result bool (error s64))))""",
+)
+A_LINE = {"unit_count": 3, "note": "thé", "mode": "very-slow", "off": {"tag": "by", "value": 5}}
+A_LINE |= {"data": b"\0\xff", "pair": ["€", 0.5], "state": {"tag": "err", "value": -(1 << 63)}}
+
+
+def python_guest(test):
+    for mark in PYTHON_GUESTS:
+        test = mark(test)
+    return test
+
+
+class Peer:
+    def echo(self, items):
+        return items[::-1]
+
+
+@pytest.fixture(params=["shared", *ISOLATED])
+async def start(request):
+    """Provide a function that spawns a component, and returns its process and its capability."""
+
+    async def start(program, peer=None, **spec):
+        if b"(instance $peer" in program:
+            spec.setdefault("capabilities", {"peer": peer or Peer()})
+        process = await node.spawn(program, isolation=request.param, **spec)
+        return process, await process.capability()
+
+    async with Node() as node:
+        start.node = node
+        yield start
+
+
+IN_THE_NODE = pytest.mark.parametrize("start", ["shared"], indirect=True)
+
+
+def importing(*imports, function='(func (param "n" u8))'):
+    """Return a component that has one export, and imports a function from each of these interfaces."""
+    declared = " ".join(f'(import "{name}" (instance (export "f" {function})))' for name in imports)
+    return f"""(component {declared} (core module $m (func (export "f"))) (core instance $m (instantiate $m))
+        (func (export "f") (canon lift (core func $m "f"))))""".encode()
+
+
+# --- exports ---
+async def test_exports_are_methods_with_plain_arguments(start):
+    _, calculator = await start(CALCULATOR)
+    assert await calculator.add(40, 2) == await calculator.add(the_other=44, a=-2) == 42
+    assert await calculator.same(["write-all", "read"]) == ["read", "write-all"]
+    assert [await calculator.math_next(), await calculator.work_queue_next(), await calculator.call()] == [
+        1,
+        2,
+        3,
+    ]
+    assert await calculator.half(84) == 42
+    with pytest.raises(ValueError, match=r"^odd$"):
+        await calculator.half(3)
+    assert await calculator.check(0) == {"tag": "ok", "value": None}
+    assert await calculator.check(1) == {"tag": "err", "value": "too-big"}
+    with pytest.raises(AttributeError, match="there is no function 'next'; there are: add, half, math_next"):
+        await calculator.next()
+    with pytest.raises(TypeError, match="cannot be called, because it has an option of an option"):
+        await calculator.unclear(1)
+
+
+async def test_every_kind_of_value_passes_in_both_directions(start):
+    _, plugin = await start(mirror("$line", LINE))
+    other = A_LINE | {
+        "note": None,
+        "off": {"tag": "no", "value": None},
+        "state": {"tag": "ok", "value": True},
+    }
+    assert await plugin.echo([A_LINE, other]) == [A_LINE, other]
+    assert await plugin.relay([A_LINE, other]) == [other, A_LINE]
+
+
+@IN_THE_NODE
+async def test_invalid_arguments_fail_only_their_call(start):
+    _, plugin = await start(mirror("$line", LINE))
+    for change, problem in [
+        ({"unit_count": -1}, "items: unit_count: expected u32, not -1"),
+        ({"unit_count": True}, "expected u32, not True"),
+        ({"note": "\ud800"}, "expected string"),
+        ({"mode": "slow"}, "expected enum { fast, very-slow }, not 'slow'"),
+        ({"off": {"tag": "no", "value": 1}}, "expected no value"),
+        ({"pair": ["a", 1e39]}, "expected f32"),
+        ({"other": 1}, "expected record"),
+    ]:
+        with pytest.raises(TypeError, match=problem):
+            await plugin.echo([A_LINE | change])
+    for call in (plugin.echo(), plugin.echo([], []), plugin.echo([], items=[]), plugin.echo([], more=1)):
+        with pytest.raises(TypeError, match="argument"):
+            await call
+    assert (await plugin._as(HostObject).call(method="echo", arguments=b"[")).raised == "TypeError"
+    assert await plugin.echo([]) == []
+
+
+async def test_calls_run_in_order_and_wait_during_a_pause(start):
+    process, calculator = await start(CALCULATOR)
+    assert await calculator.call() == 1
+    while process.fiber.state == "running":  # noqa: ASYNC110 - a pause takes effect after the time slice
+        await asyncio.sleep(0.001)
+    process.pause()
+    calls = [asyncio.ensure_future(calculator.call()) for _ in range(3 * MAX_SENT_CALLS)]
+    assert not (await asyncio.wait(calls, timeout=0.02))[0]
+    assert len(local(calculator)._sent) == MAX_SENT_CALLS
+    calls.pop(2 * MAX_SENT_CALLS).cancel()
+    await asyncio.wait(calls, timeout=0.02)
+    process.resume()
+    assert await asyncio.gather(*calls) == list(range(2, len(calls) + 2))
+
+
+@pytest.mark.parametrize(
+    ("method", "limits", "reason"),
+    [
+        ("crash", {}, "trapped: unreachable"),
+        ("spin", {"cpu": 0.1}, "cpu limit"),
+        ("spin", {"deadline": 0.1}, "deadline limit"),
+        ("spin", {}, "killed"),
+    ],
+)
+async def test_end_of_the_process_fails_its_calls_with_the_reason(start, method, limits, reason):
+    process, calculator = await start(CALCULATOR, limits=limits)
+    calls = asyncio.gather(getattr(calculator, method)(), calculator.add(1, 2), return_exceptions=True)
+    if reason == "killed":
+        await asyncio.sleep(0.02)
+        process.kill()
+    assert all(isinstance(each, BrokenError) and reason in str(each) for each in await calls)
+    with pytest.raises(BrokenError, match=reason):
+        await calculator.add(1, 2)
+
+
+@IN_THE_NODE
+async def test_loop_of_calls_lets_other_tasks_run(start):
+    _, calculator = await start(CALCULATOR)
+    for _ in range(20):  # now the process runs on the event loop's thread
+        await calculator.call()
+    other = asyncio.ensure_future(asyncio.sleep(0))
+    while not other.done():
+        await calculator.call()
+
+
+async def test_reply_before_a_trap_is_delivered(start):
+    _, calculator = await start(CALCULATOR)
+    first, _ = await asyncio.gather(calculator.add(1, 2), calculator.crash(), return_exceptions=True)
+    assert first == 3
+
+
+@IN_THE_NODE
+@pytest.mark.parametrize("header", [(0, MAX_CONTENT_BYTES + 1), (9, 0), (0, 0, 0, 0)])
+async def test_invalid_reply_from_a_worker_ends_the_process(start, header):
+    process, calculator = await start(CALCULATOR)
+    call = asyncio.ensure_future(calculator._as(HostObject).call(method="spin", arguments=b"[[],{}]"))
+    while not (server := local(calculator))._sent:  # noqa: ASYNC110 - there is no event
+        await asyncio.sleep(0)
+    server._on_data(struct.pack(f"<{len(header)}I", *header))
+    assert "violated the protocol" in str(await process.monitor())
+    await asyncio.gather(call, return_exceptions=True)
+
+
+# --- imports ---
+async def test_import_calls_only_the_capability_of_its_own_spawn(start):
+    class Named:
+        def __init__(self, name):
+            self.name = name
+
+        def echo(self, _items):
+            return [self.name]
+
+    grants = [{"other": Named("other"), "peer": Named(name)} for name in "ab"]
+    plugins = [(await start(mirror("string"), capabilities=each))[1] for each in grants]
+    assert [await plugin.relay([]) for plugin in plugins] == [["a"], ["b"]]
+
+
+@IN_THE_NODE
+async def test_missing_or_ambiguous_capability_fails_the_spawn(start):
+    with pytest.raises(LocalError, match="a:b/price-list, but was not granted the capability 'price_list'"):
+        await start(importing("a:b/price-list"), capabilities={"prices": Peer()})
+    with pytest.raises(LocalError, match="a:b/peer and c:d/peer would both call the capability 'peer'"):
+        await start(importing("a:b/peer", "c:d/peer"), capabilities={"peer": Peer()})
+    with pytest.raises(LocalError, match="cannot be traced"):
+        await start(CALCULATOR, trace=print)
+    assert start.node.ps() == []
+
+
+@IN_THE_NODE
+@pytest.mark.parametrize("name", ["wasi:keyvalue/peer", "ww:guest/peer", "wasi:io/peer@0.2.0", "url=<peer>"])
+async def test_reserved_imports_never_bind_to_a_capability(start, name):
+    with pytest.raises(NotRunnableError, match="which this host does not provide"):
+        await start(importing(name), capabilities={"peer": Peer()})
+
+
+@IN_THE_NODE
+async def test_interpreter_of_a_saved_session_has_no_imports_of_its_own(start):
+    program = await start.node.load(importing("a:b/peer"))
+    info = read_component(wat_to_wasm(importing("a:b/peer")))
+    assert "does not provide" in str(check_component(info, runs="f", threads=True)[0])
+    assert "does not provide" in str(check_import_types(program.engine, program.component)[1][0])
+
+
+COMMAND = f"""(component (import "look-up" (func $look (param "n" u8) (result (result u8 (error string)))))
+  {ALLOCATOR} (core func $look (canon lower (func $look) {OPTIONS}))
+  (core module $m (import "" "memory" (memory 0)) (import "" "look" (func $look (param i32 i32)))
+    (func (export "run") (result i32) (call $look (i32.const 7) (i32.const 0)) (i32.load8_u (i32.const 0))))
+  (core instance $m (instantiate $m (with "" (instance (export "memory" (memory $memory))
+    (export "look" (func $look))))))
+  (func $run (result (result)) (canon lift (core func $m "run")))
+  (instance $cli (export "run" (func $run))) (export "wasi:cli/run@0.2.0" (instance $cli))
+  (export "other" (func $run)))""".encode()
+
+
+async def test_command_imports_a_function_and_gets_its_failure_as_an_error(start, request):
+    isolation, seen = request.node.callspec.params["start"], []
+    for function, code in (lambda n: seen.append(n) or 1, 0), (lambda n: {}[n], 1), (lambda _: "text", 1):
+        process = await start.node.spawn(COMMAND, capabilities={"look_up": function}, isolation=isolation)
+        assert await process.monitor() == Exited(code)
+    assert seen == [7]
+
+
+async def test_failed_import_without_an_error_type_traps(start):
+    grant = leash(Peer(), max_calls=1)
+    process, plugin = await start(mirror("u8"), grant)
+    assert await plugin.relay(b"ab") == b"ba"
+    with pytest.raises(BrokenError, match=r"the import test:plugin/peer@1\.0\.0\.echo has failed"):
+        await plugin.relay(b"ab")
+    assert (await process.monitor()).kind == "trapped"
+
+
+async def test_kill_cancels_the_call_of_an_import(start):
+    called, cancelled = asyncio.Event(), asyncio.Event()
+
+    class Slow:
+        async def echo(self, _items):
+            called.set()
+            try:
+                await asyncio.Future()
+            finally:
+                cancelled.set()
+
+    process, plugin = await start(mirror("u8"), Slow())
+    call = asyncio.ensure_future(plugin.relay(b""))
+    await called.wait()
+    process.kill()
+    await cancelled.wait()
+    assert await process.monitor() == Killed()
+    await asyncio.gather(call, return_exceptions=True)
+
+
+# --- bounds ---
+def forged(length, *words):
+    """Return the argument with which a mirror returns a list of this length, followed by other words."""
+    return struct.pack(f"<{2 + len(words)}I", 1032, length, *words)
+
+
+async def test_values_are_charged_to_the_process_before_they_are_expanded(start):
+    process, plugin = await start(mirror("u8"), limits={"memory": 8 << 20})
+    with pytest.raises(TypeError, match="memory limit leaves less"):
+        await plugin.echo(bytes(200_000))
+    with pytest.raises(TypeError, match="exceed 4 MiB"):
+        await plugin.echo(bytes(MAX_CONTENT_BYTES))
+    for _ in range(3):  # no charge remains
+        assert await plugin.echo(bytes(60_000)) == bytes(60_000)
+    with pytest.raises(BrokenError):  # the import's arguments are charged on top of the export's
+        await plugin.relay(bytes(60_000))
+    assert (await process.monitor()).which == "memory"
+
+
+async def test_result_that_repeats_its_bytes_is_refused_before_it_is_decoded(start):
+    _, plugin = await start(mirror("string"), limits={"memory": 8 << 20})
+    assert await plugin.forge(forged(2, *[2048, 3] * 2)) == ["\0\0\0"] * 2
+    with pytest.raises(RemoteError, match="the result is too large"):
+        await plugin.forge(forged(50, *[2048, 60_000] * 50))
+    assert await plugin.echo(["still alive"]) == ["still alive"]
+
+
+@pytest.mark.slow
+async def test_largest_values_pass_and_larger_ones_are_refused(start):
+    _, plugin = await start(mirror("u8"))
+    assert await plugin.echo(b"\xff" * (1 << 20)) == b"\xff" * (1 << 20)
+    with pytest.raises(TypeError, match="the limit is 96 MiB"):
+        await plugin.echo(bytes(2 << 20))
+    assert await plugin.relay(bytes(190_000)) == bytes(190_000)
+    with pytest.raises(BrokenError, match="the arguments exceed 255 KiB"):
+        await plugin.relay(bytes(200_000))
+
+
+@IN_THE_NODE
+@pytest.mark.parametrize(
+    ("types", "problem"),
+    [
+        (
+            "(type $t0 u8)"
+            + "".join(f"(type $t{n + 1} (tuple $t{n} $t{n}))" for n in range(14))
+            + "(type $t (list $t14))",
+            "types with more than 20000 parts",
+        ),
+        (f"(type $t {'(list ' * 40} u8 {')' * 40})", "nested more than 32 levels"),
+        (named("t", f'(enum "{"a" * 129}")'), "a name of more than 128 bytes"),
+        (f"(type $t (tuple {'u8 ' * 1001}))", "more than 1000 fields"),
+        (named("t", '(flags "a")'), "flags inside a list"),
+        ('(import "r" (type $r (sub resource))) (type $t (own $r))', "a resource"),
+    ],
+    ids=["doubling", "deep", "name", "wide", "flags", "resource"],
+)
+async def test_costly_and_unsupported_types_are_refused(start, types, problem):
+    with pytest.raises(NotRunnableError, match=problem):
+        await start.node.load(mirror("$t", types))
+
+
+async def test_callbacks_and_coders_are_freed_with_their_program():
+    async with Node() as node:
+        program = await node.load(mirror("$line", LINE))
+        async with await node.spawn(program, capabilities={"peer": Peer()}) as process:
+            await (await process.capability()).relay([A_LINE])
+        coders = program._linker._functions[0]._encode, program._exports[1][1].prepare()[1]
+        references = [*map(weakref.ref, coders)]
+    del node, program, process, coders
+    gc.collect()
+    assert [each() for each in references] == [None, None]
+
+
+# --- like any other capability ---
+async def test_exports_can_be_leashed_stored_and_imported_by_another_component(start):
+    _, first = await start(mirror("u16"))
+    calls = []
+    limited = leash(first, only=["echo"], record=calls.append)
+    await start.node.cap_store.set("first", limited.client)
+    stored = await start.node.cap_store.get("first", Exports)
+    _, second = await start(mirror("u16"), stored)
+    assert await second.relay([1, 2]) == [1, 2]
+    with pytest.raises(PermissionError):
+        await stored.relay([1, 2])
+    assert [call.method for call in calls] == ["echo", "relay"]
+    limited.revoke()
+    with pytest.raises(BrokenError, match="revoked"):
+        await second.relay([1])
+
+
+SPAWNING_GUEST = """
+from wetware.guest import connect
+async with connect() as host:
+    child = await host.spawn(program)
+    found = await (await child.capability()).add(1, 2)
+found, await plugin.relay([b"a", b"b"])
+"""
+
+
+@pytest.mark.slow
+@python_guest
+async def test_guest_and_client_call_a_component_on_another_node(start, request):
+    options, isolation = {"listen": "127.0.0.1:0", "multicast": False}, request.node.callspec.params["start"]
+    async with (
+        Node() as other,
+        Cluster(start.node, **options) as first,
+        Cluster(other, peers=[first.address], **options) as second,
+    ):
+        await first.wait_for(2)
+        async with connect([first.address]) as client:
+            there = await client.at(second.me)
+            process = await there.spawn(
+                mirror("(list u8)"), capabilities={"peer": Peer()}, isolation=isolation
+            )
+            plugin = await process.capability()
+            assert await plugin.relay([b"1", b"2"]) == [b"2", b"1"]
+            result = await start.node.run(
+                SPAWNING_GUEST, capabilities={"plugin": plugin}, values={"program": CALCULATOR}, executor=True
+            )
+            assert result.value == [3, [b"b", b"a"]], result.stderr
