@@ -1,5 +1,10 @@
 """Native modules that are installed while a sandbox runs."""
 
+import re
+import secrets
+from pathlib import Path
+from unittest.mock import AsyncMock
+
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
@@ -8,6 +13,8 @@ from test_installing import index  # noqa: F401 - a fixture
 from tiny_wheels import make_wheel
 
 from wetware.agents.async_session import AsyncSession
+from wetware.errors import LimitError
+from wetware.host import subprocesses
 from wetware.wasm.engine import wat_to_wasm
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.one_mode]
@@ -73,8 +80,35 @@ async def test_saved_session_keeps_its_modules_without_an_installer(node, module
     async with node.interpreter(start=saved.cid, isolation=isolation) as session:
         assert await python(session, command="/v/bin/python") == "42\n"
         assert "No module named 'shapes'" in await python(session)
-        assert "resumed or forked" in (await session.run("%restart")).stderr
         assert (await session.run("x")).value == 1
+
+
+async def test_restart_is_refused_if_it_would_lose_packages_or_reset_limits(node, index):  # noqa: F811
+    async with node.interpreter(keep="ada", packages=["leaf", index]) as session:
+        await session.run("open('/kept', 'w').write('text'); x = 1\n%restart")
+        assert (await session.run("import leaf; open('/kept').read(), 'x' in globals()")).value == [
+            "text",
+            False,
+        ]
+    for options, why in [
+        ({"keep": "ada"}, "without its `packages`"),
+        ({"limits": {"cpu": 900}}, "its limits"),
+    ]:
+        async with node.interpreter(**options) as session:
+            result = await session.run("x = 1\n%restart")
+            assert (result.ok, why in result.stderr, (await session.run("x")).value) == (False, True, 1)
+
+
+async def test_files_survive_a_failed_restart_and_a_module_that_ends_every_start(node, monkeypatch):
+    trapping = "(module (@dylink.0 (mem-info (memory 16 2))) (func $start unreachable) (start $start))"
+    async with node.interpreter() as session:
+        await unpack(session, wat_to_wasm(trapping.encode()))
+        assert (await session.run("%restart")).ok
+        with monkeypatch.context() as patch:
+            patch.setattr(node, "spawn_sandbox", AsyncMock(side_effect=LimitError("full", limit="processes")))
+            with pytest.raises(LimitError):
+                await session.run("1")
+        assert "Import it in a `python` command" in (await session.run(USE, timeout=900)).stderr
 
 
 async def test_interpreter_never_pairs_a_replaced_module_with_its_old_code(node, module, tmp_path):
@@ -86,6 +120,21 @@ async def test_interpreter_never_pairs_a_replaced_module_with_its_old_code(node,
             session, upgrade
         )
         assert await python(session) == "42\n"
+        await unpack(session, wat_to_wasm(b"(module (@dylink.0 (mem-info (memory 16 2))))"))
+        await session.run("%restart")
+        granted = await session.run("from shapes._area import area; area(6, 7)", timeout=900)
+        assert granted.value == 42, granted.stderr
+
+
+async def test_links_are_bounded_in_number_and_charged_to_the_budget(node, module, monkeypatch):
+    monkeypatch.setattr(subprocesses, "MAX_LINKS", 1)
+    async with node.interpreter(limits={"total_cpu": 900}) as session:
+        await unpack(session, module + b"\0\x11\x10" + secrets.token_hex(8).encode())  # nothing has cached it
+        assert await python(session) == "42\n"
+        (budget,), own = session._process.fiber.budgets, session._process.usage.cpu
+        assert budget.spent / 1e9 > own + 0.1
+        await unpack(session, module)
+        assert "changed 1 times in this interpreter" in await python(session)
 
 
 @MODES
@@ -125,6 +174,8 @@ async def test_only_a_worker_that_may_install_modules_can_load_code(tmp_path, po
             assert (await session.run("1")).ok
             process = cluster.nodes[0].guests.executor.find(session._process.pid)
             assert process.fiber.loads_late is loads_late
+            maps = Path(f"/proc/{process.fiber.worker.pid}/maps").read_text()  # noqa: ASYNC240 - it is short
+            assert not re.search(r"(?m)^\S+ .w.s " if loads_late else r"(?m)^\S+ .w(x.|.s) ", maps)
 
 
 @pytest.mark.parametrize("keep", [None, "ada"])

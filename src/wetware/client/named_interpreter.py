@@ -12,7 +12,6 @@ from wetware.errors import BrokenError, WetwareError
 from wetware.kept.client import wire_timeout
 from wetware.kept.records import check_key
 from wetware.process.reasons import Exited, Killed, Limit
-from wetware.sandbox.interpreter import Interpreter
 from wetware.sandbox.named_interpreter import NamedInterpreter
 
 if TYPE_CHECKING:
@@ -67,7 +66,7 @@ class RemoteNamedInterpreter(NamedInterpreter):
         try:
             await self._confirm()
         except BaseException:
-            await Interpreter.close(self)
+            await self._close_process()
             await self._release_name()
             raise
 

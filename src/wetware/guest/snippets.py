@@ -44,7 +44,7 @@ from wetware.guest.loop import GuestLoop, new_event_loop
 from wetware.guest.notebook import changed_modules, hooks
 from wetware.guest.processes import signals, spawning
 from wetware.guest.relay import ACTIVE_RELAYS, Relay
-from wetware.guest.runner import command_view, figures, preload, time_zone
+from wetware.guest.runner import command_view, figures, installed_modules, preload, time_zone
 from wetware.guest.runner.ending import end_program, flush_files
 from wetware.guest.runner.output import flush_output, is_closed, open_output
 from wetware.guest.runner.report import is_out_of_memory, report, restore_emergency_memory_reserve
@@ -116,6 +116,7 @@ class SnippetRunner:
         self.persistent = first.get("persistent", False)
         if self.persistent:
             self._given_variables, self._packages = dict(os.environ), first.get("packages")
+            installed_modules.note_start()
             self._interruption.install()
             self._detach_stdin()
             changed_modules.watch()
@@ -401,7 +402,7 @@ class SnippetRunner:
         threads.pause_others(last_turn=True)
         if hooks.RESTART_REQUESTS:  # the host first makes sure that the files outlive this process
             hooks.RESTART_REQUESTS.clear()
-            reply["restart"], self._short_value = True, ""
+            reply["restart"], self._short_value = self._packages or [], ""
         if not self._reply_in_one_call():
             flush_files()
             self.reply(reply)

@@ -13,6 +13,7 @@ Tests: `tests/sandbox/test_installed_modules.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 from typing import TYPE_CHECKING
 
@@ -25,7 +26,7 @@ from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable
+    from collections.abc import Hashable, Iterator
 
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.wasm.loading.loader import Loader
@@ -41,7 +42,13 @@ async def with_saved_modules(
     loader: Loader, program: Program, files: SavedFiles, limits: Limits, account: Hashable
 ) -> Program:
     """Return the program for a new interpreter that gets these files. It has their modules, if possible."""
-    return await _linked(loader, program, files, limits, account, environments=False) or program
+    with _or_without_modules():
+        modules = await asyncio.to_thread(saved_modules, files, limits.module_size, environments=False)
+        if modules and isinstance(program, PythonProgram):
+            linked = await on_behalf_of(account, loader.link_installed(program, modules, replace=False))
+            linked.initial_memory_charge(limits.memory)  # it raises if their static data does not fit
+            return linked
+    return program
 
 
 async def prepare_worker(loader: Loader, plan: SpawnPlan, account: Hashable, *, may_load_code: bool) -> None:
@@ -52,25 +59,19 @@ async def prepare_worker(loader: Loader, plan: SpawnPlan, account: Hashable, *, 
     if may_load_code and INSTALLER_NAME in (plan.get("capabilities") or ()):
         plan["isolated"] = code.loading_late()
     elif isinstance(program, ResumedProgram) and program.state.files.nodes:
-        linked = await _linked(loader, program, program.state.files, limits, account, environments=True)
-        if linked is not None:
-            other = await on_behalf_of(account, loader.worker_code_cache.get_or_compile(linked))
-            plan["isolated"] = code.with_interpreter_for_commands(other)
+        with _or_without_modules():
+            files = program.state.files
+            if modules := await asyncio.to_thread(
+                saved_modules, files, limits.module_size, environments=True
+            ):
+                linked = await on_behalf_of(account, loader.link_installed(program, modules, replace=True))
+                other = await on_behalf_of(account, loader.worker_code_cache.get_or_compile(linked))
+                plan["isolated"] = code.with_interpreter_for_commands(other)
 
 
-async def _linked(
-    loader: Loader,
-    program: Program,
-    files: SavedFiles,
-    limits: Limits,
-    account: Hashable,
-    *,
-    environments: bool,
-) -> PythonProgram | None:
+@contextlib.contextmanager
+def _or_without_modules() -> Iterator[None]:
     try:
-        modules = await asyncio.to_thread(saved_modules, files, limits.module_size, environments=environments)
-        if modules and isinstance(program, PythonProgram):
-            return await on_behalf_of(account, loader.link_installed(program, modules))
-    except WetwareError as error:  # the session must still start, if only to uninstall the package
+        yield
+    except (WetwareError, OSError) as error:  # the session must still start, if only to uninstall the package
         _log.warning("a session starts without the native modules that it has installed: %r", str(error))
-    return None

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.installation import INSTALLER_NAME
 from wetware.errors import ClosedError, LocalError
-from wetware.host.subprocesses import for_account_of, link_for
+from wetware.host.subprocesses import SandboxLinker, for_account_of
 from wetware.wasm.isolation.guest import IsolatedGuest
 from wetware.wasm.isolation.late_code import interpreter_parts
 from wetware.wasm.isolation.sandbox_server import SandboxServer, WorkerSubprocess
@@ -54,6 +54,7 @@ class _Host:
         self, root: Process, guest: IsolatedGuest, loader: Loader, connection: socket.socket
     ) -> None:
         self._root, self._guest, self._loader = root, guest, loader
+        self._linker = SandboxLinker(root, loader)
         self.server = SandboxServer(guest, connection, self)
         self._count_traffic = root.buffers.add_source(self.server.held_bytes)
         self._installer: _InstallerCalls | None = None
@@ -81,7 +82,7 @@ class _Host:
         own, recipe = self._guest.program, self._guest.interpreter
         assert isinstance(own, PythonProgram)
         assert recipe is not None
-        linked = await link_for(self._root, self._loader, modules)
+        linked = await self._linker.link(modules)
         code = await for_account_of(self._root, self._loader.worker_code_cache.get_or_compile(linked))
         return await asyncio.to_thread(interpreter_parts, linked.runner, code, own.runner, recipe)
 

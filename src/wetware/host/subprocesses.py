@@ -19,11 +19,11 @@ import contextvars
 import posixpath
 import time
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Final, TypeVar
 
-from wetware.errors import ClosedError, LocalError, WetwareError
+from wetware.errors import ClosedError, LimitError, LocalError, WetwareError
 from wetware.wasm.fiber import Fiber
-from wetware.wasm.loading.turns import on_behalf_of
+from wetware.wasm.loading.turns import compiler_payer, on_behalf_of
 from wetware.wasm.posix.core.signals import MAX_SIGNAL, SIGKILL, shell_code
 from wetware.wasm.posix.sandbox import with_sandbox
 from wetware.wasm.python.command_files import shell_commands
@@ -46,9 +46,11 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 
-__all__ = ["NodeLauncher", "RunningCommand", "for_account_of", "link_for", "sandbox_of", "start_command"]
+__all__ = ["NodeLauncher", "RunningCommand", "SandboxLinker", "for_account_of", "sandbox_of", "start_command"]
 
 T = TypeVar("T")
+
+MAX_LINKS: Final = 100
 
 
 def _call_soon(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
@@ -70,11 +72,27 @@ async def for_account_of(root: Process, loading: Awaitable[T]) -> T:
     return await on_behalf_of("" if root.entry.owner is None else root.entry.owner.name, loading)
 
 
-async def link_for(root: Process, loader: Loader, modules: Mapping[str, bytes]) -> PythonProgram:
-    """Return a sandbox's program with the native modules that it has installed. Raises `WetwareError`."""
-    program = root.fiber.program
-    assert isinstance(program, PythonProgram)
-    return await for_account_of(root, loader.link_installed(program, modules))
+class SandboxLinker:
+    """Links the native modules that one sandbox has installed, at most `MAX_LINKS` times."""
+
+    def __init__(self, root: Process, loader: Loader) -> None:
+        self._root, self._loader, self._count = root, loader, 0
+
+    async def link(self, modules: Mapping[str, bytes]) -> PythonProgram:
+        """Return the sandbox's program with these modules. Raises `WetwareError`."""
+        root, program = self._root, self._root.fiber.program
+        assert isinstance(program, PythonProgram)
+        if self._count >= MAX_LINKS:
+            problem = f"they have changed {MAX_LINKS} times in this interpreter: run the snippet `%restart`"
+            raise LimitError(problem, limit="links", allowed=MAX_LINKS)
+        self._count += 1
+        # Not as the process's own CPU time: between two steps, that would end a session.
+        charge, budgets = root.executor.memory.charge, root.fiber.budgets
+        before = compiler_payer.set(lambda seconds: charge(budgets, int(seconds * 1e9)))
+        try:
+            return await for_account_of(root, self._loader.link_installed(program, modules, replace=True))
+        finally:
+            compiler_payer.reset(before)
 
 
 class NodeLauncher:
@@ -84,6 +102,7 @@ class NodeLauncher:
         self, root: Process, scheduler: Scheduler, loader: Loader, loop: asyncio.AbstractEventLoop
     ) -> None:
         self._root, self._scheduler, self._loader, self._loop = root, scheduler, loader, loop
+        self._linker = SandboxLinker(root, loader)
         self._loads: set[asyncio.Task[None]] = set()
         self._one_file_at_a_time = asyncio.Lock()
         self._timers: dict[int, asyncio.TimerHandle] = {}
@@ -116,7 +135,7 @@ class NodeLauncher:
     def link(self, modules: Mapping[str, bytes], done: Callable[[Runner | None, str], None]) -> None:
         async def link() -> None:
             try:
-                runner, problem = (await link_for(self._root, self._loader, modules)).runner, ""
+                runner, problem = (await self._linker.link(modules)).runner, ""
             except Exception as error:  # noqa: BLE001 - or the process would wait forever
                 runner, problem = None, linking_failure(error)
             self._run_locked(partial(done, runner, problem))

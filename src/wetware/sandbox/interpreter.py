@@ -30,8 +30,8 @@ from wetware.base.keyword_arguments import positive_count, to_seconds
 from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import QUEUES
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import ClosedError, LocalError, WetwareError
-from wetware.process.reasons import RESTART, Killed, Limit
+from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
+from wetware.process.reasons import Killed, Limit
 from wetware.sandbox import background_work
 from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.call_places import CallPlace
@@ -154,7 +154,8 @@ class Interpreter(StepRunner):
     _keeping: asyncio.Task[None] | None = None
     _current_files: CurrentFiles | None = None
     _is_quiet = False  # a snippet's traceback is only in `Result.error`, if the guest reports that
-    _is_closed = False  # while it was waiting for a restart
+    _suspended = False  # its process was ended on purpose, and the next use starts another
+    _has_supervisor = False  # another object replaces this one once its process has ended
     _is_old_guest = False  # it lacks `guest/background_work.py`
 
     def __init__(
@@ -178,7 +179,7 @@ class Interpreter(StepRunner):
         self._requirements = [
             each for each in (packages if isinstance(packages, Collection) else ()) if isinstance(each, str)
         ]
-        self._start, self._renewed, self._knows_packages = start, renewed, start is None
+        self._start, self._renewed = start, renewed
         if start is not None and getattr(start, "has_memory", True):
             for name in _CREATION_ONLY_ARGUMENTS:
                 if spec.get(name):
@@ -219,6 +220,15 @@ class Interpreter(StepRunner):
         return SessionLimits(self._limits, step_values(self._step_limits))
 
     async def _start_process(self) -> None:
+        if await self._spawn_process(with_modules=True):
+            # A module's start function runs in every process. It must not keep the user from the files.
+            await StepRunner._run(self, _snippet_request("", "<start>"), DEFAULT_DEADLINE_SECONDS, None)  # noqa: SLF001 - of the base class
+            if self.ended is not None:
+                await self._close_process()
+                await self._spawn_process(with_modules=False)
+
+    async def _spawn_process(self, *, with_modules: bool) -> bool:
+        """Start the process. Return whether it may have the native modules that are among its files."""
         options: dict[str, Any] = {**self._spec}
         options.pop("step_limits", None)
         options.pop("installable", None)
@@ -238,7 +248,11 @@ class Interpreter(StepRunner):
         if start is not None:
             if self._is_new:
                 options.pop("files", None)  # the saved ones replace them
+                if self._suspended and self._command_env:  # a fork's are not in its `_spec`
+                    options.setdefault("env", self._command_env)
             else:
+                for name in NEW_SESSION_ARGUMENTS if self._suspended else ():
+                    options.pop(name, None)
                 program: Any = await self._node.sessions.program(start, self._limits)
         self._resumed = start if self._keeps_files or self._is_new else None
         self._keeping = self._current_files = None
@@ -250,10 +264,12 @@ class Interpreter(StepRunner):
             options["capabilities"] |= export_capabilities({INSTALLER_NAME: installer})[1]
             installer.native, installer.has_sent_native = self._limits.module_size != 0, False
         first["packages"] = self._requirements
+        has_modules = False
         if self._is_new:
-            program = await snippet_runner_for(self._node, options)
-            if start is not None:
-                program = await self._node.sessions.program_for_files(start, program, self._limits)
+            program = plain = await snippet_runner_for(self._node, options)
+            if start is not None and with_modules:
+                program = await self._node.sessions.program_for_files(start, plain, self._limits)
+                has_modules = program is not plain
             first["persistent"] = True
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
@@ -264,21 +280,27 @@ class Interpreter(StepRunner):
                 options["env"], first["given_environment"] = self._command_env, dict(self._command_env)
                 self._resume_source += variables_source(self._command_env, self._secret_names)
         spawn = self._node.spawn_sandbox
-        self._process = await spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
+        try:
+            self._process = await spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
+        except BrokenError:  # some spawners report a process that has ended at once
+            if not has_modules:
+                raise
+            return await self._spawn_process(with_modules=False)
         self._streams = SessionStreams(self._process, self._token, self._output_limit, self._limits.files)
         self._streams.account = served_account(self._node) or id(self._node)
         self._streams.exit.add_done_callback(self._stop_idle_watch)
         if installer is not None:
             self._streams.exit.add_done_callback(lambda _: installer.cancel())
         self._is_starting, self._cpu_used = True, None
-        self._connection = self._startup = None
+        self._connection = self._startup = self._kill_reason = None
         try:
             # Send this now, so that the interpreter is ready when the first snippet arrives.
             await self._streams.send(await encode_inputs(first, served_account(self._node)))
         except BaseException:
-            await self.close()
+            await (self._close_process() if self._suspended else self.close())
             raise
         self._start_idle_timer()
+        return has_modules
 
     def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
         return start.narrowed(self._spec.get("limits"))
@@ -288,8 +310,7 @@ class Interpreter(StepRunner):
 
     async def close(self) -> None:
         """End the interpreter. Leaving its `async with` block does the same."""
-        if self.ended == RESTART:
-            self._is_closed = True
+        self._suspended = False
         await self._close_process()
 
     async def _close_process(self) -> None:
@@ -485,7 +506,7 @@ class Interpreter(StepRunner):
 
     def _continue_with(self, files: SavedSession | None) -> None:
         """Before the start, make the files outlive the process, and take over another's `_last_files`."""
-        self._keeps_files, self._start = True, files
+        self._keeps_files, self._has_supervisor, self._start = True, True, files
 
     async def _restart_if_unsaved(self) -> bool:
         """Restart an ended named session whose files cannot be stored. Return whether it runs again."""
@@ -525,27 +546,54 @@ class Interpreter(StepRunner):
         if not self.alive:
             raise ClosedError(f"this interpreter has ended ({self.ended}); create a new one")
 
-    async def _wake(self) -> None:
-        """Start a new process if the last one has ended on purpose."""
-        if self.ended == RESTART and not self._is_closed:
-            await uninterrupted(self._replace_process(await self._last_files()))
+    @property
+    def alive(self) -> bool:
+        """Whether the session can accept another snippet."""
+        return self._suspended or super().alive
 
-    async def _replace_process(self, start: SavedSession | None) -> None:
+    async def _wake(self) -> None:
+        """Start a new process if the last one has ended on purpose. After a failure, it can be repeated."""
+
+        async def start() -> None:
+            if self._current_files is not None:
+                self._start = await self._current_files.snapshot()
+            await self._start_process()
+            self._suspended, self._start = False, None
+            if not self._is_new:  # as if it had never been saved: a crash must not bring back these variables
+                self._resumed = None
+
+        if self._suspended:
+            await uninterrupted(start())
+
+    async def _suspend(self) -> None:
+        """End the process. The next use starts another."""
+        self._suspended = True
         self._ready.clear()
         await self._close_process()
-        self._start, self._kill_reason = start, None
-        await self._start_process()
 
-    async def _end_for_restart(self) -> str:
-        if not self._knows_packages and not self._keeps_files:
-            return "it was resumed or forked, so use the module in a `python` command"
-        if self._current_files is None and not self._keeps_files:
+    async def _end_for_restart(self, packages: object) -> str:
+        limits = self._limits
+        if not self._has_supervisor and (limits.cpu, limits.total_cpu, limits.deadline) != (None, None, None):
+            return "that would reset its limits `cpu`, `total_cpu` and `deadline`"
+        if not self._can_grant(packages):
+            return "it was resumed without its `packages`"
+        if not self._keeps_files:
             self._keeps_files, self._resumed = True, None
             await self._keep_files()
         if self._current_files is None:
-            return "its files cannot be kept, so use the module in a `python` command"
+            return "its files cannot be kept"
         self._ready.clear()
-        return await super()._end_for_restart()
+        await super()._end_for_restart(packages)
+        if not self._has_supervisor:
+            self.notice = (
+                "The interpreter was restarted with its files, but without its variables and imports."
+            )
+            await self._suspend()
+        return ""
+
+    def _can_grant(self, packages: object) -> bool:
+        """Return whether a new interpreter would have the packages that the guest has listed."""
+        return isinstance(packages, list) and all(each in self._requirements for each in packages)
 
     @property
     def needs_new_worker(self) -> bool:
@@ -556,27 +604,27 @@ class Interpreter(StepRunner):
         return bool(getattr(self._process, "has_fixed_code", False))
 
     async def _move_to_new_worker(self) -> None:
-        """Resume the session in a new process, unless something runs in it. The caller must hold the lock."""
+        """Suspend the session, unless something runs in it. The caller must hold the lock."""
         if self._uses or not self._ready.is_set() or self.ended is not None or not self.needs_new_worker:
             return
+        if self._limits.deadline is None:  # which a new process would reset
+            await uninterrupted(self._suspend_if_saved())
+
+    async def _suspend_if_saved(self) -> None:
         self._ready.clear()  # or a file that is written after the snapshot would be lost
         try:
-            await uninterrupted(self._resume_in_new_process())
-        except WetwareError:
-            if self.ended is not None:
-                raise
-            self._ready.set()  # it is busy, and an import says so
+            await self._save_for_next_process()
+        except WetwareError as error:  # it keeps running, and an import says why it fails
+            self._ready.set()
+            if error.error_code != "sandbox-busy" and self._installer is not None:
+                self._installer.has_sent_native = False  # or each request would try a whole save
+        else:
+            await self._suspend()
 
-    async def _resume_in_new_process(self) -> None:
-        capture, spec = await self._capture_process(), self._spec
-        saved = await self._node.sessions.snapshot_from_capture(capture, self._saved_limits)
-        self._spec = cast(
-            "InterpreterSpec", {k: v for k, v in spec.items() if k not in NEW_SESSION_ARGUMENTS}
-        )
-        try:
-            await self._replace_process(saved)
-        finally:
-            self._spec, self._start, self._resumed = spec, None, None  # as if it had never been saved
+    async def _save_for_next_process(self) -> None:
+        capture = await self._capture_process()
+        self._start = await self._node.sessions.snapshot_from_capture(capture, self._saved_limits)
+        self._current_files = None
 
     @renamed_keywords(copies="replicas")
     async def save(
@@ -706,4 +754,5 @@ class Interpreter(StepRunner):
 
     async def _on_idle_timeout(self) -> None:
         self._start = self._resumed = self._current_files = None
+        self._suspended = False
         await self._kill(Limit("idle", self._idle, self._idle))

@@ -15,14 +15,13 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.limit_table import resolve
-from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
-from wetware.process.reasons import RESTART
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, expiry_time
 from wetware.sandbox.snapshots.session_index import NoSessionError
 from wetware.wasm.limits import Limits
@@ -77,7 +76,6 @@ class NamedInterpreter(Interpreter):
         self._expires = expires
         self._full_spec = spec
         self._session_lock: SessionLock | None = None
-        self._suspended = False
 
     @property
     def _session_store(self) -> SessionStore:
@@ -124,21 +122,19 @@ class NamedInterpreter(Interpreter):
             raise
         self._suspended = False
 
-    @property
-    def alive(self) -> bool:
-        """Whether the session can accept another snippet."""
-        return self._suspended or super().alive
-
     async def _wake(self) -> None:
         if self._suspended:
             await self._start_process()
-        elif self.ended == RESTART and not self._is_closed:
-            await self._save_files()
-            await uninterrupted(self._replace_process(None))
 
-    async def _resume_in_new_process(self) -> None:
+    async def _save_for_next_process(self) -> None:
         await self._save_under_name()
-        await self._replace_process(None)
+
+    async def _end_for_restart(self, packages: object) -> str:
+        problem = await super()._end_for_restart(packages)
+        if self._suspended:
+            with contextlib.suppress(WetwareError):  # the next process starts from `_unsaved`
+                await self._save_files()
+        return problem
 
     def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
         # The owner of a named session may also raise its limits, or reset them with `limits={}`.
@@ -162,8 +158,7 @@ class NamedInterpreter(Interpreter):
                     self._ready.set()
                 self._start_idle_timer()
                 return
-            self._suspended = True
-            await super().close()
+            await self._suspend()
 
     async def _save_under_name(self, *, force: bool = False) -> None:
         """Save the session. The caller must hold the lock."""
@@ -220,6 +215,8 @@ class NamedInterpreter(Interpreter):
                     finally:
                         await super().close()
                         await self._save_files()
+                else:
+                    await self._save_files()  # those that a restart could not store
         finally:
             self._current_files = self._unsaved = None
             self._is_closing = False

@@ -159,8 +159,12 @@ class StepRunner:
         else:
             apply_output_limit(reason, output, errors, self._output_limit)
             errors += await self._timeout_note(reason, used)
-        if reply is not None and "restart" in reply and (problem := await self._end_for_restart()):
-            errors += f"cannot restart this interpreter: {problem}\n".encode()
+        if (
+            reply is not None
+            and "restart" in reply
+            and (problem := await self._end_for_restart(reply["restart"]))
+        ):
+            errors += f"cannot restart the interpreter, because {problem}: use a `python` command\n".encode()
             reason = Exited(1)
         return Result(
             stdout_bytes=bytes(output),
@@ -172,8 +176,8 @@ class StepRunner:
             seconds=time.monotonic() - started,
         )
 
-    async def _end_for_restart(self) -> str:
-        """End the process with the reason `RESTART`, as a snippet has asked. Return why not, if it cannot."""
+    async def _end_for_restart(self, _packages: object, /) -> str:
+        """End the process with the reason `RESTART`, or return why not. The guest has listed its packages."""
         try:
             async with asyncio.timeout(INTERRUPT_GRACE_SECONDS + self._step_seconds):
                 await self._streams.send(encode_request({"restart": True}))

@@ -42,11 +42,17 @@ class Registry:
         self._templates: dict[str, tuple[float, Template]] = {}
         self._built_in = BUILT_IN_TEMPLATE
 
-    def allow_installing(self, installable: Sequence[str]) -> None:
-        """Set `installable` in the built-in templates of this node. Raises `LocalError` if it is invalid."""
+    async def allow_installing(self, installable: Sequence[str]) -> list[str]:
+        """Set `installable` in the built-in templates of this node, and name those that are replaced.
+
+        Raises `LocalError` if it is invalid.
+        """
         Template.parse(table := {**BUILT_IN_TEMPLATE, "installable": [*installable]})
         self._built_in = table
         self._templates.clear()
+        return [
+            name for name in (DEFAULT_TEMPLATE, *E2B_TEMPLATES) if await self._read_table(name) is not table
+        ]
 
     async def add_token(self, record: TokenRecord) -> None:
         """Store a token's record."""

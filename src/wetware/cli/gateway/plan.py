@@ -11,6 +11,7 @@ from wetware.base.cpus import usable_cpus
 from wetware.base.units import format_size
 from wetware.cli.connection_options import cluster_connection
 from wetware.cli.network import pop_network_options
+from wetware.cli.render import note
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
@@ -145,7 +146,12 @@ class Plan:
                 ) as member,
             ):
                 if self.installable:
-                    node.features.tokens.service().registry.allow_installing(self.installable)
+                    registry = node.features.tokens.service().registry
+                    if (stored := await registry.allow_installing(self.installable)) and number == 1:
+                        note(
+                            f"--installable does not apply to {', '.join(stored)}, which a stored template "
+                            "replaces: add `installable` to that, or use `ww template rm`"
+                        )
                 admin, token = TokenAdmin(node.features.tokens.admin()), ""
                 if self.with_token and number == 1:
                     token = await _replace_startup_token(admin, str(account))

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import _imp
+import math
+import os
+import time
 from importlib.machinery import ExtensionFileLoader, ModuleSpec
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.library_names import exact_library_name
+from wetware.guest.runner.site_packages import SITE_PACKAGES
 
 if TYPE_CHECKING:
     from types import ModuleType
 
-__all__ = ["explain_in_command", "install"]
+__all__ = ["explain_in_command", "install", "note_start"]
 
 _WASM_MAGIC: Final = b"\0asm"
 _IN_SNIPPET: Final = (
@@ -22,12 +26,22 @@ _IN_COMMAND: Final = (
     "a command has only the native modules that were installed before it started, in its environment or on "
     "PYTHONPATH"
 )
-_why_missing = [_IN_SNIPPET]
+_NOT_LINKED: Final = (
+    "a snippet has only the native modules that pip has installed in /usr/local, if they can all be linked. "
+    "Import it in a `python` command, which either works or says why not"
+)
+_why_missing = [_NOT_LINKED]
+_session_start = [math.inf]
 
 
 def install() -> None:
     """Replace the way in which the standard loader opens a module's file."""
     setattr(ExtensionFileLoader, "create_module", _create_module)  # noqa: B010 - mypy refuses an assignment
+
+
+def note_start() -> None:
+    """Note that a session's interpreter starts now, so that a restart would get later installations."""
+    _session_start[0] = time.time()
 
 
 def explain_in_command(problem: str) -> None:
@@ -50,7 +64,8 @@ def _create_module(loader: ExtensionFileLoader, spec: ModuleSpec) -> ModuleType:
         except ImportError as error:
             if error.path != library:  # the module's own code has raised it
                 raise
-            problem = _why_missing[0]
+            is_new = os.stat(path).st_mtime > _session_start[0]  # noqa: PTH116 - `Path` is slower
+            problem = _IN_SNIPPET if is_new and path.startswith(SITE_PACKAGES) else _why_missing[0]
         else:
             module.__file__ = path  # replace the name that was given to `dlopen`
             return module

@@ -257,6 +257,14 @@ class AwakeSandbox:
         finally:
             self._stopping, self._overtakes_requests = "", False
 
+    async def sleep_if_unused(self) -> None:
+        """Put it to sleep, so that it wakes in a new process, unless that would end or delay anything."""
+        if not self.uses and not self.python.has_connections and self._is_due(self._retry_at):
+            try:
+                await self.save(sleep=True)
+            except WetwareError:
+                self._retry_at = self._next_attempt()
+
     async def save_without_waiting(self) -> bool:
         """Take `lock`, and save it, or only its files if it is busy. Return whether nothing is left out."""
         if (bucket := self._ledger.sessions.bucket) and bucket.problem:  # an upload would stall its requests

@@ -103,7 +103,7 @@ class KeptInterpreter(Interpreter):
 
     warning = ""
     has_unsaved_start = False
-    _keeps_files = True
+    _keeps_files = _has_supervisor = True
     _current_files: LocalFiles | None
     _charge: SaveCharge | None = None
 
@@ -137,11 +137,11 @@ class KeptInterpreter(Interpreter):
     def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
         return self._limits  # the operator may have raised or lowered them
 
-    async def _wake(self) -> None:
-        """Do nothing: `AwakeSandbox` replaces this object with its process."""
+    def _can_grant(self, _packages: object) -> bool:
+        return True  # its template does
 
     async def _move_to_new_worker(self) -> None:
-        """Do nothing: `Keeper` puts the sandbox to sleep instead."""
+        """Do nothing: `AwakeSandbox` sleeps instead."""
 
     def _has_fixed_code(self) -> bool:
         return not getattr(self.process().fiber, "loads_late", True)
@@ -149,6 +149,8 @@ class KeptInterpreter(Interpreter):
     async def start(self, snippets: int) -> None:
         """Start the process, and number its snippets from `snippets` on, for tracebacks."""
         await self._start_process()
+        if self._installer is not None:  # the policy may have lowered it
+            self._installer.native = self.process().fiber.limits.module_size != 0
         self._count, self._charge = snippets, SaveCharge(self.process())
 
     async def _start_up(self, seconds: float) -> Result:

@@ -117,9 +117,9 @@ class Keeper:
                     with contextlib.suppress(FencedError):
                         await box.check()  # it regains its claim, or ends
                     continue
-                if wake and box is not None and not box.uses and box.python.needs_new_worker:
-                    with contextlib.suppress(WetwareError):  # it stays awake, and an import says why it fails
-                        await uninterrupted(box.save(sleep=True))
+                if wake and box is not None and box.python.needs_new_worker:
+                    await uninterrupted(box.sleep_if_unused())
+                    if box.has_ended:
                         continue
                 # If this node is the holder but has no process, it has restarted, or could not release it.
                 if entry.holder in ("", self.ledger.me):

@@ -106,7 +106,7 @@ class Sessions(Protocol):
     ) -> object:
         """Return what to spawn instead of `program`, for a new interpreter that gets a session's files.
 
-        It has the native modules that pip has installed in them.
+        It has the native modules that pip has installed in them. If there are none, it may be `program`.
         """
 
     async def capture_when_idle(

@@ -11,7 +11,7 @@ import pickle
 from collections import Counter, OrderedDict
 from dataclasses import replace
 from functools import partial
-from typing import IO, TYPE_CHECKING, Final, cast
+from typing import IO, TYPE_CHECKING, Final, NamedTuple, cast
 from weakref import WeakValueDictionary, finalize, ref
 
 from wetware.base.uninterrupted import uninterrupted
@@ -70,6 +70,13 @@ other sessions (`shared_pages.py`), so their visible pages are copied."""
 MAX_SHARED_PAGE_FILES: Final = 4
 
 
+class _FileOf(NamedTuple):
+    """A descriptor that its owner keeps open."""
+
+    owner: WorkerCode
+    descriptor: int
+
+
 class WorkerCode:
     """A program's native code, compiled for isolated worker processes.
 
@@ -116,7 +123,7 @@ class WorkerCode:
                 self.files.append(os.dup(module.fileno()))
         self.files += borrowed
         self.recipe = recipe
-        self.attachments: tuple[OwnedFile, ...] = ()
+        self.attachments: tuple[OwnedFile | _FileOf, ...] = ()
         self.key: Hashable = object()
         self.start: StartImage | None = None
         self._offered: StartImage | None = None
@@ -129,7 +136,7 @@ class WorkerCode:
         """The descriptors that go to a worker with the recipe."""
         return [*self.files, *(each.descriptor for each in self.attachments)]
 
-    def with_recipe(self, recipe: Callable[[int], Recipe], *more: OwnedFile) -> WorkerCode:
+    def with_recipe(self, recipe: Callable[[int], Recipe], *more: OwnedFile | _FileOf) -> WorkerCode:
         """Return a copy for another program that has the same native code and is described by `recipe`.
 
         The copy shares this object's file descriptors, because there can be hundreds of them. It has
@@ -160,7 +167,7 @@ class WorkerCode:
         assert other.interpreter is not None
         recipe = InstalledModulesRecipe(self.recipe(0), other.interpreter)
         files = other.files[: 2 + len(other.interpreter.modules)]
-        return self.with_recipe(lambda _memory: recipe, *(OwnedFile(os.dup(each)) for each in files))
+        return self.with_recipe(lambda _memory: recipe, *(_FileOf(other, each) for each in files))
 
     def for_run(self, program: Program, limits: Limits, wasi: WasiSetup | None) -> WorkerCode:
         """Return the code for one process. It has the offered image if that suits the process."""

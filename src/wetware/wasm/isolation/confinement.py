@@ -112,9 +112,8 @@ def confine(
     files, writable = bool(task.directories), any(each.writable for each in task.directories)
     HOST_LOCKS.can_exist = False
     gc.freeze()  # existing garbage may contain callbacks (invariant 4)
-    if not task.loads_late:  # the imports of a later interpreter can need new callbacks
-        with _step("write-protecting its code"):
-            make_code_read_only()
+    with _step("write-protecting its code"):
+        make_code_read_only(only_shared=task.loads_late)  # a later interpreter can need new callbacks
     with _step("limiting its resources"):
         images = revoke_descriptors()
         _set_rlimits(task, interpreted=interpreted)

@@ -57,8 +57,9 @@ __all__ = ["WorkerSandbox"]
 _MAX_TEXT_LENGTH: Final = 1000
 _USAGE_INTERVAL_NS: Final = 100_000_000
 _FIXED_CODE: Final = (
-    "this isolated sandbox cannot load code while it runs. If its session has `installable`, the module "
-    "works from the next request on, provided that no command or thread is left running"
+    "this isolated sandbox cannot load code while it runs. A module that pip has just installed in "
+    "/usr/local or a virtual environment works from the next request on, unless a command or a thread is "
+    "still running, or another environment has another version of it"
 )
 
 

@@ -45,7 +45,7 @@ from wetware.wasm.loading.compile_child import (
     STATUS_COMPILED,
     STATUS_OUT_OF_MEMORY,
 )
-from wetware.wasm.loading.turns import current_account
+from wetware.wasm.loading.turns import compiler_payer, current_account
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -218,6 +218,8 @@ class CompilerProcessPool:
                 return time.monotonic() - started
             finally:
                 self._estimated_seconds.pop(child, None)
+                if (charge := compiler_payer.get()) is not None:
+                    charge(child.cpu_seconds)
                 if (
                     child.usable
                     and purpose not in self._idle

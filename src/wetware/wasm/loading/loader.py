@@ -321,10 +321,15 @@ class Loader:
             return self._create_python_program(cid, len(source), files, runner)
         return (await self._load_python_program(cid, source, runner))[0]
 
-    async def link_installed(self, program: PythonProgram, modules: Mapping[str, bytes]) -> PythonProgram:
+    async def link_installed(
+        self, program: PythonProgram, modules: Mapping[str, bytes], *, replace: bool
+    ) -> PythonProgram:
         """Return a program with the same files, whose interpreter also has the native modules of a sandbox.
 
-        They replace the program's own of the same names. Raises `LocalError` or `LimitError`.
+        With `replace`, they replace the program's own of the same names. That is for commands, which import
+        an installed package before a granted one; snippets do the opposite.
+
+        Raises `LocalError` or `LimitError`.
         """
         from wetware.wasm.python.linked_interpreter import find_native_modules
         from wetware.wasm.python.resumed import ResumedProgram
@@ -336,7 +341,8 @@ class Loader:
                 saved = program.state.source if isinstance(program, ResumedProgram) else None
                 source = self.source_of(program) if saved is None else await asyncio.to_thread(saved.read)
                 own = await unpack(self.compiler, program.cid, source)
-            return await self.interpreters.get_with_native_modules(find_native_modules({**own, **modules}))
+            both = {**own, **modules} if replace else {**modules, **own}
+            return await self.interpreters.get_with_native_modules(find_native_modules(both))
 
         # A session's turn is limited by CPU time, so that a busy node does not refuse a package.
         runner = await self.compiler.turns.run(link, sum(map(len, modules.values())), is_session=True)

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Hashable
 
 __all__ = ["Turn", "Turns", "current_account", "current_turn", "from_elsewhere", "on_behalf_of"]
-__all__ += ["load_for_isolation", "may_compile_in_node"]
+__all__ += ["compiler_payer", "load_for_isolation", "may_compile_in_node"]
 
 _T = TypeVar("_T")
 
@@ -37,6 +37,8 @@ _MIN_CHARGED_BYTES: Final = 64 << 10
 
 from_elsewhere: ContextVar[bool] = ContextVar("from_elsewhere", default=False)
 """Whether the program being loaded came from a guest or a peer, and so gets lower limits."""
+compiler_payer: ContextVar[Callable[[float], object] | None] = ContextVar("compiler_payer", default=None)
+"""Is charged the CPU seconds of each request to the compiler process, if a process is waiting for that."""
 _account: ContextVar[Hashable] = ContextVar("account", default="")
 _is_isolated: ContextVar[bool] = ContextVar("is_isolated", default=False)
 _turn: ContextVar[Turn | None] = ContextVar("turn", default=None)

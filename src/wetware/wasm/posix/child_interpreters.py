@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. A command gets the native modules of `PYTHONPATH`, of its virtual environment and of `/usr/local`, as they
+1. A command gets the native modules of `PYTHONPATH`, and of its virtual environment or `/usr/local`, as they
    are when it starts. The first of each name counts.
 2. If they cannot be linked, the command runs on the root's interpreter, and importing them says why. So pip
    can still uninstall them.
@@ -12,7 +12,9 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
+import math
 import posixpath
+import time
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LimitError, WetwareError
@@ -34,6 +36,9 @@ if TYPE_CHECKING:
 __all__ = ["ChildInterpreters"]
 
 _MAX_PATH_FOLDERS: Final = 8
+_MAX_SETTINGS_BYTES: Final = 4096
+_RETRY_SECONDS: Final = 30.0
+"""How long a failure to link stands. It may have been a passing lack of memory."""
 _MAX_KNOWN_FOLDERS: Final = 32
 _MAX_KNOWN_INTERPRETERS: Final = 2
 """Enough for a virtual environment and `/usr/local`. In a worker, each has its own copy of its code."""
@@ -80,7 +85,7 @@ class ChildInterpreters:
         self._sandbox = sandbox
         self._listings: dict[str, tuple[int, list[str]]] = {}  # with the folder's modification time
         self._own: Program | None = None
-        self._programs: dict[_Modules, Program] = {}
+        self._programs: dict[_Modules, tuple[Program, float]] = {}  # with the time until which it is used
         self._is_linking = False
         self._waiting: dict[int, tuple[_Modules, _Done]] = {}  # by pid
 
@@ -89,6 +94,7 @@ class ChildInterpreters:
         # Otherwise commands that are killed while they wait would pile up.
         self._waiting = {other: each for other, each in self._waiting.items() if self._sandbox.find(other)}
         self._waiting[pid] = self._visible_modules(files, command, env), done
+        self._programs = {key: each for key, each in self._programs.items() if time.monotonic() < each[1]}
         self._serve_waiting()
 
     def _serve_waiting(self) -> None:
@@ -98,7 +104,7 @@ class ChildInterpreters:
                     self._link(modules)
             elif self._waiting.pop(pid, None):  # `_link` may have served it
                 try:
-                    program = self._programs[modules] if modules else self._own_program()
+                    program = self._programs[modules][0] if modules else self._own_program()
                 except WetwareError as error:
                     done(error)
                 else:
@@ -117,7 +123,8 @@ class ChildInterpreters:
             if len(self._programs) >= _MAX_KNOWN_INTERPRETERS:
                 del self._programs[next(iter(self._programs))]
             try:
-                self._programs[modules] = python_program(sandbox.root_fiber, runner, problem)
+                until = time.monotonic() + _RETRY_SECONDS if runner is None else math.inf
+                self._programs[modules] = python_program(sandbox.root_fiber, runner, problem), until
             except WetwareError:  # each command reports it
                 self._waiting = {pid: ((), done) for pid, (_, done) in self._waiting.items()}
             self._serve_waiting()
@@ -137,7 +144,9 @@ class ChildInterpreters:
     def _visible_modules(self, files: ProcessFiles, command: str, env: Sequence[bytes]) -> _Modules:
         given = variables_of(env).get("PYTHONPATH", "").split(":", _MAX_PATH_FOLDERS)[:_MAX_PATH_FOLDERS]
         # An interpreter in a virtual environment is `bin/python`.
-        prefixes = posixpath.dirname(posixpath.dirname(posixpath.join(files.cwd, command))), "/usr/local"
+        prefix = posixpath.dirname(posixpath.dirname(posixpath.join(files.cwd, command)))
+        settings = b"".join(_Folder(files, prefix).read("pyvenv.cfg", _MAX_SETTINGS_BYTES).lower().split())
+        prefixes = [prefix] * bool(settings) + ["/usr/local"] * (b"site-packages=false" not in settings)
         folders = [*filter(None, given), *(f"{each}/{SITE_PACKAGES}" for each in prefixes)]
         found: dict[str, _ModuleFile] = {}
         for folder in dict.fromkeys(posixpath.normpath(posixpath.join(files.cwd, each)) for each in folders):

@@ -16,7 +16,7 @@ import stat
 from itertools import islice
 from typing import TYPE_CHECKING, Final, Protocol
 
-from wetware.errors import LimitError
+from wetware.errors import LimitError, LocalError
 from wetware.wasm.wasi2.saved_files import TMP
 
 if TYPE_CHECKING:
@@ -30,6 +30,7 @@ __all__ = [
     "SITE_PACKAGES",
     "PackageFolder",
     "check_sizes",
+    "has_saved_modules",
     "linking_failure",
     "list_modules",
     "saved_modules",
@@ -94,7 +95,8 @@ def check_sizes(sizes: list[int], module_size: int | None) -> None:
 def linking_failure(error: Exception) -> str:
     """Return what an import says after the modules could not be linked."""
     cause = str(error)[:1000] or repr(error)
-    return f"the installed packages cannot be linked, so uninstall the one at fault: {cause}"
+    advice = ", so uninstall the one at fault" * isinstance(error, LocalError)
+    return f"the installed packages cannot be linked{advice}: {cause}"
 
 
 class _SavedFolder:
@@ -121,12 +123,21 @@ class _SavedFolder:
         return b"".join(chunks[: max_bytes // len(chunks[0]) + 1])[:max_bytes]
 
 
+def has_saved_modules(files: SavedFiles) -> bool:
+    """Return whether a new interpreter would get modules with these files."""
+    return bool(list_modules(_local_packages(files))[0])
+
+
+def _local_packages(files: SavedFiles) -> _SavedFolder:
+    return _SavedFolder(files, TMP).below(f".local/{SITE_PACKAGES}")  # the target of `/usr/local`
+
+
 def saved_modules(files: SavedFiles, module_size: int | None, *, environments: bool) -> dict[str, bytes]:
     """Return the modules among saved files, by name. Call it in a thread. Raises `LimitError`.
 
     With `environments`, those of virtual environments are included, unless their names are taken.
     """
-    folders = [_SavedFolder(files, TMP).below(f".local/{SITE_PACKAGES}")]
+    folders = [_local_packages(files)]
     if environments:
         prefixes = (inode for inode, node in files.nodes.items() if "pyvenv.cfg" in node.names)
         folders += (_SavedFolder(files, each).below(SITE_PACKAGES) for each in prefixes)

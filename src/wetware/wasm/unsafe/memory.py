@@ -223,15 +223,16 @@ class Region:
             offset, file_offset = offset + count, file_offset + count
 
 
-def make_code_read_only() -> None:
+def make_code_read_only(*, only_shared: bool = False) -> None:
     """Leave this process, which must have one thread, no way to write to its code. Raises `OSError`.
 
     libffi keeps callbacks in pages that are writable and executable. If the system forbids those, it maps one
-    file twice instead; both mappings are replaced by private copies.
+    file twice instead; both mappings are replaced by private copies. With `only_shared`, private pages stay
+    as they are.
     """
     with open("/proc/self/maps", "rb", buffering=0) as file:  # noqa: PTH123 - pathlib is slow after a fork
         maps = file.read()
-    for mode in (b" rwxp ", b" rwxs ", b" r-xs ", b" rw-s "):
+    for mode in (*[b" rwxp "] * (not only_shared), b" rwxs ", b" r-xs ", b" rw-s "):
         at = 0
         while (at := maps.find(mode, at + 1)) > 0:
             fields = maps[maps.rfind(b"\n", 0, at) + 1 : maps.index(b"\n", at)].split()

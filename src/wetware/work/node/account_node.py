@@ -76,10 +76,10 @@ class AccountSpawner(Spawner):
             saved = LoadedSession(state, saved.limits, saved.blob, files_are_newer=saved.files_are_newer)
         return SimpleNamespace(state=state_of(self._store, saved))
 
-    async def program_for_files(
-        self, saved: SavedSession, program: bytes | Path, _limits: Limits
-    ) -> ProgramForFiles:
+    async def program_for_files(self, saved: SavedSession, program: bytes | Path, _limits: Limits) -> object:
         """See `Sessions`."""
+        if not await self._store.may_have_modules(saved):
+            return program
         return ProgramForFiles(program, cast("State", state_of(self._store, saved)))
 
     async def package_program(self, requirements: list[str], imports: bytes) -> tuple[Path, bool] | None:
