@@ -9,7 +9,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 from typed_components import ALLOCATOR, CALCULATOR, OPTIONS, mirror, named
 
-from wetware import Cluster, Exports, Node, NotRunnableError, connect, leash
+from wetware import Cluster, Exports, Membrane, Node, NotRunnableError, WetwareError, connect, leash
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.host.exports import MAX_SENT_CALLS
@@ -360,6 +360,19 @@ async def test_exports_can_be_leashed_stored_and_imported_by_another_component(s
     limited.revoke()
     with pytest.raises(BrokenError, match="revoked"):
         await second.relay([1])
+
+
+@IN_THE_NODE
+async def test_local_call_does_not_bypass_a_transparent_membrane(start):
+    class Revocable(Membrane):
+        TRANSPARENT = True
+
+    membrane = Revocable()
+    lent = membrane.wrap((await start(CALCULATOR))[1])
+    assert await lent.add(1, 2) == 3
+    membrane.revoke("taken back")
+    with pytest.raises(WetwareError, match="taken back"):
+        await lent.add(1, 2)
 
 
 SPAWNING_GUEST = """

@@ -241,6 +241,7 @@ class Store:
         if self._borrowed is not None:
             self._borrowed.free()
         self._borrowed = self._linker = self._engine = self.resources = self.charge = None
+        self._functions.clear()
 
     # --- host calls ---
     def _suspend(self, continuation: int, errno_result: int, value_result: int) -> None:
