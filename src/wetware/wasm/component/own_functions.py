@@ -28,6 +28,8 @@ __all__ = ["OwnFunctions", "read_own_functions"]
 _BYTES_PER_TYPE_NODE: Final = 2048
 """The memory for a node of a type, with its decoder or encoder."""
 _BYTES_PER_FUNCTION: Final = 4096
+_BUILD_STEP: Final = ("exports", "init")
+"""The function with which componentize-py has initialized a component. Its author has not exported it."""
 
 
 class OwnFunctions(NamedTuple):
@@ -75,7 +77,7 @@ def read_own_functions(engine: Engine, component: Component, *, is_callable: boo
         for each in imports
         if each.problem
     ]
-    methods = _by_method_name(exports)
+    methods = _by_method_name([each for each in exports if each.path != _BUILD_STEP])
     if is_callable and all(each.problem for each in methods.values()):
         reasons = "".join(f" ({each}: {each.problem})" for each in list(methods.values())[:1])
         problems.append(
