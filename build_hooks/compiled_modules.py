@@ -123,7 +123,7 @@ MODULES = (
     "serving/connection.py",
     "serving/core/response.py",
     "serving/core/dispatcher.py",
-    "serving/wire/records.py",
+    "base/request_records.py",
     "serving/worker.py",
 )
 

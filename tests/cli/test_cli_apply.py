@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from http_client import get
+from http_components import Code
 from node_fleet import EXAMPLES, WAIT_SECONDS, Fleet
 
 import wetware
@@ -571,3 +573,30 @@ async def test_keys_of_the_python_api_and_of_the_commands_mean_the_same(client, 
     assert await apply(start) == {"part": ["unchanged"]}
     with pytest.raises(CommandError, match="limits sets cpu, which another key"):
         await apply(start + "cpu = 1\nlimits = { cpu = 2 }")
+
+
+@pytest.mark.slow
+async def test_component_is_updated_and_rolled_back_like_any_service(client, apply, tmp_path):
+    text = SERVICE.replace("web.py", "web.wat") + "health_path = '/'\nhealth_interval = '0.1s'\n"
+    web = await client.service("web")
+
+    async def deploy(answer):
+        code = Code()
+        _, body, stream = code.begin_response()
+        code.write(stream, answer)
+        code.finish(body, stream)
+        code.lines[:0] = [] if answer else ["unreachable"]
+        (tmp_path / "shop/web.wat").write_bytes(code.handler())
+        await apply(text, wait=True)
+
+    async def answers():
+        return [(await get(each.address)).body for each in (await web.ready()).copies]
+
+    await deploy(b"first")
+    assert await answers() == [b"first"]
+    await deploy(b"second")
+    assert await answers() == [b"second"]
+    with pytest.raises(CommandError, match=r"rolled back.*returned 502"):
+        await deploy(b"")
+    assert await answers() == [b"second"]
+    await web.remove()

@@ -192,13 +192,13 @@ async def test_memory_limit_applies_to_the_sum_of_all_memories(node):
 async def test_component_that_imports_unknown_interfaces_is_refused_with_an_error_that_names_them(node):
     text = returning("(i32.const 0)").replace(
         b"(component",
-        b'(component (import "wasi:http/types@0.2.0" (instance)) (import "my:own/thing" (func))',
+        b'(component (import "wasi:http/types@0.3.0" (instance)) (import "ww:own/thing" (func))',
     )
     with pytest.raises(NotRunnableError) as refused:
         await node.load(text)
     assert [type(problem) for problem in refused.value.problems] == [UnknownInterfaceError] * 2
-    assert "without wasi:http" in str(refused.value.problems[0])
-    assert "the function my:own/thing" in str(refused.value.problems[1])
+    assert "build it for WASI 0.2" in str(refused.value.problems[0])
+    assert "the function ww:own/thing" in str(refused.value.problems[1])
 
 
 async def test_unsupported_wasi_version_is_refused(node):

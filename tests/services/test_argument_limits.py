@@ -11,6 +11,7 @@ import pytest
 
 from wetware.base import plain_data
 from wetware.base.quota import Quota
+from wetware.base.request_records import BODY_CHUNK
 from wetware.capnp.client import hook_of
 from wetware.cluster.keys.identity import NodeKey
 from wetware.errors import LimitError, LocalError, RemoteError
@@ -31,7 +32,6 @@ from wetware.services.pubsub import capabilities as pubsub
 from wetware.services.pubsub.capabilities import PubSub
 from wetware.services.pubsub.packed_messages import unpack_messages
 from wetware.serving import websocket
-from wetware.serving.wire.records import BODY_CHUNK
 from wetware.spawn import host_objects
 
 

@@ -3,9 +3,9 @@
 import pytest
 from scripted_connection import ScriptedConnection
 
+from wetware.base.request_records import CLIENT_HALF_CLOSED, LENGTH_FORMAT, WINDOW_UPDATE
 from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEADER_TIMEOUT_SECONDS
 from wetware.serving.core.request_head import MAX_HEADER_BYTES
-from wetware.serving.wire.records import CLIENT_HALF_CLOSED, LENGTH_FORMAT, WINDOW_UPDATE
 
 GET = b"GET / HTTP/1.1\r\nhost: a\r\n\r\n"
 POST = b"POST /up HTTP/1.1\r\nhost: a\r\ncontent-length: 5\r\n\r\n"

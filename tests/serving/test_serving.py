@@ -336,7 +336,7 @@ async def test_address_in_use_is_reported(node, url):
 
 
 async def test_invalid_serve_arguments_are_rejected(node):
-    with pytest.raises(LocalError, match="only Python programs can serve"):
+    with pytest.raises(LocalError, match="this program cannot serve HTTP"):
         await node.spawn(b'(module (func (export "_start")))', serve="127.0.0.1:0")
     with pytest.raises(LocalError, match="cannot have stdin"):
         await node.spawn(APP, serve="127.0.0.1:0", stdin="pipe")

@@ -6,9 +6,9 @@ talk.answer(b"hello")
 assert talk.heard.endswith(b"hello")
 """
 
+from wetware.base.request_records import LAST_BODY_CHUNK, RESPONSE, RESPONSE_HEADER, RESPONSE_START
 from wetware.serving.connection import HttpConnection
 from wetware.serving.settings import Serve
-from wetware.serving.wire.records import LAST_BODY_CHUNK, RESPONSE, RESPONSE_HEADER, RESPONSE_START
 
 __all__ = ["ScriptedConnection"]
 
@@ -84,6 +84,7 @@ class ScriptedConnection:
     date = b""
     draining = False
     route = None
+    has_websockets = True
 
     def __init__(self, **settings):
         self.errors = None

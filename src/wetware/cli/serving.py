@@ -25,13 +25,16 @@ _OPTIONS = (
     click.option(
         "--serve",
         metavar="HOST:PORT",
-        help="Serve the program, an ASGI application, over HTTP at this address. Port 0 picks a free port.",
+        help="Serve the program, an ASGI application or a wasi:http component, at this address. Port 0 "
+        "picks a free port.",
     ),
     click.option(
         "--app", metavar="[MODULE:]NAME", help="The application to serve; by default `app` in FILE."
     ),
     click.option(
-        "--processes", type=click.IntRange(1, 1000), help="Number of worker processes; by default 1."
+        "--processes",
+        type=click.IntRange(1, 1000),
+        help="Number of worker processes; by default 1. A component starts more on demand.",
     ),
     click.option(
         "--fresh", is_flag=True, help="Handle each request in a new process; by default 8 at a time."

@@ -190,6 +190,10 @@ class Executor:
                 "this program was loaded by another node, or before a restart; "
                 "load the program again on this node"
             )
+        if program.only_serves and "requests" not in plan:
+            raise LocalError(
+                "this component only handles HTTP requests: give it an address with --serve or serve="
+            )
         if link is not None:
             self.check_is_local(link)
         limits = Limits.of(plan.get("limits"))

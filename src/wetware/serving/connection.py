@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import httptools
 
+from wetware.base.request_records import CLIENT_HALF_CLOSED
 from wetware.serving.core.request_head import (
     MAX_HEADER_BYTES,
     ROUTE_CHECK_STATUS,
@@ -36,7 +37,6 @@ from wetware.serving.core.request_head import (
 from wetware.serving.core.response import ResponseEncoder, error_response
 from wetware.serving.request import HEADER_OVERHEAD_BYTES, NO_DEADLINE, HttpRequest
 from wetware.serving.websocket import WebSocket, wants_websocket
-from wetware.serving.wire.records import CLIENT_HALF_CLOSED
 
 if TYPE_CHECKING:
     from wetware.serving.buffers import SiteBuffers
@@ -329,6 +329,7 @@ class HttpConnection:
                 and not (old or has_body)
                 and method == "GET"
                 and wants_websocket(headers)
+                and self.site.has_websockets
             ):
                 self._socket = WebSocket(self, fields[1:-1])
                 return

@@ -5,8 +5,7 @@ from __future__ import annotations
 import struct
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from wetware.serving.core.response import InvalidResponseError
-from wetware.serving.wire.records import (
+from wetware.base.request_records import (
     APPLICATION_FAILED,
     BODY_CHUNK,
     CLIENT_DISCONNECTED,
@@ -19,6 +18,7 @@ from wetware.serving.wire.records import (
     RESPONSE_START,
     WINDOW_UPDATE,
 )
+from wetware.serving.core.response import InvalidResponseError
 
 if TYPE_CHECKING:
     from wetware.serving.connection import HttpConnection

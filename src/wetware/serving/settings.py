@@ -28,9 +28,9 @@ class Serve:
     Attributes:
         address: `HOST:PORT`; port 0 picks a free port.
         app: The ASGI application: `NAME` in the program's main module, or `MODULE:NAME`.
-        processes: The number of processes that run the program.
+        processes: The number of processes that run the program. A component starts more on demand.
         fresh: Whether each request gets a new process. In that case, `processes` is the number of new
-            processes that are kept ready.
+            processes that are kept ready. A component's requests always do.
         certificate: The PEM certificate chain for `https`. Without it, the application serves `http`.
         key: The certificate's private key, in PEM form.
         body: The maximum size of a request body, in bytes.

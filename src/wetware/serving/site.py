@@ -5,7 +5,8 @@ Invariants:
 1. A site has `Serve.processes` processes. One that traps, exits or hangs is replaced, and its requests get a
    502 or 504. If it failed before receiving a request, it is replaced with exponential backoff. If no process
    has ever started successfully, the site ends with the process's exit code.
-2. With `Serve.fresh`, a process handles one request and is then killed.
+2. With `Serve.fresh`, a process handles one request and is then killed. A component's process always handles
+   one, and exits by itself: it has `Serve.answer` for work after its response. More start on demand.
 3. Deadlines are checked against a clock that ticks once a second, so requests need no timers.
 4. `drain` gives the requests in progress a grace period. A connected client may have a request in transit, so
    its connection stays open for `LINGER_SECONDS`.
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.process.reasons import ExitReason
+    from wetware.serving.core.scaling import Scaling
     from wetware.serving.core.server_errors import ServerErrors
     from wetware.serving.request import PendingRequest
     from wetware.serving.settings import Serve
@@ -83,6 +85,7 @@ class Site:
         tls: The TLS context for `https`; None for `http`.
         launch: Starts a process that reads its requests from a channel.
         memory: The node's memory, to which the connections are charged.
+        scaling: For a component, decides when to start processes. None for a fixed number.
 
     Attributes:
         now: The site's clock: seconds since it started, as of the last tick.
@@ -103,6 +106,7 @@ class Site:
         tls: ssl.SSLContext | None,
         launch: Callable[[Channel], RunningProcess],
         memory: NodeMemory,
+        scaling: Scaling | None = None,
     ) -> None:
         self._buffers = SiteBuffers(memory)
         self.settings = settings
@@ -120,7 +124,10 @@ class Site:
         self._sockets = sockets
         self._tls = tls
         self._launch = launch
-        self._dispatcher: Dispatcher[Worker, PendingRequest] = Dispatcher(once=settings.fresh)
+        self._scaling = scaling
+        self.has_websockets = scaling is None
+        self._is_single_use = settings.fresh or scaling is not None
+        self._dispatcher: Dispatcher[Worker, PendingRequest] = Dispatcher(once=self._is_single_use)
         self.workers: dict[Worker, RunningProcess] = {}
         self.connections: set[HttpConnection] = set()
         self.relayed: set[Any] = set()
@@ -153,9 +160,9 @@ class Site:
     # --- lifecycle
     async def open(self) -> None:
         """Start the processes and accept connections. Requests are queued until a process is ready."""
-        self._on_deadline_timer()
         for _ in range(self.settings.processes):
             self._start()
+        self._on_deadline_timer()
         loop = asyncio.get_running_loop()
         for sock in self._sockets:
             server = await loop.create_server(
@@ -189,9 +196,15 @@ class Site:
         for connection in list(self.connections):
             connection.check_deadlines(now)
         self._buffers.on_tick()
+        if self._scaling is not None:
+            self._scaling.is_blocked = False
+            self._grow()
         for worker in list(self.workers):
             timeout = self.settings.answer if worker.ready else self.start_timeout
-            if worker.busy and now - worker.busy_since > timeout:
+            if self._scaling is not None and worker.used:  # it reads records only when it needs them
+                if not worker.open and now - worker.busy_since > timeout:
+                    worker.kill()
+            elif worker.busy and now - worker.busy_since > timeout:
                 log.warning(
                     "a process of %s has not read requests for %g s; replacing it", self.address, timeout
                 )
@@ -283,9 +296,31 @@ class Site:
 
     # --- processes
     def _start(self) -> None:
+        if self._scaling is not None:
+            self._scaling.total += 1
         task = asyncio.get_running_loop().create_task(self._run())
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+
+    def _grow(self) -> None:
+        """Start processes for the requests that are waiting."""
+        scaling, waiting = self._scaling, len(self._dispatcher.waiting)
+        while (
+            scaling
+            and scaling.should_add(waiting)
+            and self._has_served
+            and not self._shutdown_started.is_set()
+        ):
+            self._start()
+
+    def _is_surplus(self) -> bool:
+        """Return whether a process that has ended needs no replacement, and if so, stop counting it."""
+        if (scaling := self._scaling) is None:
+            return False
+        scaling.total -= 1
+        is_needed = scaling.should_add(len(self._dispatcher.waiting))
+        scaling.total += is_needed
+        return not is_needed
 
     async def _run(self) -> None:
         """Keep one worker process running, restarting it as needed, until the application is closed."""
@@ -293,6 +328,8 @@ class Site:
             reason = await self._run_one_process()
             if self._failures and not self._has_served and (reason is not None or not self.workers):
                 self._set_exit_code(1 if reason is None else reason.exit_status or 1)
+                return
+            if self._is_surplus():
                 return
             if self._failures:
                 with contextlib.suppress(TimeoutError):
@@ -307,7 +344,10 @@ class Site:
             process = self._launch(channel)
         except WetwareError as error:
             self._failures += 1
-            log.warning("cannot start a process for %s: %s", self.address, error)
+            if self._scaling is not None:
+                self._scaling.is_blocked = True
+            if self._scaling is None or not self.workers:  # otherwise the site is merely full
+                log.warning("cannot start a process for %s: %s", self.address, error)
             return None
         worker = Worker(channel, process.kill, self)
         worker.busy = True  # until it has started
@@ -319,13 +359,19 @@ class Site:
             self.workers.pop(worker, None)
             self._dispatcher.remove(worker)
             worker.fail_requests(502, "the application has exited")
+            worker.release()
         if worker.used:
             self._failures = 0
         else:
             self._failures += 1
-        if self._has_served and not (self.draining or self.settings.fresh):
+        is_expected = self.settings.fresh
+        if self._scaling is not None:
+            self._scaling.assigned -= worker.used
+            self._scaling.is_blocked = not worker.used
+            is_expected = worker.used and reason.exit_status == 0
+        if self._has_served and not (self.draining or is_expected):
             log.warning("a process of %s has ended: %s", self.address, reason)
-        is_retired = worker.used and (self.settings.fresh or reason.exit_status == 0)
+        is_retired = worker.used and (self._is_single_use or reason.exit_status == 0)
         if self._has_served and not (self.draining or is_retired):
             self.on_crash(reason)
         return reason
@@ -344,10 +390,15 @@ class Site:
     def _dispatch(self, worker: Worker, requests: list[PendingRequest]) -> None:
         if requests:
             worker.send_requests(requests)
+            if self._scaling is not None:
+                self._scaling.assigned += 1
+                self._grow()
 
-    def on_response_done(self, worker: Worker) -> None:
-        """Record that a worker finished a request. Kill the worker if it is single-use (`Serve.fresh`)."""
-        if self.settings.fresh and not worker.open:
+    def on_response_done(self, worker: Worker, *, timed_out: bool = False) -> None:
+        """Record that a worker has no more to do for a request. See invariant 2 in the module docstring."""
+        if self._scaling is not None and not timed_out:
+            worker.busy_since = self.now
+        elif self._is_single_use and not worker.open:
             worker.kill()
 
     def on_worker_lost(self, worker: Worker) -> None:
@@ -360,7 +411,9 @@ class Site:
         """Dispatch a request to a free worker, or queue it."""
         worker = self._dispatcher.assign_or_enqueue(request)
         if worker is not None:
-            worker.send_requests([request])
+            self._dispatch(worker, [request])
+        elif self._scaling is not None:
+            self._grow()
 
     def remove_queued_request(self, request: PendingRequest) -> None:
         """Remove a queued request whose client has disconnected."""

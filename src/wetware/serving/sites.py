@@ -20,9 +20,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LocalError
+from wetware.serving.core.scaling import Scaling
+from wetware.serving.settings import MAX_PROCESSES
 from wetware.serving.site import Site, url_of
 from wetware.wasm.limits import Limits
 from wetware.wasm.streams.outputs import BorrowedOutput
+from wetware.wasm.wasi.setup import normalize_granted_directories
 
 if TYPE_CHECKING:
     from wetware.cluster.net.addresses import Address
@@ -114,8 +117,17 @@ class Sites:
             LimitError: See `Executor.start`.
         """
         try:
-            if not plan["program"].serves:
-                raise LocalError("only Python programs can serve HTTP; run this program without an address")
+            if not (program := plan["program"]).serves:
+                raise LocalError(
+                    "this program cannot serve HTTP: serve a Python application, or a component that exports "
+                    "wasi:http/incoming-handler@0.2"
+                )
+            if program.serves_once and (app := address.settings.app) != "app":
+                raise LocalError(
+                    f"a component has one handler, so it has no application {app!r}: omit that name"
+                )
+            if program.functions is not None:  # now, or the spawn would succeed and each instance would fail
+                program.functions.required_capabilities(plan.get("capabilities") or ())
             if plan.get("stdin", "closed") != "closed":
                 raise LocalError(
                     "a web application cannot have stdin, because it may run as several processes"
@@ -143,8 +155,14 @@ class Sites:
         def launch(channel: Channel) -> Process:
             return self._executor.start({**each, "requests": channel})
 
+        scaling = None
+        if program.serves_once:
+            is_alone = any(
+                directory.writable for directory in normalize_granted_directories(plan.get("dirs"))
+            )
+            scaling = Scaling(address.settings.processes, 1 if is_alone else MAX_PROCESSES)
         leader.site = site = Site(
-            address.settings, address.sockets, address.tls, launch, self._executor.memory
+            address.settings, address.sockets, address.tls, launch, self._executor.memory, scaling
         )
         site.responses, site.routed = self.responses, self.routed
         self._sites[site] = asyncio.get_running_loop().create_task(self._supervise(site, leader))

@@ -19,9 +19,7 @@ from wsproto.connection import Connection, ConnectionState, ConnectionType
 from wsproto.events import BytesMessage, CloseConnection, Ping, TextMessage
 from wsproto.utilities import ProtocolError, generate_accept_token
 
-from wetware.serving.core.response import InvalidResponseError, validate_header_lines
-from wetware.serving.request import NO_DEADLINE, head_bytes
-from wetware.serving.wire.records import (
+from wetware.base.request_records import (
     BINARY_FRAGMENT,
     BODY_CHUNK,
     FLOW_CONTROL_WINDOW_BYTES,
@@ -36,6 +34,8 @@ from wetware.serving.wire.records import (
     WEBSOCKET_TEXT,
     WINDOW_UPDATE,
 )
+from wetware.serving.core.response import InvalidResponseError, validate_header_lines
+from wetware.serving.request import NO_DEADLINE, head_bytes
 
 if TYPE_CHECKING:
     from wetware.serving.connection import HttpConnection

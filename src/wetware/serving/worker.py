@@ -5,14 +5,14 @@ from __future__ import annotations
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.serving.core.dispatcher import WorkerSlot
-from wetware.serving.wire.records import (
+from wetware.base.request_records import (
     APPLICATION_READY,
     CLIENT_DISCONNECTED,
     RECORD_HEADER,
     STOP_SERVING,
     encode_record,
 )
+from wetware.serving.core.dispatcher import WorkerSlot
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -107,7 +107,7 @@ class Worker(WorkerSlot):
         if self.requests.pop(request.number, None) is not None:
             self.open -= 1
             self.send_record(CLIENT_DISCONNECTED, request.number, *why)
-            self._site.on_response_done(self)
+            self._site.on_response_done(self, timed_out=request.deadline < self._site.now)
 
     def stop(self) -> None:
         """Ask the process to exit once it has finished all its requests."""
@@ -146,6 +146,10 @@ class Worker(WorkerSlot):
     def on_process_ended(self) -> None:
         """Notify the site that the process has ended or closed its channel."""
         self._site.on_worker_lost(self)
+
+    def release(self) -> None:
+        """Leave the channel of a process that has ended. The cycle would keep that until a collection."""
+        self._channel.writer.on_data = self._channel.writer.on_end = None
 
     def fail_requests(self, status: int, why: str) -> None:
         """Fail all requests of the process with a status and a reason."""

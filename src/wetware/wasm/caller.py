@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.process.reasons import ExitReason
-    from wetware.wasm.buffered_output import BufferedGuestOutput
+    from wetware.wasm.buffered_output import BufferedGuestOutput, OutputWatcher
     from wetware.wasm.component.hostcall import Handler
     from wetware.wasm.limits import Limits
     from wetware.wasm.memory.image_memory import ImageMemory
@@ -89,6 +89,8 @@ class Caller(Waker, Protocol):
         waiting_for: The events that the pending host call waits for, with relative times made absolute.
         clock_base: The origin of the guest's monotonic clock, as a `time.monotonic_ns` value.
         gathered: The guest-side output buffer; None while the guest does not use such a buffer.
+        output_watch: Flushes such output if the process has no time slices; otherwise None.
+        errands: The functions that its thread calls before its next time slice.
         limits: The process's limits.
         wasi: The arguments, environment and directories; None if the program imports no function for them.
         network: The network that the guest's sockets reach.
@@ -125,6 +127,8 @@ class Caller(Waker, Protocol):
     waiting_for: list[tuple[int, int, int]] | None
     clock_base: int
     gathered: BufferedGuestOutput | None
+    output_watch: OutputWatcher | None
+    errands: tuple[Callable[[], None], ...]
     limits: Limits
     wasi: WasiSetup | None
     network: Network | None

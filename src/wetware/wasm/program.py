@@ -100,7 +100,7 @@ class Program:
         debt: A penalty for blocking the event loop: the number of nanoseconds for which the program's
             processes must run on runner threads instead (invariant 3 of `loop_thread.py`).
         can_talk: Whether a process could use a channel to its host.
-        has_sockets: Whether a process could open connections if it is granted a network.
+        has_sockets: Whether a process could use a granted network, through sockets or wasi:http.
         accepts: Whether a process obtains its channel by accepting on a listening socket.
         uses_native_wasi: Whether a process needs wasmtime's WASI state (arguments, clocks and so on).
         is_component: Whether the program is a component, or runs in one.
@@ -110,7 +110,9 @@ class Program:
         counts: The maximum numbers of core instances, tables and memories per process; -1 for no limit.
         maps: The maximum number of memory maps that a process needs for its own memories.
         explains: Whether a failing process prints its own hints.
-        serves: Whether the program can handle HTTP requests (`guest/serving`).
+        serves: Whether the program can handle HTTP requests (`guest/serving`, `wasi2/http/incoming.py`).
+        serves_once: Whether a process handles only one request.
+        only_serves: Whether the program has nothing to run without a request.
         reads_first: Whether a process does nothing observable before it reads standard input.
         functions: A component's own imports and exports, if it has any.
         spent_ns: The CPU time that counts as already used when a process starts, in nanoseconds.
@@ -119,7 +121,6 @@ class Program:
     """
 
     explains: ClassVar[bool] = False
-    serves: ClassVar[bool] = False
     given_arguments: ClassVar[bool] = False
     is_component: ClassVar[bool] = False
     is_subprocess: ClassVar[bool] = False
@@ -127,6 +128,9 @@ class Program:
     # For compatibility with earlier versions, in which the engine could not measure every program's memory.
     memory: ClassVar[bytes | None] = None
     opaque: ClassVar[bool] = False
+    serves = False
+    serves_once = False
+    only_serves = False
     reads_first = False
     functions: OwnFunctions | None = None
     spent_ns = 0

@@ -8,11 +8,11 @@ from collections import Counter, deque
 
 from uvicorn.protocols.http import httptools_impl
 
+from wetware.base.request_records import REQUEST, WEBSOCKET_OPEN
 from wetware.guest.serving import server
 from wetware.guest.serving.stream import RequestStream
 from wetware.serving.connection import HttpConnection
 from wetware.serving.settings import Serve
-from wetware.serving.wire.records import REQUEST, WEBSOCKET_OPEN
 from wetware.serving.worker import Worker
 
 
@@ -73,6 +73,7 @@ class Protocol(asyncio.Protocol):
     scheme = "http"
     draining = False
     route = None
+    has_websockets = True
     date = b""
     now = 0.0
     unread_byte_count = 0
@@ -144,7 +145,10 @@ class Protocol(asyncio.Protocol):
     def on_client_connected(self, _connection):
         pass
 
-    on_client_disconnected = on_response_done = on_client_connected
+    def on_response_done(self, _worker, *, timed_out=False):
+        pass
+
+    on_client_disconnected = on_client_connected
     on_worker_free = on_worker_started = on_worker_lost = on_client_connected
 
     def dispatch(self, asked):

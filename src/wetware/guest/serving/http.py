@@ -5,8 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.guest.serving.stream import FlowControlWindow
-from wetware.serving.wire.records import (
+from wetware.base.request_records import (
     APPLICATION_FAILED,
     BODY_CHUNK,
     FLOW_CONTROL_WINDOW_BYTES,
@@ -19,6 +18,7 @@ from wetware.serving.wire.records import (
     RESPONSE_START,
     WINDOW_UPDATE,
 )
+from wetware.guest.serving.stream import FlowControlWindow
 
 if TYPE_CHECKING:
     from wetware.guest.serving.stream import RequestStream

@@ -8,12 +8,12 @@ import importlib
 import sys
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.request_records import APPLICATION_READY, REQUEST, WEBSOCKET_OPEN
 from wetware.guest.loop import GuestLoop
 from wetware.guest.runner.report import is_out_of_memory, report
 from wetware.guest.serving.http import HttpExchange
 from wetware.guest.serving.stream import RequestStream
 from wetware.guest.serving.websocket import SocketExchange
-from wetware.serving.wire.records import APPLICATION_READY, REQUEST, WEBSOCKET_OPEN
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine

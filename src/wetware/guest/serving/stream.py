@@ -1,4 +1,4 @@
-"""The guest's end of the stream that carries web requests and responses (`serving/wire/records.py`).
+"""The guest's end of the stream that carries web requests and responses (`base/request_records.py`).
 
 The guest's event loop drives the stream.
 
@@ -18,8 +18,7 @@ import marshal
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from wetware.guest import host
-from wetware.serving.wire.records import (
+from wetware.base.request_records import (
     ALL_RECORDS_READ,
     BODY_CHUNK,
     CLIENT_DISCONNECTED,
@@ -32,6 +31,7 @@ from wetware.serving.wire.records import (
     WEBSOCKET_OPEN,
     WINDOW_UPDATE,
 )
+from wetware.guest import host
 
 if TYPE_CHECKING:
     from collections.abc import Callable

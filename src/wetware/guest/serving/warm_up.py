@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.request_records import BODY_CHUNK, REQUEST, STOP_SERVING, encode_record
 from wetware.guest import host
 from wetware.guest.serving.server import serve
-from wetware.serving.wire.records import BODY_CHUNK, REQUEST, STOP_SERVING, encode_record
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -6,9 +6,7 @@ import asyncio
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.guest.serving.http import header_lines
-from wetware.guest.serving.stream import FlowControlWindow
-from wetware.serving.wire.records import (
+from wetware.base.request_records import (
     BINARY_FRAGMENT,
     BODY_CHUNK,
     FLOW_CONTROL_WINDOW_BYTES,
@@ -22,6 +20,8 @@ from wetware.serving.wire.records import (
     WEBSOCKET_TEXT,
     WINDOW_UPDATE,
 )
+from wetware.guest.serving.http import header_lines
+from wetware.guest.serving.stream import FlowControlWindow
 
 if TYPE_CHECKING:
     from wetware.guest.serving.stream import RequestStream

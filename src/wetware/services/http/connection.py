@@ -159,7 +159,8 @@ class Connection(asyncio.Protocol):
         try:
             response.feed(data)
         except ResponseSyntaxError as problem:
-            self._fail(RemoteError(f"{self._server_name} sent an invalid HTTP response: {problem}"))
+            error = RemoteError(f"{self._server_name} sent an invalid HTTP response: {problem}")
+            self._fail(error.with_code("invalid-response"))
             return
         if response.size >= MAX_BUFFERED_BYTES and not self._paused:
             self._paused = True

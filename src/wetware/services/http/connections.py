@@ -140,7 +140,10 @@ class Pool:
             opened.close()
             why = getattr(error, "verify_message", "") or getattr(error, "reason", "") or error.strerror
             why = why or str(error) or "the server closed the connection"
-            raise BrokenError(f"TLS handshake with {url.host} failed: {why}") from None
+            code = (
+                "untrusted-certificate" if isinstance(error, ssl.SSLCertVerificationError) else "tls-failed"
+            )
+            raise BrokenError(f"TLS handshake with {url.host} failed: {why}").with_code(code) from None
         except BaseException:
             opened.close()
             raise

@@ -114,9 +114,11 @@ class Exchange:
 
     async def wait_for_headers(self) -> ResponseHeaders:
         """Wait for the response's status and headers. Raises the request's error if it failed."""
+        waiting = asyncio.shield(self._head)
         try:
-            return await asyncio.shield(self._head)
+            return await waiting
         except asyncio.CancelledError:
+            waiting.cancel()  # a call that is cancelled before it has a task leaves this future pending
             self.cancel()
             raise
 

@@ -64,7 +64,8 @@ async def _resolve(host: str, port: int) -> list[str]:
     try:
         found = await loop.run_in_executor(pool, socket.getaddrinfo, host, port, 0, socket.SOCK_STREAM)
     except OSError as error:
-        raise RemoteError(f"the host {host} was not found: {error.strerror or error}") from None
+        problem = RemoteError(f"the host {host} was not found: {error.strerror or error}")
+        raise problem.with_code("host-not-found") from None
     return [str(address[0]) for *_, address in found]
 
 
@@ -189,7 +190,10 @@ class Dialer:
             try:
                 return await self._connect(str(address), route.port)
             except OSError as error:
-                raise BrokenError(error.strerror or str(error) or type(error).__name__) from None
+                code = "connection-refused" if isinstance(error, ConnectionRefusedError) else "unreachable"
+                raise BrokenError(error.strerror or str(error) or type(error).__name__).with_code(
+                    code
+                ) from None
 
         try:
             async with asyncio.timeout(seconds):
@@ -207,8 +211,11 @@ class Dialer:
                     failed=problems.append,
                 )
         except TimeoutError:
-            raise BrokenError(f"connecting to {where} timed out after {seconds:g} s") from None
+            late = BrokenError(f"connecting to {where} timed out after {seconds:g} s")
+            raise late.with_code("connect-timeout") from None
         if found is None:
             failures = [error for error in problems if not isinstance(error, NotPermittedError)]
-            raise BrokenError(f"{where} cannot be reached: {failures[0]}") if failures else problems[0]
+            if not failures:
+                raise problems[0]
+            raise BrokenError(f"{where} cannot be reached: {failures[0]}").with_code(failures[0].error_code)
         return found

@@ -36,7 +36,7 @@ from wetware.services.tcp.channel_stream import ChannelStream
 from wetware.wasm.streams.channel import Channel
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Coroutine, Iterator, Sequence
 
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
@@ -98,8 +98,8 @@ class _GuestSocket:
             self._network.loop.call_soon_threadsafe(self._on_closed_by_guest)
 
     # --- on the loop
-    def start_connecting(self, host: str, port: int, *, own_loopback: bool) -> None:
-        self._task = self._network.loop.create_task(self._run(host, port, own_loopback=own_loopback))
+    def start(self, run: Callable[[], Coroutine[None, None, None]]) -> None:
+        self._task = self._network.loop.create_task(run())
         self._task.add_done_callback(self._on_done)  # a task that is cancelled early runs no `finally`
 
     def _on_done(self, _task: object) -> None:
@@ -126,7 +126,7 @@ class _GuestSocket:
             waiting.wake()
         self._network.wake()
 
-    async def _run(self, host: str, port: int, *, own_loopback: bool) -> None:
+    async def run_connection(self, host: str, port: int, *, own_loopback: bool) -> None:
         network = self._network
         connection, problem = await network.dial(host, port)
         if connection is None and (
@@ -136,11 +136,7 @@ class _GuestSocket:
         ):
             self._finish_connecting(None, problem)
             return
-        channel = Channel()
-        stream = ChannelStream(channel, network.wake, network.count_bytes)
-        network.streams.add(stream)
-        self._finish_connecting(channel, "")
-        try:
+        with self._open_stream() as stream:
             if connection is not None:
                 with connection:  # closes the connection on exit, even if references to it remain
                     await self._relay(stream, connection)
@@ -150,6 +146,27 @@ class _GuestSocket:
                 assert network.http is not None, "checked above"
                 self.all_sent = True  # a closed socket needs no response, so closing may cancel the task
                 await serve(stream, network.http, host, port, network.count_request)
+
+    async def run_http_exchange(self) -> None:
+        """Send one wasi:http request. Over the TCP grant, `https` would be plain text."""
+        from wetware.services.http.component_requests import serve_exchange
+
+        if self._network.http is None:
+            self._finish_connecting(None, ACCESS_DENIED_CODE)
+            return
+        self.all_sent = True  # closing cancels the request
+        self._network.count_request()
+        with self._open_stream() as stream:
+            await serve_exchange(stream, self._network.http)
+
+    @contextlib.contextmanager
+    def _open_stream(self) -> Iterator[ChannelStream]:
+        network, channel = self._network, Channel()
+        stream = ChannelStream(channel, network.wake, network.count_bytes)
+        network.streams.add(stream)
+        self._finish_connecting(channel, "")
+        try:
+            yield stream
         finally:
             network.streams.discard(stream)
             stream.close()
@@ -261,12 +278,19 @@ class GuestNetwork:
             at = int(parsed) - int(PLACEHOLDER_NETWORK.network_address) - 1
             with self._lock:
                 host = self._names[at] if 0 <= at < len(self._names) else address
+        return self._start(link, partial(link.run_connection, host, port, own_loopback=own_loopback))
+
+    def open_http_exchange(self) -> _GuestSocket:
+        link = _GuestSocket(self)
+        return self._start(link, link.run_http_exchange)
+
+    def _start(self, link: _GuestSocket, run: Callable[[], Coroutine[None, None, None]]) -> _GuestSocket:
         with self._lock:
             if self.open >= MAX_SOCKETS:
                 link.problem = "new-socket-limit"
                 return link
             self.open += 1
-        self.loop.call_soon_threadsafe(partial(link.start_connecting, host, port, own_loopback=own_loopback))
+        self.loop.call_soon_threadsafe(link.start, run)
         return link
 
     def poll_activity(self, waker: Waker) -> bool:

@@ -132,6 +132,12 @@ class Handles:
             raise trap("the program used a handle that is unknown, closed or of another type")
         return self._objects[number]
 
+    def take(self, number: int, kind: str) -> object:
+        """Like `get`, for a handle that the guest gives away. The object is not closed."""
+        resource = self.get(number, kind)
+        del self._objects[number], self._types[number]
+        return resource
+
     def drop(self, number: int) -> None:
         """Record that the guest has dropped a resource. Raises `EndOfProcess` unless the guest holds it."""
         if self._types.pop(number, None) is None:

@@ -23,6 +23,7 @@ from wetware.wasm.loading.runnable import ImportTypeError, check_memories
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.unsafe.component import ComponentImports, ComponentLinker
 from wetware.wasm.wasi2.file_store_factory import FileStores
+from wetware.wasm.wasi2.http.signatures import HANDLER_INTERFACE
 from wetware.wasm.wasi2.interfaces import (
     INTERFACES,
     PROVIDED_BY_WASMTIME,
@@ -30,7 +31,7 @@ from wetware.wasm.wasi2.interfaces import (
     base_name,
     import_name_for_plain_handles,
 )
-from wetware.wasm.wasi2.signatures import RESOURCES, SIGNATURES
+from wetware.wasm.wasi2.signatures import RESOURCE_ALIASES, RESOURCES, SIGNATURES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -98,7 +99,10 @@ def check_component(
         if kind != "type" and (kind != "instance" or base_name(name) not in provided)
         if not (is_program and kind in ("function", "instance") and capability_name(name))
     ]
-    if not any(base_name(name) == runs for name in info.exports) and not (is_program and is_callable(info)):
+    entries = (runs, HANDLER_INTERFACE) if is_program else (runs,)
+    if not any(base_name(name) in entries for name in info.exports) and not (
+        is_program and is_callable(info)
+    ):
         shown = ", ".join(list(info.exports)[:_MAX_LISTED_EXPORTS]) or "nothing"
         problems.append(
             WrongWorldError(
@@ -118,8 +122,6 @@ def _missing_import_message(name: str, kind: str) -> str:
         )
     thing = "" if kind == "instance" else f"the {kind} "
     advice = "build it for the world wasi:cli/command"
-    if name.startswith("wasi:http"):
-        advice = "build it without wasi:http, and make HTTP requests over sockets"
     return f"the component imports {thing}{name}, which this host does not provide; {advice}"
 
 
@@ -158,6 +160,10 @@ def check_import_types(
 def _has_threads(interfaces: list[ImportedInterface]) -> bool:
     """Return whether a component imports `THREADS_INTERFACE`, and so passes its handles as plain numbers."""
     return any(interface.name == THREADS_INTERFACE for interface in interfaces)
+
+
+def _resource_named(name: str) -> str:
+    return name if name in RESOURCES else RESOURCE_ALIASES.get(name, "unobtainable")
 
 
 def _known_functions(interface: ImportedInterface, *, numbered: bool) -> Iterator[tuple[str, str]]:
@@ -229,7 +235,7 @@ class ComponentLinkage:
             }
             linker.define_interface(
                 interface.name,
-                {name: name if name in RESOURCES else "unobtainable" for name in interface.resources},
+                {name: _resource_named(name) for name in interface.resources},
                 {name: known.get(name) for name in interface.functions},
             )
         return linker

@@ -7,6 +7,7 @@ Invariants:
 3. The memory limit bounds the sum of all memories and tables in the component, each counted once. A component
    that instantiates a module with its own memory more than once fails to start.
 4. A callable component's process serves calls of its exports until it is ended (`export_calls.py`).
+5. A process that a site has started handles one request (`http_handler.py`).
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.process.reasons import Exited, ExitReason, Limit
+from wetware.wasm.component.http_handler import HttpHandler, served_request_of
 from wetware.wasm.component.linkage import RUN_INTERFACE, ComponentLinkage, capability_name, is_callable
 from wetware.wasm.memory.memory_budget import memory_budget
 from wetware.wasm.memory.memory_maps import memory_map_count
@@ -22,6 +24,8 @@ from wetware.wasm.program import Program
 from wetware.wasm.unsafe.component import Export
 from wetware.wasm.value_types import Signature, result
 from wetware.wasm.wasi import abi
+from wetware.wasm.wasi2.http.incoming import ServedRequest
+from wetware.wasm.wasi2.http.signatures import CLIENT_INTERFACE, HANDLER_INTERFACE
 from wetware.wasm.wasi2.interfaces import base_name
 
 if TYPE_CHECKING:
@@ -106,7 +110,17 @@ class ComponentProgram(ComponentProgramBase):
     Raises `NotRunnableError` if its own functions have unsupported types.
     """
 
-    __slots__ = ("_exports", "_run", "component", "functions", "info")
+    __slots__ = (
+        "_exports",
+        "_handler",
+        "_run",
+        "component",
+        "functions",
+        "info",
+        "only_serves",
+        "serves",
+        "serves_once",
+    )
 
     def __init__(
         self,
@@ -132,13 +146,16 @@ class ComponentProgram(ComponentProgramBase):
             info.instance_bytes,
         )
         self.can_talk = any(base_name(name) == _HOST_INTERFACE for name in info.imports)
-        self.has_sockets = any(base_name(name) == _TCP_INTERFACE for name in info.imports)
+        self.has_sockets = any(base_name(name) in (_TCP_INTERFACE, CLIENT_INTERFACE) for name in info.imports)
         self.info = info
         self.functions, self._exports = None, list["ExportedFunction"]()
         if is_callable(info) or any(capability_name(name) for name in info.imports):
             self._link_own_functions()
-        interface = next((name for name in info.exports if base_name(name) == RUN_INTERFACE), "")
-        self._run = Export([interface, "run"], Signature(result=result(None, None)))
+        exported = {base_name(name): name for name in info.exports}
+        self._run = Export([exported.get(RUN_INTERFACE, ""), "run"], Signature(result=result(None, None)))
+        self.serves = self.serves_once = HANDLER_INTERFACE in exported
+        self.only_serves = self.serves and RUN_INTERFACE not in exported
+        self._handler = HttpHandler(exported.get(HANDLER_INTERFACE, ""))
 
     def _link_own_functions(self) -> None:
         # Most components have none. A worker gets here before its confinement.
@@ -152,6 +169,8 @@ class ComponentProgram(ComponentProgramBase):
 
     def begin_instance(self, fiber: Guest, store: Store) -> None:
         super().begin_instance(fiber, store)
+        if fiber.application:
+            ServedRequest(fiber)  # now, because instantiating runs the guest's code
         if self.functions is not None:
             from wetware.wasm.component.export_calls import ExportCalls
             from wetware.wasm.component.plain_values import ValueCharge
@@ -164,9 +183,13 @@ class ComponentProgram(ComponentProgramBase):
         if self._exports:
             fiber.attempt, fiber.arguments = fiber.keep.begin_next, (store,)
             return True
-        if not phase:
+        if not phase and (served := served_request_of(fiber)) is not None:
+            self._handler.await_request(fiber, store, served)
+        elif not phase:
             self._run.begin(store)
         return not phase
 
-    def outcome(self, _fiber: Guest, store: Store) -> ExitReason:
+    def outcome(self, fiber: Guest, store: Store) -> ExitReason:
+        if (served := served_request_of(fiber)) is not None:
+            return served.outcome()
         return Exited(0 if self._run.result(store) == (True, None) else 1)

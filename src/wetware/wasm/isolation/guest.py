@@ -210,7 +210,8 @@ class IsolatedGuest:
         """Let the guest share a worker with the account's earlier and later runs that have the same label."""
         wasi, limits, code = self.wasi, self.limits, self._code
         # Landlock cannot be changed for another run, and no other run resumes the same snapshot.
-        if code is None or self._requests or (wasi and wasi.directories) or hasattr(self.program, "state"):
+        is_server = self._requests is not None and not self.program.serves_once
+        if code is None or is_server or (wasi and wasi.directories) or hasattr(self.program, "state"):
             return
         # A confined worker can neither change its kernel limits nor load the code for long arguments.
         fixed = limits.memory, limits.cpu, limits.descriptors, wasi is not None and wasi.is_long

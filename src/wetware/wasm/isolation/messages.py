@@ -59,6 +59,8 @@ CONNECT_REQUEST: Final = 10
 """The connection id and port (u32 each), and the address to connect to; answered by `CONNECT_RESPONSE`."""
 OWN_LOOPBACK_FLAG: Final = 1 << 31
 """Added to that port for the argument `own_loopback` of `Network.connect`."""
+HTTP_EXCHANGE_PORT: Final = 1 << 30
+"""Takes the place of that port for `Network.open_http_exchange`."""
 CONNECTION_CLOSED: Final = 11
 """A notice that the guest has closed a connection. The payload is the connection id (u32)."""
 SNAPSHOT_WRITTEN: Final = 12

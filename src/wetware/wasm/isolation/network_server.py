@@ -57,10 +57,14 @@ class NetworkServer:
             raise MessageError("a connection request is truncated")
         number, port = U32.unpack_from(content)[0], U32.unpack_from(content, U32.size)[0]
         own_loopback, port = bool(port & messages.OWN_LOOPBACK_FLAG), port & ~messages.OWN_LOOPBACK_FLAG
-        if number in self._pending or number in self._open or not 0 < port < 1 << 16:
+        is_exchange = port == messages.HTTP_EXCHANGE_PORT
+        if number in self._pending or number in self._open or not (is_exchange or 0 < port < 1 << 16):
             raise MessageError("a connection request has a duplicate id or an invalid port")
         if len(self._pending) + len(self._open) >= MAX_CONNECTIONS:
             self._send(messages.CONNECT_RESPONSE, U32.pack(number) + b"new-socket-limit", None)
+            return
+        if is_exchange:
+            self._pending[number] = self._network.open_http_exchange()
             return
         address = content[2 * U32.size :][:_MAX_NAME_BYTES].decode(errors="replace")
         self._pending[number] = self._network.connect(address, port, own_loopback=own_loopback)

@@ -94,6 +94,9 @@ class NodeNetwork:
         self._link.send_in_full(messages.CONNECT_REQUEST, number + U32.pack(port) + address.encode())
         return connecting
 
+    def open_http_exchange(self) -> _ConnectionAttempt:
+        return self.connect("", messages.HTTP_EXCHANGE_PORT)
+
     def _hang_up(self, number: int) -> None:
         self._attempts.pop(number, None)
         self._link.send_in_full(messages.CONNECTION_CLOSED, U32.pack(number))
@@ -129,6 +132,7 @@ class SubprocessNetwork:
     def __init__(self, network: NodeNetwork) -> None:
         self._network, self._seen = network, network.activity
         self.lookup, self.connect = network.lookup, network.connect
+        self.open_http_exchange = network.open_http_exchange
 
     def poll_activity(self, _waker: Waker) -> bool:
         before, self._seen = self._seen, self._network.activity

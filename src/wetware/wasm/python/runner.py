@@ -91,7 +91,7 @@ _PACKAGE_DIRECTORY: Final = Path(__file__).parent.parent.parent
 _RUNNER_DIRECTORY: Final = _PACKAGE_DIRECTORY / "guest" / "runner"
 _GUEST_SOURCE_PATHS: Final = (
     *("guest", "capnp", "raft", "schema", "base", "spawn"),
-    *("services/capstore", "services/channels", "serving/wire"),
+    *("services/capstore", "services/channels"),
     *("services/blobs/__init__.py", "services/blobs/client.py"),
     *("pool/__init__.py", "pool/supervisor.py", "pool/failover.py", "pool/tree_reports.py"),
     *("pool/core/__init__.py", "pool/core/supervision.py", "pool/core/placement.py"),

@@ -12,7 +12,8 @@ Invariants:
 2. A fiber that is woken on the loop's thread continues there once `SHORT_SLICES_FOR_AFFINITY` consecutive
    slices were short. Slices that are not tiny run there only while no other guest and no loop callback has
    work. A fiber whose responses always arrive before it has to wait is never woken, so it migrates when it
-   polls for a response (`should_take_over_fiber`).
+   polls for a response (`should_take_over_fiber`). A process that serves one request has too few slices for
+   that, so it qualifies if its program's first slices are short.
 3. After a slice has blocked the loop for long, that program's processes must run short slices on runners for
    `BLOCKING_PENALTY_FACTOR` times as long. So no guest can take more than a tenth of the loop's time that
    way.
@@ -186,6 +187,8 @@ class LoopThread:
         if first:
             program.first_ns = fiber.cpu_ns
             program.observe_first_slice(brief=fiber.cpu_ns <= thresholds.first, spent=preempted)
+            if program.serves_once and program.brief:
+                fiber.short_slices = SHORT_SLICES_FOR_AFFINITY
         elif here and spent > thresholds.long:  # without a penalty, it could keep blocking the loop
             program.debt += spent * BLOCKING_PENALTY_FACTOR
         return answers

@@ -101,6 +101,11 @@ def _resources(store: Store) -> Resources:
     return store.resources
 
 
+def _resource(kind: ValueType, number: int, store: Store) -> object:
+    resources = _resources(store)
+    return (resources.take if kind.kind == "own" else resources.get)(number, kind.names[0])
+
+
 def _number_layout(kind: str) -> str:
     return f"B7x{_FORMATS[kind]}{24 - struct.calcsize('<' + _FORMATS[kind])}x"
 
@@ -157,6 +162,8 @@ def _new_decoder(kind: ValueType, *, numbered: bool) -> Decoder:
         return _number_decoder(kind, name)
     if name == "string":
         return _string_decoder(kind)
+    if name == "resource":
+        return _handle_decoder(kind)
     parts = [None if part is None else decoder(part, numbered=numbered) for part in kind.parts]
     cases = {name.encode(): (name, at) for at, name in enumerate(kind.names)}
 
@@ -178,8 +185,6 @@ def _new_decoder(kind: ValueType, *, numbered: bool) -> Decoder:
         if found != tag:
             raise wrong_type()
         match name:
-            case "resource":
-                return _resources(store).get(_take_handle(first, store), kind.names[0])
             case "list":
                 if first > kind.limit and not kind.shortens:
                     raise _too_long(kind, first)
@@ -209,16 +214,28 @@ def _new_decoder(kind: ValueType, *, numbered: bool) -> Decoder:
     return decode
 
 
+def _handle_decoder(kind: ValueType) -> Decoder:
+    unpack, tag = _POINTER.unpack, _KINDS["resource"]
+
+    def decode(raw: bytes, store: Store) -> object:
+        found, pointer = unpack(raw)
+        if found != tag:
+            raise wrong_type()
+        return _resource(kind, _take_handle(pointer, store), store)
+
+    return decode
+
+
 def _number_decoder(kind: ValueType, name: str) -> Decoder:
     unpack, tag, limit = struct.Struct("<" + _number_layout(name)).unpack, _KINDS[name], kind.limit
-    resource = kind.names[0] if kind.kind in _HANDLES else None
+    is_handle = kind.kind in _HANDLES
 
     def decode(raw: bytes, store: Store) -> object:
         found, number = unpack(raw)
         if found != tag:
             raise wrong_type()
-        if resource is not None:
-            return _resources(store).get(number, resource)
+        if is_handle:
+            return _resource(kind, number, store)
         if limit and number > limit:
             if not kind.shortens:
                 raise _too_long(kind, number)

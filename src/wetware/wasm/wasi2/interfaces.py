@@ -8,7 +8,7 @@ Invariants:
    a UDP socket. Calling it ends the process.
 3. Wasmtime provides randomness (`PROVIDED_BY_WASMTIME`), and writes it directly into the guest's memory. The
    host implements everything else: wasmtime's file functions need wasmtime's streams, and a guest that waits
-   on one of those can be neither killed nor paused.
+   on one of those can be neither killed nor paused. wasmtime's HTTP would bypass the grants.
 4. Only Python interpreters may also import `THREADS_INTERFACE`. Those that do pass their resources as plain
    numbers (`component/numbered_handles.py`).
 """
@@ -30,6 +30,7 @@ from wetware.wasm.wasi2 import (
     sockets,
     threads,
 )
+from wetware.wasm.wasi2.http import functions as http
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -77,6 +78,8 @@ INTERFACES: Final[Mapping[str, Mapping[str, ComponentFunction | NoArgumentFuncti
     "wasi:sockets/udp": _NO_FUNCTIONS,
     "wasi:sockets/udp-create-socket": sockets.UDP_CREATE_SOCKET_FUNCTIONS,
     "wasi:sockets/ip-name-lookup": sockets.NAME_LOOKUP_FUNCTIONS,
+    "wasi:http/types": http.TYPES_FUNCTIONS,
+    "wasi:http/outgoing-handler": http.CLIENT_FUNCTIONS,
     "ww:guest/host": {
         **guest.HOST_FUNCTIONS,
         **object_calls.OBJECT_CALLS,
@@ -86,7 +89,6 @@ INTERFACES: Final[Mapping[str, Mapping[str, ComponentFunction | NoArgumentFuncti
     THREADS_INTERFACE: threads.THREAD_FUNCTIONS,
 }
 
-_METHOD_PREFIX: Final = "[method]"
 _VERSIONED_NAME_PATTERN: Final = re.compile(r"(wasi:[a-z0-9-]+/[a-z0-9-]+)@0\.2(?:\.[0-9]+)?")
 
 
@@ -98,4 +100,4 @@ def base_name(name: str) -> str:
 
 def import_name_for_plain_handles(function: str) -> str:
     """Return a function's import name in a component whose resource handles are plain numbers."""
-    return function.replace(_METHOD_PREFIX, "method-").replace(".", "-")
+    return function.removeprefix("[").replace("]", "-").replace(".", "-")

@@ -44,6 +44,9 @@ class Network(Protocol):
         With `own_loopback`, the sandbox may be polling for its own server, so no proxy stands in for a port.
         """
 
+    def open_http_exchange(self) -> ConnectionAttempt:
+        """Start opening a stream for one request through the HTTP grant (`http/exchange_records.py`)."""
+
     def poll_activity(self, waker: Waker) -> bool:
         """Return whether any socket has had activity since the last call of this method.
 

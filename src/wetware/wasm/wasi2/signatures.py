@@ -44,11 +44,20 @@ from wetware.wasm.value_types import (
     variant,
 )
 from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES
+from wetware.wasm.wasi2.http import signatures as http
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-__all__ = ["FILE_ERROR", "MAX_READ_BYTES", "RESOURCES", "SIGNATURES", "WRITE_PERMIT_BYTES", "WRITE_REFUSED"]
+__all__ = [
+    "FILE_ERROR",
+    "MAX_READ_BYTES",
+    "RESOURCES",
+    "RESOURCE_ALIASES",
+    "SIGNATURES",
+    "WRITE_PERMIT_BYTES",
+    "WRITE_REFUSED",
+]
 
 MAX_READ_BYTES: Final = 256 * 1024
 """The maximum number of bytes per read. The guest reads again for the rest."""
@@ -69,9 +78,11 @@ RESOURCES: Final = frozenset(
     {
         *("pollable", "error", "input-stream", "output-stream", "terminal-input", "terminal-output"),
         *("descriptor", "directory-entry-stream", "network", "tcp-socket", "resolve-address-stream"),
+        *http.HTTP_METHODS,
     }
 )
 """The resource types that a component can obtain."""
+RESOURCE_ALIASES: Final = {"headers": "fields", "trailers": "fields", "io-error": "error"}
 
 
 def _function(
@@ -378,6 +389,9 @@ SIGNATURES: Final[Mapping[str, Mapping[str, Signature]]] = {
             },
         ),
     },
+    http.TYPES_INTERFACE: http.HTTP_FUNCTIONS
+    | {name: each for pair in http.HTTP_METHODS.items() for name, each in _methods(*pair).items()},
+    http.CLIENT_INTERFACE: {"handle": http.SEND_REQUEST},
     "ww:guest/host": _HOST,
     "ww:guest/threads": _THREADS,
 }

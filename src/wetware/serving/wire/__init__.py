@@ -1,1 +1,0 @@
-"""The protocol between a node and a web application. Both sides import it."""

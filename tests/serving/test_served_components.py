@@ -1,0 +1,290 @@
+"""Components that export `wasi:http/incoming-handler`: each request gets an instance of its own."""
+
+import asyncio
+import contextlib
+import os
+
+import h11
+import pytest
+from http_client import Client, get
+from http_components import FILLER, ISOLATIONS, Code
+from web_server import WebServer
+
+from wetware import Dir, Limits, Node, Serve
+from wetware.errors import LocalError
+from wetware.serving.core.scaling import MAX_STARTING, Scaling
+
+LOCAL = "127.0.0.1:0"
+
+
+@pytest.fixture
+async def node():
+    async with Node(runners=2) as node:
+        yield node
+
+
+async def served(node, program, how=LOCAL, **spec):
+    process = await node.spawn(program, serve=how, **spec)
+    assert await process.site.ready()
+    return process
+
+
+async def until(condition):
+    while not condition():  # noqa: ASYNC110 - nobody tells
+        await asyncio.sleep(0.005)
+
+
+def echoing():
+    code = Code()
+    _, body, stream = code.begin_response()
+    code.copy(code.REQUEST, "request", stream)
+    code.finish(body, stream)
+    return code.handler()
+
+
+def begin_upload(client, first=b"first"):
+    """Send a part of a request. Its instance is busy until `end_upload`."""
+    client.writer.write(
+        b"POST / HTTP/1.1\r\nhost: a\r\ncontent-length: %d\r\n\r\n%b" % (len(first) + 4, first)
+    )
+
+
+async def end_upload(client):
+    client.writer.write(b"last")
+    if b"content-length" not in await client.reader.readuntil(b"last"):
+        await client.reader.readuntil(b"0\r\n\r\n")
+
+
+@pytest.mark.parametrize("isolation", ISOLATIONS)
+async def test_each_request_gets_a_fresh_instance(node, isolation):
+    code = Code()
+    code.lines.append("(i32.store (i32.const 0) (i32.add (i32.load (i32.const 0)) (i32.const 0x31)))")
+    _, body, stream = code.begin_response([(b"X-Served", b"yes")])
+    code.write(stream, 0, 1)
+    code.write(stream, *code("incoming-request.path-with-query", code.REQUEST).text(4))
+    code.write(stream, *code("incoming-request.authority", code.REQUEST).text(4))
+    code.finish(body, stream)
+    site = (await served(node, code.handler(), isolation=isolation)).site
+    async with Client(site.address) as client:
+        for _ in range(3):
+            answer = await client.ask("/a%20b?c")
+            assert (answer.status, answer.headers["x-served"]) == (200, "yes")
+            assert answer.body == b"1/a%20b?c" + client.name.encode()
+        upgrade = [("connection", "upgrade"), ("upgrade", "websocket")]
+        assert (await client.ask("/", headers=upgrade)).status == 200
+
+
+@pytest.mark.parametrize("isolation", ISOLATIONS)
+async def test_bodies_stream_in_both_directions(node, isolation):
+    site = (await served(node, echoing(), isolation=isolation)).site
+    content = os.urandom(1 << 20)
+    async with Client(site.address) as client:
+        sending = asyncio.ensure_future(client.send("/", method="POST", body=content))
+        assert (await client.answer()).body == content
+        await sending
+    async with Client(site.address) as client:
+        begin_upload(client)
+        await client.reader.readuntil(b"first")
+        await end_upload(client)
+
+
+@pytest.mark.parametrize("isolation", ISOLATIONS)
+async def test_long_body_can_be_written_before_its_response_is_set(node, isolation):
+    code = Code()
+    response, body, stream = code.begin_response(send=False)
+    with code.repeat(20):
+        code.write(stream, FILLER, 60_000)
+    code.finish(body, stream)
+    code("response-outparam.set", code.OUTPARAM, 0, response)
+    site = (await served(node, code.handler(), isolation=isolation)).site
+    assert (await get(site.address)).body == b"x" * 1_200_000
+
+
+@pytest.mark.parametrize("isolation", ISOLATIONS)
+async def test_first_chunk_arrives_while_the_handler_computes(node, isolation):
+    code = Code()
+    code.write(code.begin_response()[2], b"first")
+    code.lines.append("(loop $spin (br $spin))")
+    async with Client((await served(node, code.handler(), isolation=isolation)).site.address) as client:
+        await client.send("/")
+        await client.reader.readuntil(b"first")
+
+
+async def test_client_is_told_to_continue_when_the_body_is_read(node):
+    code = Code()
+    response, body, stream = code.begin_response(send=False)
+    code.copy(code.REQUEST, "request", stream)
+    code.finish(body, stream)
+    code("response-outparam.set", code.OUTPARAM, 0, response)
+    async with Client((await served(node, code.handler())).site.address) as client:
+        client.writer.write(b"PUT / HTTP/1.1\r\nhost: a\r\nexpect: 100-continue\r\ncontent-length: 4\r\n\r\n")
+        assert await client.reader.readuntil(b"\r\n\r\n") == b"HTTP/1.1 100 Continue\r\n\r\n"
+        client.writer.write(b"body")
+        assert b"content-length: 4" in await client.reader.readuntil(b"body")
+
+
+async def test_instances_start_on_demand_and_end_with_their_requests(node):
+    process = await served(node, echoing())
+    clients = [await Client(process.site.address).__aenter__() for _ in range(MAX_STARTING + 2)]
+    for client in clients:
+        begin_upload(client)
+    for client in clients:
+        await client.reader.readuntil(b"first")
+    assert len(process.site.processes) == len(clients)
+    for client in clients[::2]:
+        await end_upload(client)
+    for client in clients:
+        await client.__aexit__()
+    await until(lambda: [worker.used for worker in process.site.workers] == [False])
+    await process.site.drain()
+    assert await process.wait() == 0
+
+
+@pytest.mark.parametrize("bound", ["children", "writable directory"])
+async def test_request_waits_while_no_further_instance_is_allowed(node, tmp_path, bound):
+    spec = {"limits": Limits(children=1)} if bound == "children" else {"dirs": [Dir(tmp_path, writable=True)]}
+    site = (await served(node, echoing(), **spec)).site
+    async with Client(site.address) as first, Client(site.address) as second:
+        begin_upload(first)
+        await first.reader.readuntil(b"first")
+        begin_upload(second)
+        await until(lambda: site._dispatcher.waiting)
+        site.check_deadlines(site.now + 1)
+        await end_upload(first)
+        assert len(site.processes) <= 1
+        await end_upload(second)
+
+
+def test_scaling_follows_the_waiting_requests():
+    scaling = Scaling(2, 20)
+    assert scaling.should_add(0)
+    scaling.total = 2
+    assert [scaling.should_add(waiting) for waiting in (0, 2, 3)] == [False, False, True]
+    scaling.total, scaling.assigned = 5 + MAX_STARTING, 5
+    assert not scaling.should_add(100)
+    scaling.assigned += 1
+    assert scaling.should_add(100)
+    scaling.total = scaling.assigned = 20
+    assert not scaling.should_add(100)
+
+
+@pytest.mark.parametrize(
+    ("failure", "status", "logged"),
+    [
+        ("trap", 502, "unreachable"),
+        ("return", 500, "returned without finishing a response"),
+        ("error", 500, "returned the error destination-not-found"),
+        ("spin", 502, "cpu"),
+        ("request stream", 502, "was not started as a web application"),
+    ],
+)
+async def test_failing_handler_fails_only_its_request(node, caplog, failure, status, logged):
+    code = Code()
+    with code.when(code("incoming-request.method", code.REQUEST).byte()):  # not GET
+        if failure == "error":
+            code("response-outparam.set", code.OUTPARAM, 1, 2)
+        elif failure == "request stream":  # skipping bytes would let a body pass for a record
+            code("serve", b"", 32, 0)
+        code.lines.append({"trap": "unreachable", "spin": "(loop $spin (br $spin))"}.get(failure, "return"))
+    code.finish(*code.begin_response()[1:])
+    limits = Limits(cpu=0.05) if failure == "spin" else None
+    site = (await served(node, code.handler(), limits=limits)).site
+    site.on_crash = pytest.fail
+    assert (await get(site.address, method="POST")).status == status
+    await until(lambda: logged in caplog.text.lower())
+    assert (await get(site.address)).status == 200
+
+
+@pytest.mark.parametrize("ending", ["return", "unreachable", "drop", "trailers", "short"])
+async def test_unfinished_response_never_looks_complete(node, ending):
+    code = Code()
+    _, body, stream = code.begin_response([(b"content-length", b"9")] * (ending == "short"))
+    code.write(stream, b"half")
+    code.drop("output-stream", stream)
+    if ending == "drop":
+        code.drop("outgoing-body", body)
+    elif ending in ("trailers", "short"):
+        code("outgoing-body.finish", body, 1, code.fields([(b"a", b"b")] * (ending == "trailers")))
+    else:
+        code.lines.append(ending)
+    site = (await served(node, code.handler())).site
+    with contextlib.suppress(h11.RemoteProtocolError, ConnectionError):  # if the response had begun
+        assert (await get(site.address)).status in (500, 502)
+
+
+async def test_request_body_of_a_client_that_leaves_does_not_read_as_finished(node):
+    site = (await served(node, echoing())).site
+    (instance,) = site.processes
+    async with Client(site.address) as client:
+        begin_upload(client)
+        await client.reader.readuntil(b"first")
+    assert await instance.wait() == 107  # connection-terminated
+
+
+async def test_instance_can_work_after_its_response_but_not_for_ever(node):
+    code = Code()
+    code.finish(*code.begin_response()[1:])
+    code.response(code.send(code.request(b"/later")))
+    code("pollable.block", code("subscribe-duration", 10**15))
+    async with WebServer({}) as server:
+        site = (await served(node, code.handler(), http=f"api.test={server.at}")).site
+        (instance,) = site.processes
+        assert (await get(site.address)).status == 200
+        await until(lambda: server.asked)
+    site.check_deadlines(site.now + site.settings.answer + 2)
+    assert (await instance.monitor()).kind == "killed"
+
+
+@pytest.mark.parametrize("isolation", ISOLATIONS)
+async def test_paused_instance_continues_its_request_and_a_hung_one_is_killed(node, isolation):
+    site = (await served(node, echoing(), isolation=isolation)).site
+    (instance,) = site.processes
+    async with Client(site.address) as client:
+        begin_upload(client)
+        await client.reader.readuntil(b"first")
+        instance.pause()
+        assert (await get(site.address, method="POST", body=b"other")).body == b"other"
+        instance.resume()
+        await end_upload(client)
+    await until(lambda: [(worker.ready, worker.used) for worker in site.workers] == [(True, False)])
+    ((worker, instance),) = site.workers.items()
+    instance.pause()
+    answer = asyncio.ensure_future(get(site.address))
+    await until(lambda: worker.used)
+    site.check_deadlines(site.now + site.settings.answer + 1)
+    assert ((await answer).status, (await instance.monitor()).kind) == (504, "killed")
+
+
+@pytest.mark.parametrize("isolation", ISOLATIONS)
+async def test_instances_share_a_capability_that_they_import(node, isolation):
+    code, numbers = Code(), iter(b"123")
+    code.lines.append(f"(i32.store (i32.const 0) {code.import_counter()})")
+    _, body, stream = code.begin_response()
+    code.write(stream, 0, 1)
+    code.finish(body, stream)
+    with pytest.raises(LocalError, match="counter"):
+        await node.spawn(code.handler(), serve=LOCAL)
+    spec = {"capabilities": {"counter": lambda: next(numbers)}, "isolation": isolation}
+    site = (await served(node, code.handler(), **spec)).site
+    assert [(await get(site.address)).body for _ in range(3)] == [b"1", b"2", b"3"]
+
+
+async def test_drain_lets_a_request_finish(node):
+    process = await served(node, echoing())
+    async with Client(process.site.address) as client:
+        begin_upload(client)
+        await client.reader.readuntil(b"first")
+        draining = asyncio.ensure_future(process.site.drain(200))
+        await until(lambda: process.site.draining)
+        await end_upload(client)
+    await draining
+    assert await process.wait() == 0
+
+
+async def test_options_that_do_not_fit_a_component_are_refused(node):
+    with pytest.raises(LocalError, match="it has no application 'other'"):
+        await node.spawn(echoing(), serve=Serve(LOCAL, "other"))
+    with pytest.raises(LocalError, match="this program cannot serve HTTP"):
+        await node.spawn(Code().command(), serve=LOCAL)
+    with pytest.raises(LocalError, match="--serve"):
+        await node.spawn(echoing())
