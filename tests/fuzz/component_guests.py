@@ -53,6 +53,9 @@ LOOPBACK_CALLS = [
     ),
     ("wasi:sockets/tcp", "[method]tcp-socket.accept"),
 ]
+HTTP, SEND = "wasi:http/types", ("wasi:http/outgoing-handler", "handle")
+HTTP_HOST = b"localhost"
+"""The only host that the HTTP grant lists. It leads to a server of `fuzz_worker.py`."""
 DIRECTORIES = ("wasi:filesystem/preopens", "get-directories")
 OPEN = ("wasi:filesystem/types", "[method]descriptor.open-at")
 LIKELY_PATHS = ["file", "new", "a", "b", "folder", "tmp/a", "tmp/b", "tmp"]
@@ -100,6 +103,22 @@ def flatten(kind):
     return ["f32" if kind.kind == "f32" else "i64" if BYTES.get(kind.kind) == 8 else "i32"]
 
 
+def alignment(kind):
+    """Return the offset of the payload of an option or a result that may hold a handle."""
+    is_wide = BYTES.get(kind.kind) == 8 or (
+        kind.kind != "list" and any(part and alignment(part) == 8 for part in kind.parts)
+    )
+    return 8 if is_wide else 4
+
+
+def handles_taken(kind):
+    """Yield the types of the handles in a parameter."""
+    if kind.kind in ("own", "borrow"):
+        yield kind
+    for part in filter(None, kind.parts):
+        yield from handles_taken(part)
+
+
 def handles_in(kind, at=RESULT, conditions=()):
     """Yield the resource, the address and the conditions of each handle in a result."""
     parts = [] if kind is None else kind.parts
@@ -115,9 +134,9 @@ def handles_in(kind, at=RESULT, conditions=()):
                     parts[0], HEAP + 12 * index, [*conditions, (at + 4, 2 if index else 3, False)]
                 )
         case "option":
-            yield from handles_in(parts[0], at + 4, [*conditions, (at, 255, False)])
+            yield from handles_in(parts[0], at + alignment(kind), [*conditions, (at, 255, False)])
         case "result":
-            step = 8 if parts[0] == types.U64 else 4
+            step = alignment(kind)
             yield from handles_in(parts[0], at + step, [*conditions, (at, 255, True)])
             yield from handles_in(parts[1], at + step, [*conditions, (at, 255, False)])
         case "variant":
@@ -211,7 +230,7 @@ class ComponentGuest:
     """
 
     def __init__(self, rng, *, interpreter=False, complete=False):
-        self.interpreter = interpreter
+        self.interpreter, self.complete = interpreter, complete
         self.numbered = interpreter and (complete or rng.random() < 0.75)
         self.wrong, self.may_be_refused = None, False
         share = 1 if complete else rng.choice([0.4, 0.7, 1])
@@ -302,12 +321,19 @@ class ComponentGuest:
           (core module $main (import "" "memory" (memory 0))
             {" ".join(f'(import "" "{index}" {text})' for index, text in enumerate(imports))}
             {machine(calls)}
+            (global $request (mut i32) (i32.const 0)) (global $outparam (mut i32) (i32.const 0))
             (func $main (export "main") (result i32)
               (call $check_memory)
+              (i32.store (i32.const {first_slot("incoming-request")}) (global.get $request))
+              (i32.store (i32.const {first_slot("response-outparam")}) (global.get $outparam))
               (i32.store (i32.const {NEXT_ALLOCATION}) (i32.const {SCRIPT}))
               (call {names[READ]} (call {names[STDIN]}) (i64.const {SCRIPT_BYTES}) (i32.const {RESULT}))
               (call $execute (i32.const {SCRIPT}))
               (i32.const 0))
+            (func (export "handle") (param i32 i32)
+              (global.set $request (local.get 0))
+              (global.set $outparam (local.get 1))
+              (drop (call $main)))
             {INTERPRETER_FUNCTIONS})
           (core instance $main (instantiate $main (with "" (instance (export "memory" (memory $memory))
             {" ".join(f'(export "{index}" (func $f{index}))' for index in range(len(imports)))}))))
@@ -315,7 +341,7 @@ class ComponentGuest:
 
     def _exports(self, rng, options):
         def rarely(usual, *others):
-            return rng.choice(others) if rng.random() < 0.05 else usual
+            return rng.choice(others) if rng.random() < 0.05 and not self.complete else usual
 
         def lift(name):
             return f'(canon lift (core func $main "{name}") {options})'
@@ -323,7 +349,11 @@ class ComponentGuest:
         if not self.interpreter:
             return f"""(func $run (result {rarely("(result)", "u32", "bool")}) {lift("main")})
               (instance $cli (export "{rarely("run", "other")}" (func $run)))
-              (export "wasi:cli/run@0.2.0" (instance $cli))"""
+              (export "wasi:cli/run@0.2.0" (instance $cli))
+              (func $handle (param "a" (own $incoming-request)) (param "b" (own $response-outparam))
+                {lift("handle")})
+              (instance $web (export "handle" (func $handle)))
+              (export "wasi:http/incoming-handler@0.2.0" (instance $web))"""
         status = rarely("(option (tuple u32 bool))", "(option (tuple char u8))", "(tuple u32 bool)", "string")
         pairs = "(list (tuple string string))"
         return f"""
@@ -344,7 +374,9 @@ class ComponentGuest:
         }
         if self.numbered and rng.random() < 0.5:
             interfaces.add(THREADS_INTERFACE)
-        if "wasi:filesystem/types" in interfaces or rng.random() < 0.3:
+        if HTTP in interfaces:
+            interfaces.add(SEND[0])
+        if {"wasi:filesystem/types", HTTP} & interfaces or rng.random() < 0.3:
             interfaces.add("wasi:io/poll")
         favourites = [key for key in keys if key[0] in interfaces]
         favourites = rng.sample(favourites, min(len(favourites), rng.choice([10, 30, 200])))
@@ -361,6 +393,8 @@ class ComponentGuest:
                 self._call(rng, script, flooded, 0, port, huge=True)
             if interfaces & {"wasi:sockets/tcp", "wasi:io/poll"} and rng.random() < 0.6:
                 self._connect_on_loopback(script, port)
+            if HTTP in interfaces and rng.random() < 0.7:
+                self._send_request(rng, script)
             for _ in range(rng.choice([10, 40, 100])):
                 if script.is_full:
                     break
@@ -414,16 +448,48 @@ class ComponentGuest:
             *((0, key, server) for key in listen),
             *((1, create, 0), (0, connect, client, *address), (1, finish, client), (0, accept, server)),
         ]:
-            script.add(self.operations[key], *operands, RESULT)
-            for resource, at, conditions in self.handles[key]:
-                script.only_if(conditions, partial(script.add, COPY, first_slot(resource) + 4 * index, at, 4))
+            self._call_with(script, key, operands, index)
         self._made.update(("network", "tcp-socket", "input-stream", "output-stream"))
+
+    def _call_with(self, script, key, operands, index=0):
+        script.add(self.operations[key], *operands, RESULT)
+        for resource, at, conditions in self.handles[key]:
+            script.only_if(conditions, partial(script.add, COPY, first_slot(resource) + 4 * index, at, 4))
+
+    def _send_request(self, rng, script):
+        """Send a request that the grant permits, which random calls rarely achieve."""
+        fields, request, future = (
+            Slot(first_slot(name)) for name in ("fields", "outgoing-request", "future-incoming-response")
+        )
+        method = "[method]outgoing-request."
+        steps = [
+            ((HTTP, "[constructor]fields"),),
+            ((HTTP, "[constructor]outgoing-request"), fields),
+            ((HTTP, f"{method}set-scheme"), request, 1, 0, 0, 0),
+            ((HTTP, f"{method}set-authority"), request, 1, script.put(HTTP_HOST), len(HTTP_HOST)),
+            ((HTTP, f"{method}set-method"), request, rng.choice([0, 0, 1, 2]), 0, 0),
+            *[((HTTP, f"{method}body"), request)] * rng.randrange(2),
+            (SEND, request, 0, 0),
+            (WAIT, 0, 1, 30_000_000),
+            ((HTTP, "[method]future-incoming-response.get"), future),
+        ]
+        if not script.has_space_for(60) or any(
+            key not in self.functions or self._imported_name(key[1]) == self.wrong for key, *_ in steps
+        ):
+            return
+        for key, *operands in steps[: rng.choice([-2, None, None])]:
+            needed = [(int(each), -1, False) for each in operands if isinstance(each, Slot)]
+            script.only_if(needed, partial(self._call_with, script, key, operands))
+        for slot in (fields, request):
+            script.store(int(slot), 0)
+        self._made.update(("future-incoming-response", "incoming-response"))
 
     def _provide(self, rng, script, key, port, depth):
         """Add calls that create the handles that a function takes, unless the script has probably done so."""
-        for kind in self.functions[key].parameters:
-            handle = kind.parts[0] if kind.kind == "list" else kind
-            resource = handle.names[0] if handle.kind == "borrow" else None
+        for handle in (each for kind in self.functions[key].parameters for each in handles_taken(kind)):
+            resource = handle.names[0]
+            if handle.kind == "own":  # earlier calls have used up the others
+                self._made[resource] = 0
             if resource == "descriptor" and not self._made["directory"]:
                 self._made["directory"] += 1
                 self._call(rng, script, DIRECTORIES, 0, port)
@@ -466,6 +532,8 @@ class ComponentGuest:
 
         def emit():
             script.add(self.operations[key], *operands, edge(rng, 32) if rng.random() < wildness else RESULT)
+            for slot in arguments.given_away if rng.random() > 10 * wildness else ():  # or they are stale
+                script.store(slot, 0)
             if key[1] != self.wrong:
                 for index, (resource, address, conditions) in enumerate(self.handles[key]):
                     slot = slot_of(rng, resource) if rng.random() < 0.4 else first_slot(resource)
@@ -484,7 +552,7 @@ class Arguments:
 
     def __init__(self, rng, script, wildness, port, needed, *, at_path, huge):
         self.rng, self.script, self.wildness, self.port, self.needed = rng, script, wildness, port, needed
-        self.at_path, self.huge = at_path, huge
+        self.at_path, self.huge, self.given_away = at_path, huge, []
 
     def _is_wild(self):
         return self.rng.random() < self.wildness
@@ -500,6 +568,7 @@ class Arguments:
                     self.needed.append(rng.choice([DIRECTORY_SLOTS[0], *DIRECTORY_SLOTS]))
                 else:
                     self.needed.append(slot_of(rng, resource) if rng.random() < 0.3 else first_slot(resource))
+                self.given_away += self.needed[-1:] if kind.kind == "own" else []
                 return [Slot(self.needed[-1])]
             case "string" | "list":
                 return [edge(rng, 32), edge(rng, 32)] if self._is_wild() else self._sequence(kind)
@@ -534,6 +603,10 @@ class Arguments:
             count = rng.choice([1, 1, 2, 3]) if rng.random() < 0.98 else rng.choice([0, kind.limit + 1])
             self.needed.append(first_slot(kind.parts[0].names[0]))
             return [self.needed[-1], min(count, 1) if rng.random() < 0.8 else count]
+        if kind.kind == "list" and kind.parts[0].kind in ("tuple", "list") and rng.random() < 0.9:
+            items = [each for _ in range(rng.randrange(4)) for each in self.flat(kind.parts[0])]
+            content = struct.pack(f"<{len(items)}I", *items)
+            return [script.put(content), len(items) // len(flatten(kind.parts[0]))]
         if self.huge or rng.random() < 0.04:  # at the limit, beyond it, or beyond any buffer of the host
             limit = min(kind.limit, 20 << 20)
             size = rng.choice([limit - 1, limit, limit + 1, limit + 2, 2 * limit + 1, 20 << 20])
@@ -543,7 +616,8 @@ class Arguments:
             script.add(FILL, SPARE, rng.choice(b"a/.x0"), size)
             return [SPARE, size]
         if kind.kind == "list":
-            content = rng.randbytes(rng.choice([0, 1, 10, 300]))
+            size = rng.choice([0, 1, 10, 300])
+            content = rng.choice([rng.randbytes(size), b"1" * size])  # the second is a valid header value
         elif kind.form == "encoded":
             content = rng.choice(
                 [b"text.", b".", b"00ffx", b"x", b"a\n" * 100 + b"."] * 20 + [b"", b"zzx", b"0x", b"text"]

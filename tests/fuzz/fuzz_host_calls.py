@@ -89,6 +89,7 @@ def make_round(seed, port, scripts=None):
             "stdout": rng.choice(["capture", "capture", "null", "pipe"]),
             "directory": None if is_wide else rng.choice(directories),
             "network": not is_core and rng.random() < 0.5,
+            "request": rng.choice([None, None, 0, 10, 200_000]) if kind == "component" else None,
             "function": rng.random() < 0.3,
             "limits": limits,
         }

@@ -16,6 +16,7 @@ import sys
 import tempfile
 import threading
 from collections import Counter
+from functools import partial
 from pathlib import Path
 from unittest.mock import patch
 
@@ -24,11 +25,13 @@ import process_trees
 
 import wetware
 from wetware import Dir, Limits, Node
+from wetware.base import request_records as records
 from wetware.process.reasons import Exited
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.bundle import create_archive
 from wetware.wasm.python.sent_interpreter import make_runner
+from wetware.wasm.streams.channel import Channel
 
 DEADLINE_SECONDS = 0.5
 MAX_CPU_SECONDS = 5
@@ -121,12 +124,40 @@ def echo_values(*values):
     return values
 
 
+def network_grants(round_):
+    return {"tcp": f"127.0.0.1:{round_['port']}", "http": f"localhost=127.0.0.1:{round_['web_port']}"}
+
+
+def start_with_request(start, plan):
+    """Stand in for a site with one request. A long body stays incomplete, and its client leaves."""
+    if [*plan.get("args", ())][:1] != ["request"]:
+        return start(plan)
+    size = int(plan["args"][1])
+    channel, is_long = Channel(), size > records.MAX_CHUNK_BYTES
+    head = (
+        "POST",
+        "/",
+        b"/",
+        b"a=b",
+        "1.1",
+        [(b"host", b"localhost"), (b"x", b"y" * 5000)],
+        None,
+        None,
+        "http",
+    )
+    channel.feed(records.encode_record((records.REQUEST, 1, *head, bytes(size), is_long)))
+    channel.receive(lambda _content: is_long and channel.end(), lambda: None)
+    return start(plan | {"requests": channel, "application": "app"})
+
+
 async def run_script(node, program, granted, options, round_):
     more = {}
     if options["directory"]:
         more["dirs"] = [Dir(granted, "/data", writable=options["directory"] == "writable")]
     if options["network"]:
-        more["tcp"] = f"127.0.0.1:{round_['port']}"
+        more |= network_grants(round_)
+    if options.get("request") is not None:
+        more["args"] = ["request", str(options["request"])]
     if options["function"]:
         more["capabilities"] = {"echo": echo_values}
     # On a busy machine, most guests would otherwise reach their deadline before their first call.
@@ -171,7 +202,7 @@ async def run_hoard(node, program, granted, hoard, round_):
             limits=Limits(memory=hoard["memory"], deadline=200, cpu=None if hoard.get("marked") else 5),
             dirs=[Dir(granted, "/data", writable=True)],
             isolation=round_.get("isolation", "shared"),
-            **({"tcp": f"127.0.0.1:{round_['port']}"} if program.has_sockets or hoard.get("network") else {}),
+            **(network_grants(round_) if program.has_sockets or hoard.get("network") else {}),
         )
 
     changes = {"host_memory.FREE_BYTES": 0, "memory_budget.FREE_INSTANCE_BYTES": 0}
@@ -262,19 +293,33 @@ async def echo(reader, writer):
     writer.close()
 
 
+async def respond(reader, writer):
+    """Answer an HTTP request with large headers and a long body, or stop in the middle of that."""
+    with contextlib.suppress(OSError, EOFError, asyncio.LimitOverrunError):
+        head = await reader.readuntil(b"\r\n\r\n")
+        writer.write(b"HTTP/1.1 200 OK\r\ncontent-length: 300000\r\nconnection: close\r\n")
+        writer.write(b"x: %b\r\n\r\n%b" % (b"y" * 30_000, bytes(300_000 if head.startswith(b"GET") else 10)))
+        await writer.drain()
+    writer.close()
+
+
 async def main(scratch, options):
     problems = Problems()
     if options.get("interpreted"):  # the first worker would wait until every program of the shell is compiled
         patch("wetware.wasm.python.command_files.shell_commands", dict).start()
     server = await asyncio.start_server(echo, "127.0.0.1", 0)
-    port = server.sockets[0].getsockname()[1]
+    web_server = await asyncio.start_server(respond, "127.0.0.1", 0)
+    port, web_port = (each.sockets[0].getsockname()[1] for each in (server, web_server))
     async with Node(
         features=False, runners=2, max_memory=1 << 40, **{"cache_dir": scratch / "cache", **options}
     ) as node:
+        node.guests.executor.start = partial(start_with_request, node.guests.executor.start)
         print(port, flush=True)
         while round_ := await asyncio.to_thread(pickle.load, sys.stdin.buffer):
             top, growth = Path(tempfile.mkdtemp(dir=scratch)), []
-            outcomes = await run_round(node, {**round_, "port": port}, problems.found, growth, top)
+            outcomes = await run_round(
+                node, {**round_, "port": port, "web_port": web_port}, problems.found, growth, top
+            )
             remove(top)
             print(
                 json.dumps({"outcomes": outcomes, "problems": problems.found, "growth": growth}),
@@ -282,6 +327,7 @@ async def main(scratch, options):
             )
             problems.found.clear()
     server.close()
+    web_server.close()
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ import random
 from functools import cache
 
 import pytest
-from component_guests import DIRECTORIES, OPEN, ComponentGuest, interpreter_image
+from component_guests import DIRECTORIES, HTTP_HOST, OPEN, SEND, ComponentGuest, interpreter_image
 from fuzz_host_calls import ask, make_round, start_child
 from guest_machine import COPY, HEAP, RESULT, SLOTS, SPARE, Script, Slot
 from heap_growth import MARKER, is_uncharged, mallinfo2
@@ -98,6 +98,19 @@ def opening(path, rights):
 
 SPAWN = "spawn", 0, 1000, SLOTS + 8, SLOTS + 12, 0
 MANY_INSTANCES = f"(core module $many {GLOBALS})" + "(core instance (instantiate $many))" * 20
+NEW_FIELDS = ("[constructor]fields",)
+EXCHANGE = [  # an empty POST, whose response has large headers
+    *(NEW_FIELDS, ("[constructor]outgoing-request", LAST), (COPY, SLOTS, RESULT, 4)),
+    ("outgoing-request.set-method", FIRST, 2, 0, 0),
+    ("outgoing-request.set-scheme", FIRST, 1, 0, 0, 0),
+    ("outgoing-request.set-authority", FIRST, 1, HTTP_HOST),
+    *((SEND, FIRST, 0, 0), (COPY, SLOTS, RESULT + 8, 4)),
+    *(("future-incoming-response.subscribe", FIRST), ("pollable.block", LAST)),
+    ("future-incoming-response.get", FIRST),
+    ("incoming-response.consume", Slot(RESULT + 24)),
+    ("[static]incoming-body.finish", PAYLOAD),
+]
+ONE_PER_PROCESS = {"incoming-request", "response-outparam"}
 CASES = {
     "pollable": component(("subscribe-duration", 1)),
     "input-stream": component(("descriptor.read-via-stream", FIRST, 1000), first=opening(b"file", 1)),
@@ -123,6 +136,24 @@ CASES = {
     "resolve-address-stream": component(
         ("resolve-addresses", FIRST, b"127.0.0.1"), first=[("instance-network",), (COPY, SLOTS, RESULT, 4)]
     ),
+    "fields": component(NEW_FIELDS, ("fields.append", LAST, b"a", b"v" * 9000), times=1000),
+    "request-options": component(("[constructor]request-options",)),
+    "outgoing-request": component(
+        NEW_FIELDS,
+        ("[constructor]outgoing-request", LAST),
+        ("outgoing-request.set-path-with-query", LAST, 1, "/\U0001f600".encode() + b"a" * 4000),
+        times=1000,
+    ),
+    "outgoing-response": component(NEW_FIELDS, ("[constructor]outgoing-response", LAST)),
+    "outgoing-body": component(
+        *(NEW_FIELDS, ("[constructor]outgoing-response", LAST), ("outgoing-response.body", LAST)),
+        *(("outgoing-body.write", PAYLOAD), ("output-stream.write-zeroes", PAYLOAD, 65536)),
+        times=300,
+    ),
+    "future-incoming-response": component(*EXCHANGE[:-3], times=50),
+    "incoming-response": component(*EXCHANGE[:-2], times=50),
+    "incoming-body": component(*EXCHANGE[:-1], times=50),
+    "future-trailers": component(*EXCHANGE, times=50),
     "socket buffers": python(
         "held.append(s := socket.create_connection(('127.0.0.1', PORT))); s.sendall(chunk); s.recv(1)",
         first="chunk = bytes(250_000)",
@@ -164,7 +195,7 @@ CASES = {
 
 
 def test_every_resource_type_has_a_case():
-    assert CASES.keys() >= RESOURCES
+    assert CASES.keys() >= RESOURCES - ONE_PER_PROCESS
 
 
 @pytest.fixture(scope="module")
