@@ -47,6 +47,23 @@ def go_client():
     return target
 
 
+def wstd_server():
+    """Build the tests' Rust server. Return None if Rust for WASI 0.2 or its crates are missing."""
+    if shutil.which("cargo") is None:
+        return report_skipped("components", "cargo is not on PATH (https://rustup.rs)")
+    target = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "build" / "cargo"))
+    done = subprocess.run(
+        ["cargo", "build", "--release", "--locked", "--target", "wasm32-wasip2", "--target-dir", target],
+        cwd=ROOT / "tests" / "guests" / "web" / "rust",
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    if done.returncode:
+        return report_skipped("components", f"cargo build failed:\n{done.stderr.strip()[-500:]}")
+    return target / "wasm32-wasip2" / "release" / "server.wasm"
+
+
 def erlang():
     """Return the command that runs the compiled `programs/beam.erl`, or None if Erlang is missing."""
     if shutil.which("erl") is None or shutil.which("erlc") is None:

@@ -1,19 +1,23 @@
 """Compare the throughput and latency of `ww run --serve` and uvicorn, with the same application.
 
 The servers alternate, so that background load affects all equally; compare the ratios. The client is a
-minimal separate process. `starlette` uses the application in examples/serving.
+minimal separate process. `starlette` uses the application in examples/serving. `component` compares
+the CPU time for a request to a fresh instance of a Rust component with that of `wasmtime serve`.
 """
 
 import asyncio
 import contextlib
+import http.client
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
 
-from peer_tools import installed
+from peer_tools import installed, report_skipped, wstd_server
+from process_tree import tree_cpu_seconds, wait_for_compilation
 from report import Report, median, percentile
 from report import options as parse
 from sizes import sized
@@ -89,14 +93,14 @@ async def load(port, path, connections, seconds):
 
 @contextlib.contextmanager
 def server(command):
-    """Start a server subprocess and provide its port."""
+    """Start a server subprocess and provide its port and its pid."""
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as child:
         try:
             said = ""
             for line in child.stderr:
                 said += line
                 if found := re.search(r"http://127\.0\.0\.1:(\d+)", line):
-                    yield int(found[1])
+                    yield int(found[1]), child.pid
                     break
             else:
                 raise SystemExit(f"{command} did not start:\n{said}")
@@ -116,7 +120,7 @@ def compare(report, title, servers, path, connections, quick):
     rates = {name: [] for name in servers}
     slowest = {name: [] for name in servers}
     with contextlib.ExitStack() as running:
-        ports = {name: running.enter_context(server(command)) for name, command in servers.items()}
+        ports = {name: running.enter_context(server(command))[0] for name, command in servers.items()}
         for port in sized(ports.values(), ()):
             ask(port, path, connections, 0.5)
         for _ in range(sized(2 if quick else ROUNDS)):
@@ -131,12 +135,50 @@ def compare(report, title, servers, path, connections, quick):
         report.add(f"{what}, p99", median(slowest[name]), "ms")
 
 
+def cpu_per_request(port, pid, count):
+    """Return the server's CPU milliseconds for each of some requests in sequence."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as connection:
+        before = tree_cpu_seconds(pid)
+        for _ in range(count):
+            connection.request("GET", "/")
+            response = connection.getresponse()
+            assert (response.status, bool(response.read())) == (200, True)
+        return (tree_cpu_seconds(pid) - before) / count * 1000
+
+
+def compare_components(report, component, quick):
+    fresh, wasmtime = "a small request to a fresh Rust instance", "wasmtime serve"
+    servers = {
+        fresh: ([*WW, "--isolation", "shared", component], 500),
+        f"{fresh}, isolation by account": ([*WW, "--isolation", "account", component], 200),
+        f"{fresh}, isolation by process": ([*WW, "--isolation", "process", component], 30),
+        "a small request to a reused Python process": ([*WW, "--isolation", "shared", APP], 500),
+    }
+    if shutil.which("wasmtime"):
+        servers[wasmtime] = ["wasmtime", "serve", "-Scli", "--addr", "127.0.0.1:0", component], 500
+    else:
+        report_skipped(wasmtime, "wasmtime is not on PATH (https://wasmtime.dev)")
+    times = {name: [] for name in servers}
+    with contextlib.ExitStack() as running:
+        started = {name: running.enter_context(server(command)) for name, (command, _) in servers.items()}
+        for _, pid in started.values():
+            wait_for_compilation(pid)
+        for _ in range(1 + sized(2 if quick else ROUNDS)):  # the first round warms up
+            for name, (_, count) in servers.items():
+                times[name].append(cpu_per_request(*started[name], sized(count)))
+    medians = {name: median(each[1:]) for name, each in times.items()}
+    for name, milliseconds in medians.items():
+        report.add(f"{name}, CPU time", milliseconds, "ms")
+    if wasmtime in medians:
+        report.add(f"{fresh} / {wasmtime}", medians[fresh] / medians[wasmtime], "x", "<= 3")
+
+
 def main():
     if sys.argv[1:2] == ["--load"]:
         port, path, connections, seconds = sys.argv[2:]
         asyncio.run(load(int(port), path, int(connections), float(seconds)))
         return
-    options = parse(__doc__, ["bare", "busy", "starlette", "fresh"])
+    options = parse(__doc__, ["bare", "busy", "starlette", "fresh", "component"])
     report = Report("serving")
     uvicorn = [sys.executable, "-m", "uvicorn", "--no-access-log", "--port", "0", "--app-dir"]
     with tempfile.TemporaryDirectory() as scratch:
@@ -166,6 +208,8 @@ def main():
                 compare(report, "Starlette", servers, "/hello", connections, options.quick)
         if "fresh" in options.parts:
             compare(report, "--fresh", {"8 at a time": [*WW, "--fresh", str(APP)]}, "/", 8, options.quick)
+        if "component" in options.parts and (component := wstd_server()):
+            compare_components(report, component, options.quick)
     report.finish(options.json)
 
 

@@ -34,7 +34,7 @@ COSTLY_PARTS = {
     "engine": ["native"],
     "guest": ["go"],
     "sandbox": ["packages"],
-    "serving": ["starlette"],
+    "serving": ["starlette", "component"],
     "store": ["requests"],
 }
 """The parts that first install or compile something large. Only the slow suite runs them."""
