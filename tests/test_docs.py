@@ -26,6 +26,7 @@ LANGUAGES = {
     "c",
     "capnp",
     "go",
+    "js",
     "rust",
     "dockerfile",
     "ts",
