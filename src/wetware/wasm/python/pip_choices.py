@@ -7,7 +7,8 @@ This runs in pip's process (`guest_pip.py`). Invariants:
 2. A source archive is never opened: pip sees an empty wheel in its place. It is an option only if it is newer
    than every matching wheel, and if its package has no native code.
 3. Of a package that is known not to work, no older release is taken: that would install, and then fail.
-4. Only a file that pip has verified enters the cache, under the hash that the index gave for it.
+4. On its way back from a release that needs native code, pip tries a bounded number of older ones.
+5. Only a file that pip has verified enters the cache, under the hash that the index gave for it.
 """
 # ruff: noqa: SLF001 - pip has no public interface
 
@@ -19,7 +20,7 @@ import os
 import re
 import shutil
 import tempfile
-from collections import defaultdict
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -60,6 +61,7 @@ __all__ = ["Chooser"]
 
 _MAX_EXAMINED_BYTES: Final = 24 << 20
 """A larger Linux wheel is taken to need its native code."""
+MAX_OLDER_RELEASES: Final = 100
 _MAX_TEXT_LENGTH: Final = 200
 _MAX_FINDINGS: Final = 100
 _KNOWN_NATIVE: Final = frozenset({*ALTERNATIVES, *EXTRAS, "numpy"})
@@ -86,14 +88,6 @@ def _rank(original: Callable[..., int], wheel: Wheel, tags: list[Tag], prioritie
         return original(tags, priorities)
     marks = ("x86_64", "manylinux", f"-cp{PYTHON_VERSION.replace('.', '')}-")
     return len(tags) + sum(mark not in wheel.filename for mark in marks)
-
-
-def _required_by(wanted: InstallRequirement) -> tuple[str, ...]:
-    chain: list[str] = []
-    while not isinstance(wanted := wanted.comes_from, str | None):
-        name, version, *_ = wanted.link.filename.split("-")
-        chain.insert(0, f"{normalize_package_name(name)} {version}"[:_MAX_TEXT_LENGTH])
-    return tuple(chain)
 
 
 @dataclass
@@ -139,6 +133,8 @@ class Chooser:
         self._blockers: list[Finding] = []
         self._stamps: dict[str, str] = {}
         self._announced: set[str] = set()
+        self._trying: dict[str, str] = {}  # the version whose dependencies pip has read last, by package
+        self._tried: set[tuple[str, str]] = set()
 
     def patch(self) -> None:
         """Apply the patches."""
@@ -147,6 +143,7 @@ class Chooser:
         from pip._internal.models.wheel import Wheel
         from pip._internal.operations.prepare import RequirementPreparer
         from pip._internal.resolution.resolvelib.factory import Factory
+        from pip._internal.resolution.resolvelib.provider import PipProvider
 
         wrap_method(
             Wheel, "supported", lambda original, wheel, tags: original(tags) or _is_linux_wheel(wheel)
@@ -158,19 +155,21 @@ class Chooser:
         wrap_method(Factory, "_make_candidate_from_link", self._make_candidate)
         wrap_method(Factory, "_iter_found_candidates", self._found)
         wrap_method(Factory, "get_installation_error", self._explain)
+        wrap_method(PipProvider, "get_dependencies", self._try)
         wrap_method(RequirementPreparer, "save_linked_requirement", self._save)
         self._watch(path for paths in get_configuration_files().values() for path in paths)
         self._watch(filter(None, [os.environ.get("PIP_CONFIG_FILE")]))
 
     def note_limit(self, reason: str) -> None:
         """Report, from any thread, that pip ends at a bound, and what has made it search for so long."""
-        causes = [each for each in list(self._dead_ends) if each.kind in _DEVIATIONS]
-        self._blockers = [*causes[:1], Finding(Kind.LIMIT, detail=reason)]
+        self._blockers = [*self._obstacles(), Finding(Kind.LIMIT, detail=reason)]
         self.write_report()
 
     def note_url(self, wanted: InstallRequirement) -> None:
         """Note that pip fails because a package is given as a URL."""
-        self._blockers = [Finding(Kind.URL, str(wanted.name)[:_MAX_TEXT_LENGTH], "", _required_by(wanted))]
+        self._blockers = [
+            Finding(Kind.URL, str(wanted.name)[:_MAX_TEXT_LENGTH], "", self._required_by(wanted))
+        ]
 
     def write_report(self) -> None:
         """Write what is known so far."""
@@ -181,6 +180,34 @@ class Chooser:
             "needs_other_versions": any(each.kind is Kind.PRECOMPILED for each in list(self._dead_ends)),
         }
         self._report.write_text(json.dumps(report), encoding="utf-8")
+
+    def _obstacles(self) -> list[Finding]:
+        """Return the first dead end at the package that has stood in the way most often, if any."""
+        found = [each for each in list(self._dead_ends) if each.kind in _DEVIATIONS]
+        counts = Counter(each.package for each in found)
+        return sorted(found, key=lambda each: -counts[each.package])[:1]
+
+    def _try(
+        self, original: Callable[[Candidate], object], _provider: object, candidate: Candidate
+    ) -> object:
+        from pip._internal.exceptions import InstallationError
+
+        self._trying[candidate.project_name] = version = str(candidate.version)
+        self._tried.add((candidate.project_name, version))
+        if len(self._tried) - len(self._trying) > MAX_OLDER_RELEASES and (obstacles := self._obstacles()):
+            problem = f"{MAX_OLDER_RELEASES} older releases were tried in vain"
+            self._blockers = [*obstacles, Finding(Kind.LIMIT, detail=problem)]
+            raise InstallationError(problem)
+        return original(candidate)
+
+    def _required_by(self, wanted: InstallRequirement) -> tuple[str, ...]:
+        chain: dict[str, str] = {}
+        while not isinstance(wanted := wanted.comes_from, str | None):
+            name = normalize_package_name(wanted.name)
+            # The dependencies of an extra come from the requirement that named it, which has no file.
+            version = wanted.link.filename.split("-")[1] if wanted.link else self._trying.get(name, "0")
+            chain.setdefault(name, f"{name} {version}"[:_MAX_TEXT_LENGTH])
+        return tuple(reversed(chain.values()))
 
     def _watch(self, paths: Iterable[str]) -> None:
         """Note local files and folders on which the result depends."""
@@ -278,7 +305,7 @@ class Chooser:
             return Kind.NATIVE
         # On its way back from a release that needs native code, pip would settle for any old archive.
         stuck = {name for each in self._dead_ends if each.kind is Kind.NATIVE for name in each.names}
-        is_retreat = any(each.partition(" ")[0] in stuck for each in _required_by(template))
+        is_retreat = any(each.partition(" ")[0] in stuck for each in self._required_by(template))
         return None if self._allows_sources and not is_retreat else Kind.SOURCE
 
     def _is_usable(self, link: Link, candidate: Candidate, preparer: RequirementPreparer) -> bool:
@@ -348,7 +375,7 @@ class Chooser:
         rules = [constraint, *(each.specifier for each in others)]
         common = {each for each in own if all(rule.contains(each, prereleases=True) for rule in rules)}
         native = [file for version, file in project.native.items() if _matches(specifier, version)]
-        finding = Finding(Kind.UNKNOWN, name, str(specifier)[:_MAX_TEXT_LENGTH], _required_by(last))
+        finding = Finding(Kind.UNKNOWN, name, str(specifier)[:_MAX_TEXT_LENGTH], self._required_by(last))
         if passed := common & project.passed_over.keys():
             if common & usable and name not in ALTERNATIVES:
                 return None
@@ -359,7 +386,7 @@ class Chooser:
             return replace(finding, kind=Kind.PRECOMPILED, usable=self._precompiled[name])
         elif own:
             texts = [f"{name}{constraint} (a constraint)"] * bool(constraint) + [
-                f"{name}{each.specifier} ({' and '.join(_required_by(each)[-1:]) or 'requested'})"
+                f"{name}{each.specifier} ({' and '.join(self._required_by(each)[-1:]) or 'requested'})"
                 for each in others
                 if each.specifier
             ]
@@ -383,7 +410,9 @@ class Chooser:
         failed = set()
         for requirement, _ in error.causes:
             if (wanted := requirement.get_candidate_lookup()[1]) is not None:
-                failed.add(Finding(Kind.UNKNOWN, requirement.project_name, "", _required_by(wanted)).names[0])
+                failed.add(
+                    Finding(Kind.UNKNOWN, requirement.project_name, "", self._required_by(wanted)).names[0]
+                )
         first: dict[str, Finding] = {}
         for each in self._dead_ends:
             if each.names[0] in failed:
