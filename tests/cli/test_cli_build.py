@@ -76,7 +76,7 @@ def test_single_file_build_includes_its_inline_dependencies(ww, tmp_path):
 
 
 def test_a_native_package_is_refused_and_nothing_is_written(ww, app, tmp_path):
-    make_wheel(app / "wheels", "fast", files={}, tag="cp314-cp314-linux_x86_64")
+    make_wheel(app / "wheels", "fast", files={"fast.so": ""}, tag="cp314-cp314-linux_x86_64")
     (app / "requirements.txt").write_text("fast")
     done = ww("build", "--json", "app", cwd=tmp_path)
     assert done.returncode == 1

@@ -80,7 +80,7 @@ def test_missing_module_gets_a_hint(python):
 def test_native_code_is_refused_at_build_time(tmp_path):
     (tmp_path / "__main__.py").write_text("import fast")
     (tmp_path / "requirements.txt").write_text("fast")
-    make_wheel(tmp_path / "wheels", "fast", files={}, tag="cp314-cp314-manylinux_2_17_x86_64")
+    make_wheel(tmp_path / "wheels", "fast", files={"fast.so": ""}, tag="cp314-cp314-manylinux_2_17_x86_64")
     done = ww("build", tmp_path)
     assert done.returncode == 1
     assert done.stderr.splitlines()[-1] == (

@@ -1,18 +1,15 @@
 """Code that was written for a notebook or a hosted interpreter works in single runs and in sessions."""
 
+import re
 from functools import partial
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Dir
+from wetware.wasm.python.command_files import shell_commands
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
-
-FAKE_PIP = """import os, subprocess, sys, types
-sys.modules["wetware.guest.pip_command"] = types.SimpleNamespace(run=lambda words: (0, " ".join(words)))
-name = "tea"
-"""
 
 
 @pytest.fixture
@@ -63,19 +60,20 @@ async def test_code_inside_a_magic_can_be_interrupted(python):
     assert python.alive
 
 
-async def test_each_spelling_reaches_pip(run):
+@pytest.mark.parametrize("subprocesses", [0, 64])
+async def test_each_spelling_reaches_the_real_pip_if_that_can_run(node, subprocesses):
     lines = [
-        "!pip install $name",
-        "%pip install tea",
-        "pip install tea",
-        "!{sys.executable} -m pip install {name}",
-        "os.system('python -m pip install tea')",
-        "subprocess.check_call([sys.executable, '-m', 'pip', 'install', name])",
-        "print(subprocess.run('pip install tea', shell=True, capture_output=True, text=True).stdout, end='')",
-        "print(os.popen('pip install tea').read(), end='')",
+        "import os, subprocess, sys; flag = '--version'",
+        "!pip $flag",
+        "%pip --version",
+        "!sudo uv pip {flag} && {sys.executable} -m pip {flag}",
+        "os.system('python -m pip --version')",
+        "subprocess.check_call([sys.executable, '-m', 'pip', flag])",
+        "print(os.popen('pip --version').read(), end='')",
     ]
-    result = await run(FAKE_PIP + "\n".join(lines))
-    assert (result.stderr, result.stdout) == ("", "install tea\n" * len(lines))
+    result = await node.run("\n".join(lines), limits={"subprocesses": subprocesses, "deadline": 300})
+    expected = r"pip \d.*\n" if subprocesses and shell_commands() else r"pip of the wetware sandbox.*\n"
+    assert re.fullmatch(expected * 7, result.stdout), result.stdout + result.stderr
 
 
 async def test_missing_command_gets_an_alternative(run):

@@ -134,7 +134,7 @@ async def test_checkout_replaces_the_granted_copy_for_commands(node, index, back
 
 
 @pytest.mark.usefixtures("leaf", "fetched")
-async def test_snippet_passes_the_rest_to_the_real_pip(node):
+async def test_snippet_uses_the_real_pip(node):
     async with node.interpreter(installable=["tree"]) as python:
         await python.run("%pip install tree")
         assert await sh(python, "leaf") == "leaf 1.0\n"

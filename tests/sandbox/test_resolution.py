@@ -9,7 +9,6 @@ import socket
 import tarfile
 import threading
 import zipfile
-from functools import partial
 from types import SimpleNamespace
 
 import pytest
@@ -24,6 +23,7 @@ from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK
 from wetware.wasm.python import download_cache
 from wetware.wasm.python.accelerated import works_without_native_code
 from wetware.wasm.python.index_wheels import fetch_index_wheels
+from wetware.wasm.python.pip_choices import MAX_OLDER_RELEASES
 
 pytestmark = PYTHON_GUESTS
 
@@ -178,6 +178,17 @@ async def test_refusal_names_the_blocker(index, requested, kind, package, requir
     assert text in found["message"]
 
 
+@pytest.mark.nightly
+async def test_search_for_an_older_release_is_bounded(index):
+    for version in range(MAX_OLDER_RELEASES + 10):
+        index.wheel("app", str(version), requires=["cipher"] * bool(version))
+    files, findings = await deliver("app")
+    assert (files, [(each["kind"], each["package"]) for each in findings]) == (
+        {},
+        [("native", "cipher"), ("limit", "")],
+    )
+
+
 @pytest.mark.slow
 async def test_receiver_gets_nothing_that_it_cannot_use(index):
     index.wheel("fast", files={"fast.abi3.so": LIBRARY}, tag=EMSCRIPTEN)
@@ -242,8 +253,7 @@ async def test_sandbox_works_with_the_installer_of_an_older_program(node, index,
 
 @needs_shell
 @pytest.mark.slow
-async def test_pip_installs_each_kind_and_names_the_differences(node, index, monkeypatch):
-    monkeypatch.setattr(installer, "Installer", partial(Installer, native=True))
+async def test_pip_installs_each_kind_and_names_the_differences(node, index):
     index.wheel("fast", files={"fast.cpython-314-wasm32-emscripten.so": LIBRARY}, tag=EMSCRIPTEN)
     index.wheel("pyyaml", files={"yaml.py": "", "_yaml.so": ELF}, tag=LINUX)
     index.wheel("client", "1")
@@ -256,12 +266,15 @@ async def test_pip_installs_each_kind_and_names_the_differences(node, index, mon
             "WARNING: pyyaml is used without its native code, which only makes it faster",
             "built",
         ]
-        said = await sh(python, "pip install -q fast && pip check && ls /usr/local/lib/*/site-packages")
+        digest = hashlib.sha256(next(index.folder.glob("fast-*")).read_bytes()).hexdigest()
+        pin = "echo fast==1 --hash=sha256:{} > pins && pip install -q --no-deps -r pins".format
+        assert "DO NOT MATCH" in await sh(python, pin("0" * 64), ok=False)
+        said = await sh(python, f"{pin(digest)} && pip check && ls /usr/local/lib/*/site-packages")
         assert "fast.cpython-314-wasm32-wasi.so" in said
 
 
 @needs_shell
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_source_archive_needs_installable_dependencies_or_yields_to_an_older_wheel(node, index):
     index.wheel("other")
     index.wheel("tea", "1")

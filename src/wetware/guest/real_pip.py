@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from pip._internal.resolution.resolvelib.factory import Factory
     from pip._internal.resolution.resolvelib.provider import PipProvider
     from pip._internal.resolution.resolvelib.resolver import Resolver
+    from pip._internal.utils.hashes import Hashes
     from pip._vendor.packaging.requirements import Requirement
     from pip._vendor.packaging.specifiers import SpecifierSet
 
@@ -169,6 +170,14 @@ class _HostIndex:
         if is_due and _files_in(self._folder, COMPRESSION):
             found += provider._factory.make_requirements_from_spec(COMPRESSION, None)
         return found
+
+    def check_hashes(self, original: Callable[[str], None], hashes: Hashes, path: str) -> None:
+        """Accept a wheel that the host has repacked if the published one has an allowed hash."""
+        if Path(path).parent == self._folder and path.endswith(".whl"):
+            with zipfile.ZipFile(path) as wheel:
+                if hashes.is_hash_allowed("sha256", wheel.comment.decode("latin-1")):
+                    return
+        original(path)
 
     def note_roots(
         self, original: Callable[..., _Result], _factory: Factory, roots: list[InstallRequirement]
@@ -375,7 +384,9 @@ def _patch_for(command: str, index: _HostIndex) -> None:
         from pip._internal.resolution.resolvelib.factory import Factory
         from pip._internal.resolution.resolvelib.provider import PipProvider
         from pip._internal.resolution.resolvelib.resolver import Resolver
+        from pip._internal.utils.hashes import Hashes
 
+        wrap_method(Hashes, "check_against_path", index.check_hashes)
         wrap_method(Resolver, "resolve", index.resolve)
         wrap_method(Factory, "collect_root_requirements", index.note_roots)
         wrap_method(Factory, "_make_requirements_from_install_req", index.note_requirement)

@@ -444,6 +444,8 @@ def _files(wheels: list[Wheel], request: _Request) -> dict[str, bytes]:
         return merge({}, [replace(each, files=with_record(each.files)) for each in wheels])
     # `read_wheel` has renamed and marked the modules of an Emscripten wheel.
     return {
-        each.file_name: write_wheel(each.files) if is_emscripten_wheel(each.file_name) else each.content
+        each.file_name: write_wheel(each.files, each.sha256)
+        if is_emscripten_wheel(each.file_name)
+        else each.content
         for each in wheels
     }

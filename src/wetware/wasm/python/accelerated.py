@@ -12,6 +12,7 @@ Invariants:
 from __future__ import annotations
 
 import ast
+import hashlib
 import re
 import zipfile
 from typing import TYPE_CHECKING, Final
@@ -108,4 +109,5 @@ def without_native_code(wheel: Path, into: Path) -> None:
         files = {each.filename: read_entry(old, each) for each in kept}
     for inner in [each for each in files if each.endswith(".dist-info/WHEEL")]:  # for `pip check`
         files[inner] = re.sub(rb"(?m)^Tag:.*", b"Tag: py3-none-any", files[inner])
-    (into / f"{name}-{version}-py3-none-any.whl").write_bytes(write_wheel(files))
+    origin = hashlib.sha256(wheel.read_bytes()).hexdigest()
+    (into / f"{name}-{version}-py3-none-any.whl").write_bytes(write_wheel(files, origin))
