@@ -146,7 +146,10 @@ def test_memory_of_pip_is_bounded(index, monkeypatch):
 def test_only_the_end_of_long_warnings_from_pip_is_kept(tmp_path, monkeypatch):
     (tmp_path / "pip.py").write_text("raise SystemExit('a' * 10_000_000 + 'the reason')")
     install_for_helpers(monkeypatch, tmp_path, "pip")
-    _, said = pip_runner._pip([], DeclaredDependencies(None, tmp_path, (), ()), print)
+    choices = (
+        '--choices={"report": "", "sources": false, "webassembly": true, "precompiled": {}, "cache": ""}'
+    )
+    _, said = pip_runner._pip([choices], DeclaredDependencies(None, tmp_path, (), ()), print)
     assert len(said) < 5_000_000
     assert said.endswith("the reason\n")
 

@@ -118,6 +118,10 @@ def test_hint_names_only_a_known_package(guest, files, module, package):
     assert f'"{module}"' not in advice
 
 
+def test_hint_in_a_command_recommends_pip(guest):
+    assert "use `pip install pyyaml`" in guest.hint(ModuleNotFoundError(name="yaml"), {}, in_subprocess=True)
+
+
 @pytest.mark.parametrize(
     ("error", "advice"),
     [

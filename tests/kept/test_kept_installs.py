@@ -7,9 +7,10 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
 from tenant_cluster import TENANT
+from tiny_wheels import make_wheel
 
 from wetware.sandbox import installer
-from wetware.wasm.python.wheels import Wheel
+from wetware.wasm.python.wheels import read_wheel
 
 pytestmark = PYTHON_GUESTS
 
@@ -22,8 +23,7 @@ async def test_slow_downloads_of_one_account_do_not_delay_another(tmp_path, monk
         if "slow" in requirements:
             done.wait()
         name = requirements[0]
-        metadata = {f"{name}-1.dist-info/METADATA": f"Name: {name}\nVersion: 1\n".encode()}
-        return [Wheel(name, "1", "", {f"{name}.py": b"", **metadata})]
+        return [read_wheel(make_wheel(tmp_path / "index", name, files={f"{name}.py": ""}))]
 
     monkeypatch.setattr(installer, "fetch_index_wheels", fetch)
     monkeypatch.setattr(installer, "_download_in_turn", lambda *each: asked.append(each) or start(*each))

@@ -319,6 +319,9 @@ def _extras(requirement: str) -> set[str]:
 def _size_of(archive: _Archive) -> int:
     """Return an archive's size, or raise the error that an older interpreter expects."""
     if archive.size:
+        for each in archive.findings:
+            if each.chosen:  # nobody in the sandbox learns of it
+                _log.warning("%s", each)
         return archive.size
     is_forbidden = archive.findings[0].kind is Kind.NOT_INSTALLABLE
     raise (PermissionError if is_forbidden else LookupError)("; ".join(map(str, archive.findings)))

@@ -376,7 +376,7 @@ def _missing_package_hint(module: str, package: str, files: Collection[str]) -> 
         if _was_refused(module.lower().replace("_", "-") if package == "PACKAGE" else package):
             return f"pip could not install it, and has said why: do without {module}, or ask the operator"
         if _in_subprocess[0]:
-            return f"use `pip install {package}`"
+            return f"use `pip install {package}` if it is installable"
         grant = f"`ww mcp --package {package}` gives snippets the package"
         return f"use `%pip install {package}` if it is installable; otherwise {grant}"
     if audience == "snippet":

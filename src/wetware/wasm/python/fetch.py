@@ -267,7 +267,7 @@ def _error_for_pip_failure(said: str, links: Sequence[Path], blockers: Sequence[
     if first.kind is Kind.NATIVE and (first.detail or not links):
         advice = "; ".join(filter(None, (NATIVE_CODE_EXPLANATION, first.alternative)))
         return NativeCodeError(f"{first}{f' ({first.detail})' * bool(first.detail)}: {advice}")
-    if first.kind in {Kind.CONFLICT, Kind.URL}:
+    if first.kind in {Kind.CONFLICT, Kind.URL, Kind.LIMIT}:
         return BundleError(f"pip cannot resolve the program's requirements: {'; '.join(map(str, blockers))}")
     if links:
         places = ", ".join(str(link) for link in links)

@@ -20,10 +20,11 @@ import os
 import re
 import shutil
 import tempfile
+import zipfile
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NoReturn
 from urllib.parse import urlsplit
 from urllib.request import url2pathname
 
@@ -37,6 +38,7 @@ from wetware.wasm.python.accelerated import (
     without_native_code,
     works_without_native_code,
 )
+from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES
 from wetware.wasm.python.download_cache import stamp_of
 from wetware.wasm.python.findings import Finding, Kind
 from wetware.wasm.python.wheels import PYTHON_VERSION, normalize_package_name, write_wheel
@@ -134,6 +136,7 @@ class Chooser:
         self._stamps: dict[str, str] = {}
         self._announced: set[str] = set()
         self._trying: dict[str, str] = {}  # the version whose dependencies pip has read last, by package
+        self._repacked_bytes = 0
         self._tried: set[tuple[str, str]] = set()
 
     def patch(self) -> None:
@@ -181,6 +184,12 @@ class Chooser:
         }
         self._report.write_text(json.dumps(report), encoding="utf-8")
 
+    def _give_up(self, problem: str, causes: list[Finding]) -> NoReturn:
+        from pip._internal.exceptions import InstallationError
+
+        self._blockers = [*causes, Finding(Kind.LIMIT, detail=problem)]
+        raise InstallationError(problem)
+
     def _obstacles(self) -> list[Finding]:
         """Return the first dead end at the package that has stood in the way most often, if any."""
         found = [each for each in list(self._dead_ends) if each.kind in _DEVIATIONS]
@@ -190,14 +199,10 @@ class Chooser:
     def _try(
         self, original: Callable[[Candidate], object], _provider: object, candidate: Candidate
     ) -> object:
-        from pip._internal.exceptions import InstallationError
-
         self._trying[candidate.project_name] = version = str(candidate.version)
         self._tried.add((candidate.project_name, version))
         if len(self._tried) - len(self._trying) > MAX_OLDER_RELEASES and (obstacles := self._obstacles()):
-            problem = f"{MAX_OLDER_RELEASES} older releases were tried in vain"
-            self._blockers = [*obstacles, Finding(Kind.LIMIT, detail=problem)]
-            raise InstallationError(problem)
+            self._give_up(f"{MAX_OLDER_RELEASES} older releases were tried in vain", obstacles)
         return original(candidate)
 
     def _required_by(self, wanted: InstallRequirement) -> tuple[str, ...]:
@@ -454,6 +459,10 @@ class Chooser:
         if stays or not works_without_native_code(path):
             original(wanted)
             return
+        with zipfile.ZipFile(path) as archive:
+            self._repacked_bytes += sum(each.file_size for each in archive.infolist())
+        if self._repacked_bytes > MAX_BUNDLE_BYTES:
+            self._give_up(f"the packages unpack to more than {MAX_BUNDLE_BYTES} bytes: use fewer", [])
         without_native_code(path, into)
         if native_files(path):
             is_known = name in PACKAGES_WITH_PURE_FALLBACK
