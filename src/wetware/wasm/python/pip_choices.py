@@ -67,6 +67,8 @@ MAX_OLDER_RELEASES: Final = 100
 _MAX_TEXT_LENGTH: Final = 200
 _MAX_FINDINGS: Final = 100
 _KNOWN_NATIVE: Final = frozenset({*ALTERNATIVES, *EXTRAS, "numpy"})
+_KNOWN_UNUSABLE: Final = frozenset({*ALTERNATIVES, "mcp"})
+"""See invariant 3. The last mcp without cryptography fails with each pydantic that runs in a sandbox."""
 _DEVIATIONS: Final = frozenset({Kind.NATIVE, Kind.SOURCE, Kind.PRECOMPILED})
 """The reasons for an older version that Linux does not have."""
 
@@ -253,7 +255,7 @@ class Chooser:
         if newest := max(wheels, default=None):
             self._projects[name].newest_wheel = str(newest)
             found = [each for each in found if each.link.is_wheel or each.version > newest]
-        if found and name in ALTERNATIVES:
+        if found and name in _KNOWN_UNUSABLE:
             latest = found[-1].version
             found = [each for each in found if each.version == latest or _is_webassembly(each.link.filename)]
         portable = [each for each in candidates if _is_portable(each.link.filename)]
