@@ -20,7 +20,7 @@ from wetware.errors import LocalError
 from wetware.sandbox import installer
 from wetware.sandbox.installer import Installer
 from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK
-from wetware.wasm.python import download_cache
+from wetware.wasm.python import data_package, download_cache
 from wetware.wasm.python.accelerated import works_without_native_code
 from wetware.wasm.python.index_wheels import fetch_index_wheels
 from wetware.wasm.python.pip_choices import MAX_OLDER_RELEASES
@@ -29,6 +29,7 @@ pytestmark = PYTHON_GUESTS
 
 LINUX = "cp314-cp314-manylinux2014_x86_64"
 EMSCRIPTEN = "cp314-cp314-pyemscripten_2026_0_wasm32"
+WASI = "cp314-cp314-wasi_0_0_0_wasm32"
 ELF = b"\x7fELF"
 LIBRARY = b"\0asm\1\0\0\0\0\x0f\x08dylink.0\1\4\0\0\0\0"
 GUARDED = "try:\n    from . import _fast\nexcept ImportError:\n    "
@@ -83,6 +84,10 @@ def index(tmp_path, monkeypatch):
         monkeypatch.setenv("PIP_CONFIG_FILE", str(tmp_path / "pip.conf"))
         monkeypatch.setenv("PIP_INDEX_URL", f"http://ada:hidden@127.0.0.1:{server.server_port}")
         monkeypatch.setattr(download_cache, "cache_root", lambda: tmp_path / "cache")
+        folders = data_package.installed_folders
+        extras = {data_package.WHEELS_FOLDER: [tmp_path / "extras"]}
+        make_wheel(tmp_path / "extras", "wetware_compression", files={"_xz.abi3.so": LIBRARY}, tag=WASI)
+        monkeypatch.setattr(data_package, "installed_folders", lambda kind: extras.get(kind) or folders(kind))
         wheel("cipher", files={"cipher.abi3.so": ELF}, tag=LINUX)
         source("cipher", "1")
         yield SimpleNamespace(folder=folder, wheel=wheel, source=source, requests=requests)
@@ -136,15 +141,14 @@ async def test_each_package_comes_in_its_newest_usable_form(index):
     (index.folder / "oldie-1.tar.gz").write_bytes(b"the host cannot have opened this")
     files, findings = await deliver("both", "fast", "lean", "client", "stale", "oldie")
     pure = [f"{each}-py3-none-any.whl" for each in ("both-1", "client-1", "lean-1.10", "stale-1")]
-    assert files.keys() == {*pure, f"fast-1-{EMSCRIPTEN}.whl", "oldie-1.tar.gz"} | {
-        name for name in files if name.startswith("wetware_compression")
-    }
+    native = [f"fast-1-{EMSCRIPTEN}.whl", f"wetware_compression-1.0-{WASI}.whl"]
+    assert files.keys() == {*pure, *native, "oldie-1.tar.gz"}
     assert "lean/_fast.so" not in zipfile.ZipFile(io.BytesIO(files[pure[2]])).namelist()
     with zipfile.ZipFile(io.BytesIO(files[f"fast-1-{EMSCRIPTEN}.whl"])) as fast:
         name = "fast.cpython-314-wasm32-wasi.so"
         assert fast.read(name) == LIBRARY + EMSCRIPTEN_MARK
         assert name.encode() in fast.read("fast-1.dist-info/RECORD")
-    assert {each["message"] for each in findings if each["kind"] != "precompiled"} == {
+    assert {each["message"] for each in findings} == {
         "client 1 is used instead of 2, which needs cipher (through middle 1), and that has native code",
         "lean is used without its native code, which it treats as optional",
         "oldie is built from its source archive",
@@ -176,6 +180,15 @@ async def test_refusal_names_the_blocker(index, requested, kind, package, requir
     files, [found] = await deliver(requested)
     assert (files, found["kind"], found["package"], found["required_by"]) == ({}, kind, package, required_by)
     assert text in found["message"]
+
+
+@pytest.mark.slow
+async def test_wheel_of_an_extra_is_preferred_unless_its_version_is_excluded(index, tmp_path):
+    make_wheel(tmp_path / "extras", "fast", "1", files={"fast.abi3.so": LIBRARY}, tag=WASI)
+    index.wheel("fast", "2", files={"fast.abi3.so": LIBRARY}, tag=WASI)
+    files, [found] = await deliver("fast")
+    assert (min(files), found["kind"], found["usable"]) == (f"fast-1-{WASI}.whl", "precompiled", "1")
+    assert min((await deliver("fast>1"))[0]) == f"fast-2-{WASI}.whl"
 
 
 @pytest.mark.nightly
@@ -266,6 +279,7 @@ async def test_pip_installs_each_kind_and_names_the_differences(node, index):
             "WARNING: pyyaml is used without its native code, which only makes it faster",
             "built",
         ]
+        assert "fast-1 wetware-compression-1.0" in await sh(python, "pip install --dry-run fast | tr _ -")
         digest = hashlib.sha256(next(index.folder.glob("fast-*")).read_bytes()).hexdigest()
         pin = "echo fast==1 --hash=sha256:{} > pins && pip install -q --no-deps -r pins".format
         assert "DO NOT MATCH" in await sh(python, pin("0" * 64), ok=False)
