@@ -118,6 +118,15 @@ def test_hint_names_only_a_known_package(guest, files, module, package):
     assert f'"{module}"' not in advice
 
 
+def test_hint_says_that_nothing_listens_on_the_loopback(guest):
+    def connect(address):
+        raise ConnectionRefusedError(address)
+
+    with pytest.raises(ConnectionRefusedError) as refused:
+        connect(("localhost", 80))
+    assert guest.hint(refused.value, {}).startswith("no server in the sandbox listens")
+
+
 def test_hint_in_a_command_recommends_pip(guest):
     assert "use `pip install pyyaml`" in guest.hint(ModuleNotFoundError(name="yaml"), {}, in_subprocess=True)
 
