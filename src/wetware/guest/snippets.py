@@ -52,7 +52,6 @@ from wetware.guest.runner.seeding import seed_generators
 from wetware.guest.script import Script
 from wetware.guest.script import input as fast_input
 from wetware.guest.session import granted
-from wetware.process.reasons import RESTART
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Iterable
@@ -383,7 +382,7 @@ class SnippetRunner:
             snapshot_resources.record_open_resources()
         elif "restart" in request:
             flush_files()
-            os._exit(RESTART.code)
+            os._exit(request["restart"])
         if "source" not in request:  # for example, an interrupt that arrived too late
             return
         open_output()

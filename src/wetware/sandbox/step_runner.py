@@ -22,7 +22,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import Client
 from wetware.errors import WetwareError
 from wetware.host.process import Process
-from wetware.process.reasons import Exited, Killed, Limit
+from wetware.process.reasons import RESTART, Exited, Killed, Limit
 from wetware.sandbox.replies import (
     encode_request,
     exceeded_limit,
@@ -180,7 +180,7 @@ class StepRunner:
         """End the process with the reason `RESTART`, or return why not. The guest has listed its packages."""
         try:
             async with asyncio.timeout(INTERRUPT_GRACE_SECONDS + self._step_seconds):
-                await self._streams.send(encode_request({"restart": True}))
+                await self._streams.send(encode_request({"restart": RESTART.code}))
                 await self._streams.read_to_end()
                 await self._wait_for_exit()
         except TimeoutError:
