@@ -319,6 +319,9 @@ def _extras(requirement: str) -> set[str]:
 def _size_of(archive: _Archive) -> int:
     """Return an archive's size, or raise the error that an older interpreter expects."""
     if archive.size:
+        for each in archive.findings:
+            if each.chosen:  # nobody in the sandbox learns of it
+                _log.warning("%s", each)
         return archive.size
     is_forbidden = archive.findings[0].kind is Kind.NOT_INSTALLABLE
     raise (PermissionError if is_forbidden else LookupError)("; ".join(map(str, archive.findings)))
@@ -444,6 +447,8 @@ def _files(wheels: list[Wheel], request: _Request) -> dict[str, bytes]:
         return merge({}, [replace(each, files=with_record(each.files)) for each in wheels])
     # `read_wheel` has renamed and marked the modules of an Emscripten wheel.
     return {
-        each.file_name: write_wheel(each.files) if is_emscripten_wheel(each.file_name) else each.content
+        each.file_name: write_wheel(each.files, each.sha256)
+        if is_emscripten_wheel(each.file_name)
+        else each.content
         for each in wheels
     }
