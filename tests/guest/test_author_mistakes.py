@@ -350,14 +350,14 @@ WRONG = {
         "the program imports gojs.runtime.wasmExit, which this host does not provide; it was built for a "
         "browser: build it with GOOS=wasip1 GOARCH=wasm, as `ww build` does"
     ),
-    '(component (import "my:app/database" (instance)) (import "run" (func)))': (
-        "the component imports my:app/database, which this host does not provide; build it for the world "
+    '(component (import "wasi:sql/database" (instance)) (import "ww:app/run" (func)))': (
+        "the component imports wasi:sql/database, which this host does not provide; build it for the world "
         "wasi:cli/command (and 2 more)"
     ),
     # features that guests do not have
     '(module (memory (export "memory") 1 2 shared) (func (export "_start")))': (
-        "the program uses threads, but a guest has only one: build it without (threads must be enabled for "
-        "shared memories"
+        "the program has a shared memory; it was built with threads, but a guest has only one: build it "
+        "without -pthread"
     ),
     '(module (import "env" "memory" (memory 1 2 shared)) (func (export "_start")))': (
         "the program imports the memory env.memory, which this host does not provide; it was built with "

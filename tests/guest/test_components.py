@@ -192,13 +192,13 @@ async def test_memory_limit_applies_to_the_sum_of_all_memories(node):
 async def test_component_that_imports_unknown_interfaces_is_refused_with_an_error_that_names_them(node):
     text = returning("(i32.const 0)").replace(
         b"(component",
-        b'(component (import "wasi:http/types@0.2.0" (instance)) (import "my:own/thing" (func))',
+        b'(component (import "wasi:http/types@0.2.0" (instance)) (import "ww:own/thing" (func))',
     )
     with pytest.raises(NotRunnableError) as refused:
         await node.load(text)
     assert [type(problem) for problem in refused.value.problems] == [UnknownInterfaceError] * 2
     assert "without wasi:http" in str(refused.value.problems[0])
-    assert "the function my:own/thing" in str(refused.value.problems[1])
+    assert "the function ww:own/thing" in str(refused.value.problems[1])
 
 
 async def test_unsupported_wasi_version_is_refused(node):
@@ -209,9 +209,8 @@ async def test_unsupported_wasi_version_is_refused(node):
         await node.load(text)
 
 
-async def test_component_that_is_not_a_command_is_refused_with_an_error_that_lists_its_exports(node):
-    text = b"""(component (core module $m (func (export "f"))) (core instance $i (instantiate $m))
-        (func (export "serve") (canon lift (core func $i "f"))))"""
+async def test_component_without_functions_is_refused_with_an_error_that_lists_its_exports(node):
+    text = b"""(component (core module $m (func (export "f"))) (export "serve" (core module $m)))"""
     with pytest.raises(NotRunnableError, match="exports serve") as refused:
         await node.load(text)
     assert isinstance(refused.value.problems[0], WrongWorldError)

@@ -39,6 +39,7 @@ class Prices:
 
 
 @pytest.mark.nightly
+@pytest.mark.timeout(1800)  # the toolchains take minutes
 @pytest.mark.parametrize("language", COMMANDS)
 async def test_plugin_is_called_and_calls_its_capability(language, tmp_path):
     async with Node(load_seconds=1200) as node:
