@@ -209,9 +209,8 @@ async def test_unsupported_wasi_version_is_refused(node):
         await node.load(text)
 
 
-async def test_component_that_is_not_a_command_is_refused_with_an_error_that_lists_its_exports(node):
-    text = b"""(component (core module $m (func (export "f"))) (core instance $i (instantiate $m))
-        (func (export "serve") (canon lift (core func $i "f"))))"""
+async def test_component_without_functions_is_refused_with_an_error_that_lists_its_exports(node):
+    text = b"""(component (core module $m (func (export "f"))) (export "serve" (core module $m)))"""
     with pytest.raises(NotRunnableError, match="exports serve") as refused:
         await node.load(text)
     assert isinstance(refused.value.problems[0], WrongWorldError)
