@@ -202,3 +202,33 @@ async def test_lost_connection_never_reads_as_finished(node, ending):
         grant = Tcp(f"db.test:1=127.0.0.1:{port}")
         result = await node.run(READ_TO_THE_END, capabilities={"tcp": grant})
     assert result.value == 2 * [b"" if ending == "closed" else "ConnectionResetError"], result.stderr
+
+
+CONNECT_AFTER_RESETS = """
+import socket
+resets = 0
+for _ in range(20):
+    with socket.create_connection(("db.test", 1)) as link:
+        link.sendall(b"go")
+        try:
+            link.recv(1)
+        except ConnectionResetError:
+            resets += 1
+resets
+"""
+
+
+@python_guest
+@pytest.mark.slow
+async def test_reset_connection_frees_its_slot_in_a_worker(monkeypatch):
+    async def serve(reader, writer):
+        await reader.readexactly(2)
+        linger = struct.pack("ii", 1, 0)
+        writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, linger)
+        writer.transport.abort()
+
+    monkeypatch.setattr("wetware.wasm.isolation.network_server.MAX_CONNECTIONS", 8)
+    async with NODES["process"]() as node, stream_server(serve) as port, asyncio.timeout(CAP):
+        grant = Tcp(f"db.test:1=127.0.0.1:{port}")
+        result = await node.run(CONNECT_AFTER_RESETS, capabilities={"tcp": grant})
+    assert result.value == 20, result.stderr

@@ -318,7 +318,7 @@ class _ChannelSocket:
         with contextlib.suppress(OSError):
             while content := self._socket.recv(_RECEIVE_BYTES):
                 self._channel.reader.put(content)
-        self._reads = False
+        self._reads, self._writes, self._unsent = False, False, b""  # the guest's EOF is never delivered now
         self._channel.fail()
 
     def _has_space(self) -> bool:
