@@ -63,3 +63,8 @@ def test_check_precedes_growth_and_exceptions(instruction):
 def test_branch_that_only_the_rewrite_would_make_valid_is_refused():
     with pytest.raises(InvalidModuleError, match="unknown label"):
         add_preemption_checks(module("", "(call $tick) (br 1)"))
+
+
+def test_atomic_instructions_are_accepted():
+    body = "(call $tick) (drop (i32.atomic.rmw.add (i32.const 8) (i32.const 7))) (i32.load (i32.const 8))"
+    assert run(add_preemption_checks(module("i32", body)), ticks=False) == 7

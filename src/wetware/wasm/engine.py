@@ -100,10 +100,7 @@ class InvalidModuleError(LocalError):
 
 
 def configuration(*, worker: bool = False, command: bool = False) -> str:
-    """Return the settings that native code depends on, as text for cache keys.
-
-    "threads=0" stands for shared memories. The engine also accepts code from one without atomic instructions.
-    """
+    """Return the settings that native code depends on, for cache keys. "threads" means shared memories."""
     if worker or command:
         epochs = int(not worker)
         return (
@@ -301,8 +298,8 @@ def wat_to_wasm(text: bytes) -> bytes:
 
 
 def validate_module(wasm: bytes) -> None:
-    """Check a core module on a temporary engine. Raises `InvalidModuleError`."""
-    with contextlib.closing(Engine(interpreted=True, threads=False)) as engine, _reporting_rejection():
+    """Check a core module on a temporary engine, which accepts atomics. Raises `InvalidModuleError`."""
+    with contextlib.closing(Engine(threads=False)) as engine, _reporting_rejection():
         Module.validate(engine, wasm)
 
 
