@@ -1,10 +1,13 @@
 """Nodes that start together compile their interpreter once."""
 
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 
+from wetware.wasm.engine import configuration
 from wetware.wasm.loading import compiler
+from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiled_cache import entry_key
 
 
@@ -30,3 +33,16 @@ async def test_compiler_takes_the_result_of_another_if_it_may_wait(
     )
     assert (await asyncio.gather(*loading), len(compiled)) == ([b"code"] * 2, compilations)
     assert not list((tmp_path / "cache").glob("*.lock"))
+
+
+async def test_worker_code_has_a_new_key_and_earlier_code_is_still_used(tmp_path):
+    cid, engine = Cid.of(b"program"), SimpleNamespace(command=False, target="")
+    worker = compiler.Compiler(engine, compiler.open_cache(tmp_path / "cache"))
+    settings = f"{configuration(worker=True)} {compiler.REWRITE_VERSION}"
+    earlier = entry_key(
+        cid.digest, engine=f"wasmtime {compiler.WASMTIME_VERSION}", configuration=settings, target=""
+    )
+    assert worker._cache_key(cid, worker=True) != earlier
+    worker.cache.store(earlier, b"code")
+    with await worker.open_cached_worker_code(cid) as file:
+        assert file.read(4) == b"code"

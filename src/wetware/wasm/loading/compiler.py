@@ -236,9 +236,11 @@ class Compiler:
         """
         if self.cache is None:
             return None
-        return await _to_thread_uninterrupted(
-            self.cache.load, self._cache_key(cid, core=core, worker=True), _open_binary
-        )
+        for atomics in (True, False):  # the code of earlier releases still loads
+            key = self._cache_key(cid, core=core, worker=True, atomics=atomics)
+            if (kept := await _to_thread_uninterrupted(self.cache.load, key, _open_binary)) is not None:
+                return kept
+        return None
 
     async def cache_worker_code(
         self, cid: Cid, source: bytes, *, core: bool = False, background: bool = True
@@ -271,9 +273,17 @@ class Compiler:
         return None if self._processes is None else self._processes.progress
 
     def _cache_key(
-        self, cid: Cid, *, core: bool = False, worker: bool = False, engine: Engine | None = None
+        self,
+        cid: Cid,
+        *,
+        core: bool = False,
+        worker: bool = False,
+        engine: Engine | None = None,
+        atomics: bool = True,
     ) -> str:
         configured = configuration(worker=worker, command=(engine or self._engine).command)
+        if worker and atomics:  # 0.2.0 rejects this code, and replaces only entries that its node loads
+            configured += " atomics=1"
         if core:
             configured += (
                 f" {OUTPUT_BUFFERING_VERSION}"
