@@ -363,6 +363,16 @@ async def test_exports_can_be_leashed_stored_and_imported_by_another_component(s
 
 
 @IN_THE_NODE
+async def test_leash_refuses_a_rule_that_names_no_function(start):
+    _, calculator = await start(CALCULATOR)
+    with pytest.raises(LocalError, match="no method 'next'; its methods are: add, call"):
+        leash(calculator, ask=["next"])
+    hidden = leash(calculator, max_calls={"math_next": 1}).client
+    with pytest.raises(LocalError, match="no method 'math-next': write '_'"):
+        leash(hidden, max_calls={"math-next": 1})
+
+
+@IN_THE_NODE
 async def test_local_call_does_not_bypass_a_transparent_membrane(start):
     class Revocable(Membrane):
         TRANSPARENT = True

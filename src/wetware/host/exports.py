@@ -32,7 +32,7 @@ from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
 from wetware.wasm.streams.channel import Channel
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Collection, Mapping
 
     from wetware.host.process import Process
     from wetware.schema.host_object_capnp import HostObject_CallResults_Fields as Reply
@@ -88,6 +88,9 @@ class ExportServer(LocalExports):
         self._end: asyncio.Task[str] | None = None
         self._yield_at = 0.0
         channel.receive(self._on_data, self._on_end)
+
+    def method_names(self) -> Collection[str]:
+        return self._functions.keys()
 
     def finish(self) -> None:
         """Let the process exit after the calls that it has received."""

@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.renamed import FORMER_LEASH_RULES, rename_former_keys
 from wetware.errors import LimitError, LocalError
-from wetware.leashes.leash import Leash, client_class
+from wetware.leashes.leash import Leash, client_class, known_method_names
 from wetware.leashes.rules import Rules
 from wetware.leashes.validation import parse_rules
-from wetware.spawn.host_objects import as_capability, exported_method_names
+from wetware.spawn.host_objects import as_capability
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -98,9 +98,7 @@ class LeashedGrants:
                     used=MAX_CALL_COUNTERS,
                     allowed=MAX_CALL_COUNTERS,
                 )
-            rules = self._rules[account, name] = _rules(
-                table, client_class(held), exported_method_names(held)
-            )
+            rules = self._rules[account, name] = _rules(table, client_class(held), known_method_names(held))
         made = Leash(held, rules, None, None, name=name)
         made.by = f"the account {account}"
         return made.hand_over()

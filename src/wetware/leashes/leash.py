@@ -28,7 +28,7 @@ import hashlib
 import inspect
 import math
 import time
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from copy import copy
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
@@ -43,6 +43,7 @@ from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.capnp.rpc.runner import Runner
+from wetware.capnp.rpc.vat import local
 from wetware.capnp.runtime import outcome
 from wetware.capnp.values import converting_to_dict
 from wetware.capnp.wire.message import MessageBuilder
@@ -59,6 +60,7 @@ from wetware.schema.channel_capnp import Receivable
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
 from wetware.spawn.decoded_arguments import DecodedArguments, measuring
+from wetware.spawn.exports import LocalExports
 from wetware.spawn.host_objects import (
     MAX_ARGUMENT_BYTES,
     MAX_DECODED_BYTES,
@@ -140,7 +142,7 @@ def leash_from_table(
 ) -> Leash:
     """Like `leash`, with the rules as `parse_rules` takes them."""
     held = as_capability(thing)
-    rules = parse_rules(table, client_class(held), exported_method_names(held), from_file=from_file)
+    rules = parse_rules(table, client_class(held), known_method_names(held), from_file=from_file)
     name = getattr(thing, "__name__", "call")
     if not shown:
         return Leash(held, rules, record, until, name=name)
@@ -164,6 +166,12 @@ def _combine_callbacks(
 def client_class(held: Client | Server) -> type[Client]:
     """Return the generated class of a capability's interface."""
     return type(held) if isinstance(held, Client) else held._client  # noqa: SLF001 - of generated classes
+
+
+def known_method_names(held: Client | Server) -> Collection[str] | None:
+    """Return the method names of a host object or a component, or None unless it is in this program."""
+    server = local(held) if isinstance(held, Client) else held
+    return server.method_names() if isinstance(server, LocalExports) else exported_method_names(held)
 
 
 class Leash:

@@ -15,6 +15,7 @@ from wetware.leashes.effects import interface_of
 from wetware.leashes.rules import HTTP_METHODS, LOWER_CASE_HTTP_METHODS, NeedsApproval, Rules
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
+from wetware.spawn.exports import Exports
 
 if TYPE_CHECKING:
     from wetware.capnp.client import Client
@@ -38,7 +39,7 @@ def parse_rules(
     Args:
         table: The values of `only`, `max_calls`, `ask` and `dry_run`.
         kind: The generated class of the object's interface, if it is known.
-        exported: The method names of an exported Python object, if they are known.
+        exported: The method names of an exported Python object or a component, if they are known.
         from_file: Whether the values are TOML, in which no other type stands in for a list or a boolean.
     """
     only, max_calls, dry_run = table.get("only"), table.get("max_calls"), table.get("dry_run", False)
@@ -110,6 +111,8 @@ def _check_names(named: set[str], kind: type[Client], exported: Collection[str] 
     methods = interface_of(kind).methods.values()
     names = exported if issubclass(kind, HostObject) else {info.name for info in methods}
     if names is None:
+        if issubclass(kind, Exports) and (wrong := min((each for each in named if "-" in each), default="")):
+            raise LocalError(f"the leashed component has no method {wrong!r}: write '_' in place of '-'")
         return
     valid = [*sorted(names), *(sorted(HTTP_METHODS) if issubclass(kind, Requester) else ())]
     if unknown := named.difference(valid):

@@ -12,7 +12,7 @@ from wetware.errors import RemoteError
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable
+    from collections.abc import Awaitable, Collection
     from typing import Protocol
 
     from wetware.schema.host_object_capnp import HostObject_CallResults_Fields
@@ -57,6 +57,10 @@ class LocalExports(HostObject_Server):
     """The server behind `Exports`. A client on its node needs no messages, which take much of the time."""
 
     __slots__ = ()
+
+    def method_names(self) -> Collection[str]:
+        """Return the names of the functions."""
+        raise NotImplementedError
 
     async def call_here(self, method: str, arguments: bytes) -> HostObject_CallResults_Fields:
         """Like `call`, for a caller that holds this server itself, and not a leash or another proxy."""
