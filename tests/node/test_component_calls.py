@@ -291,6 +291,35 @@ async def test_values_are_charged_to_the_process_before_they_are_expanded(start)
     assert (await process.monitor()).which == "memory"
 
 
+FETCHING = f"""(component (import "fetch" (func $fetch (result (result (list u8) (error string)))))
+  (import "wasi:cli/environment@0.2.0" (instance $wasi (export "initial-cwd" (func (result (option string))))))
+  {ALLOCATOR} (core func $fetch (canon lower (func $fetch) {OPTIONS}))
+  (core func $cwd (canon lower (func $wasi "initial-cwd") {OPTIONS}))
+  (core module $m (import "" "memory" (memory 0))
+    (import "" "fetch" (func $fetch (param i32))) (import "" "cwd" (func $cwd (param i32)))
+    (func (export "grow") (result i32)
+      (call $fetch (i32.const 0)) (if (i32.load8_u (i32.const 0)) (then unreachable))
+      (call $cwd (i32.const 0)) (memory.grow (i32.const 80))))
+  (core instance $m (instantiate $m (with "" (instance (export "memory" (memory $memory))
+    (export "fetch" (func $fetch)) (export "cwd" (func $cwd))))))
+  (func (export "grow") (result s32) (canon lift (core func $m "grow"))))""".encode()
+
+
+async def test_result_of_an_import_is_charged_only_until_the_next_host_call(start):
+    _, plugin = await start(
+        FETCHING, capabilities={"fetch": lambda: bytes(60_000)}, limits={"memory": 8 << 20}
+    )
+    assert await plugin.grow() > 0
+
+
+async def test_trap_after_a_refused_result_is_not_blamed_on_the_memory_limit(start):
+    _, plugin = await start(
+        FETCHING, capabilities={"fetch": lambda: bytes(200_000)}, limits={"memory": 8 << 20}
+    )
+    with pytest.raises(BrokenError, match=r"has ended \(trapped: unreachable"):
+        await plugin.grow()
+
+
 async def test_result_that_repeats_its_bytes_is_refused_before_it_is_decoded(start):
     _, plugin = await start(mirror("string"), limits={"memory": 8 << 20})
     assert await plugin.forge(forged(2, *[2048, 3] * 2)) == ["\0\0\0"] * 2

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final, cast
 from wetware.base import plain_data
 from wetware.base.units import format_size
 from wetware.process.reasons import Exited
-from wetware.wasm.component.import_calls import IMPORT_RESULT
+from wetware.wasm.component.hostcall import IMPORT_RESULT
 from wetware.wasm.component.plain_values import (
     ValueCharge,
     decode_charged,

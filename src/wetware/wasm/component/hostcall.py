@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from wetware.wasm.unsafe.store import Store
     from wetware.wasm.value_types import Signature
 
-__all__ = ["BLOCKED", "Blocked", "ComponentFunction", "NoArgumentFunction"]
+__all__ = ["BLOCKED", "IMPORT_RESULT", "Blocked", "ComponentFunction", "NoArgumentFunction"]
 
 
 class Blocked:
@@ -37,6 +37,8 @@ class Blocked:
 
 
 BLOCKED: Final = Blocked()
+IMPORT_RESULT: Final = object()
+"""The holder of the charge for the result of a component's own import (`import_calls.py`)."""
 
 _CALL_COMPLETED: Final = 0
 _FREE_ARGUMENT_BYTES: Final = 4 << 20
@@ -103,6 +105,8 @@ class ComponentFunction:
             caller = current[ident()]
             if caller.gathered is not None:
                 caller.gathered.stop()
+            if store.charge is not None:  # the engine has freed that result: an allocator cannot call us
+                caller.handles.memory.hold(IMPORT_RESULT, 0)
             if personal:
                 caller.has_own_data = True
             caller.arguments, caller.attempt = (store, values), begin

@@ -4,7 +4,7 @@ Invariants:
 
 1. The capability and the method come from the import's name. No argument can change them.
 2. The arguments stay charged until the reply arrives. The result stays charged until the process's next
-   call of an import or an export ends, because the guest's allocator can delay the engine's use of it.
+   host call or the end of an export, because the guest's allocator can delay the engine's use of it.
 3. A failed call is the error of a `result` whose error is a string or empty. Otherwise it ends the process.
 """
 
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base import plain_data
 from wetware.base.units import format_size
-from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
+from wetware.wasm.component.hostcall import BLOCKED, IMPORT_RESULT, ComponentFunction
 from wetware.wasm.component.linkage import capability_name
 from wetware.wasm.component.plain_values import (
     ValueCharge,
@@ -32,12 +32,10 @@ if TYPE_CHECKING:
     from wetware.wasm.unsafe.component import ComponentCallback, ComponentLinker
     from wetware.wasm.value_types import FunctionType
 
-__all__ = ["IMPORT_RESULT", "define_imports"]
+__all__ = ["define_imports"]
 
 MAX_IMPORT_ARGUMENT_BYTES: Final = 255 << 10
 """The maximum size of a call's encoded arguments. With the names, they fit into a worker's message."""
-IMPORT_RESULT: Final = object()
-"""The holder of the charge for an import's result."""
 _CALL_NUMBER: Final = 0
 _MAX_MESSAGE_LENGTH: Final = 1000
 
@@ -66,7 +64,6 @@ class _ImportedFunction:
         self._method = python_name(function.path[1]) if len(function.path) > 1 else ""
 
     def send(self, caller: Caller, *values: object) -> object:
-        caller.handles.memory.hold(IMPORT_RESULT, 0)
         arguments = plain_data.encode([list(map(to_plain, self._function.signature.parameters, values)), {}])
         if len(arguments) > MAX_IMPORT_ARGUMENT_BYTES:
             return self._fail(caller, f"the arguments exceed {format_size(MAX_IMPORT_ARGUMENT_BYTES)}")
@@ -84,7 +81,7 @@ class _ImportedFunction:
             return self._fail(caller, reply.partition("\0")[2] if reply[0] == "x" else reply[2:])
         _release_arguments(caller)
         kind, charge = self._function.signature.result, ValueCharge(caller.handles.memory, IMPORT_RESULT)
-        is_wrapped, value = raises_errors(kind), None
+        is_wrapped, value, was_refused = raises_errors(kind), None, caller.refused_memory
         if kind is not None and is_wrapped:
             kind = kind.parts[0]
         try:
@@ -93,6 +90,7 @@ class _ImportedFunction:
                 charge.add(kind.cost)
                 value = from_plain(kind, value, charge)
         except (TypeError, ValueError, TooLongError) as error:
+            caller.refused_memory = was_refused  # or a later trap would be blamed on the memory limit
             charge.release()
             return self._fail(caller, f"its result cannot be used: {error}")
         return (True, value) if is_wrapped else value
