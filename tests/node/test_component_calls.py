@@ -12,7 +12,6 @@ from typed_components import ALLOCATOR, CALCULATOR, OPTIONS, mirror, named
 from wetware import Cluster, Exports, Membrane, Node, NotRunnableError, WetwareError, connect, leash
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError, RemoteError
-from wetware.host.exports import MAX_SENT_CALLS
 from wetware.process.reasons import Exited, Killed
 from wetware.schema.host_object_capnp import HostObject
 from wetware.wasm.component.export_calls import MAX_CONTENT_BYTES
@@ -127,10 +126,9 @@ async def test_calls_run_in_order_and_wait_during_a_pause(start):
     while process.fiber.state == "running":  # noqa: ASYNC110 - a pause takes effect after the time slice
         await asyncio.sleep(0.001)
     process.pause()
-    calls = [asyncio.ensure_future(calculator.call()) for _ in range(3 * MAX_SENT_CALLS)]
+    calls = [asyncio.ensure_future(calculator.call()) for _ in range(10)]
     assert not (await asyncio.wait(calls, timeout=0.02))[0]
-    assert len(local(calculator)._sent) == MAX_SENT_CALLS
-    calls.pop(2 * MAX_SENT_CALLS).cancel()
+    calls.pop(1).cancel()
     await asyncio.wait(calls, timeout=0.02)
     process.resume()
     assert await asyncio.gather(*calls) == list(range(2, len(calls) + 2))
@@ -164,6 +162,34 @@ async def test_loop_of_calls_lets_other_tasks_run(start):
     other = asyncio.ensure_future(asyncio.sleep(0))
     while not other.done():
         await calculator.call()
+
+
+@pytest.mark.slow
+async def test_large_reply_does_not_wait_for_the_next_call(start):
+    program = mirror("string").replace(
+        b"(result i32) (local.get 0))", b"(result i32) (loop (br 0)) (local.get 0))"
+    )
+    process, plugin = await start(program)
+    large = ["x" * 2_000_000]
+    first, spinning = asyncio.ensure_future(plugin.echo(large)), asyncio.ensure_future(plugin.forge(b""))
+    assert await asyncio.wait_for(first, 20) == large
+    process.kill()
+    await asyncio.gather(spinning, return_exceptions=True)
+
+
+async def test_waiting_calls_do_not_start_after_their_leash_is_revoked(start):
+    process, calculator = await start(CALCULATOR)
+    assert await calculator.call() == 1
+    while process.fiber.state == "running":  # noqa: ASYNC110 - a pause takes effect after the time slice
+        await asyncio.sleep(0.001)
+    process.pause()
+    limited = leash(calculator)
+    calls = [asyncio.ensure_future(limited.client.call()) for _ in range(10)]
+    await asyncio.wait(calls, timeout=0.02)
+    limited.revoke()
+    await asyncio.gather(*calls, return_exceptions=True)
+    process.resume()
+    assert await calculator.call() <= 3
 
 
 async def test_reply_before_a_trap_is_delivered(start):

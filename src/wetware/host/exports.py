@@ -4,8 +4,8 @@ The node never decodes the arguments or the results: the process does (`wasm/com
 
 Invariants:
 
-1. Calls reach the process in order. Only a few are on their way at a time, and those are charged to the
-   process. The others wait in their callers' messages, and are dropped if they are cancelled.
+1. Calls reach the process in order, each after the previous reply, and are then charged to the process. Until
+   then they wait in their callers' messages, and are dropped if they are cancelled or revoked.
 2. Replies are hostile, since they may come from a worker. Each must answer a call, and has a bounded size.
 3. When the process ends, each call without a reply fails with the exit reason.
 """
@@ -15,7 +15,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections import OrderedDict, deque
+from collections import OrderedDict
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.units import format_size
@@ -40,7 +40,6 @@ if TYPE_CHECKING:
 
 __all__ = ["ExportServer", "offer_exports"]
 
-MAX_SENT_CALLS: Final = 32
 _MAX_UNYIELDING_SECONDS: Final = 0.002
 """How long a task's consecutive calls may finish without giving the event loop a turn."""
 _ERROR_BY_OUTCOME: Final[dict[int, str]] = {
@@ -82,7 +81,7 @@ class ExportServer(LocalExports):
         self._waiting: OrderedDict[asyncio.Future[Reply | None], tuple[int, bytes | memoryview]] = (
             OrderedDict()
         )
-        self._sent: deque[asyncio.Future[Reply | None]] = deque()
+        self._sent: asyncio.Future[Reply | None] | None = None
         self._received = bytearray()
         self._on_traffic: Callable[[int], None] | None = None
         self._end: asyncio.Task[str] | None = None
@@ -101,7 +100,7 @@ class ExportServer(LocalExports):
 
     async def call_here(self, method: str, arguments: bytes) -> Reply:
         if time.monotonic() < self._yield_at:
-            return await self._call(method, arguments, at_once=not self._sent)
+            return await self._call(method, arguments, at_once=self._sent is None)
         reply = await self._call(method, arguments, at_once=False)
         self._yield_at = time.monotonic() + _MAX_UNYIELDING_SECONDS
         return reply
@@ -137,13 +136,11 @@ class ExportServer(LocalExports):
         raise DisconnectedError(await asyncio.shield(self._end))
 
     def _send_waiting_calls(self) -> None:
-        channel, sent = self._channel, self._sent
-        while (
-            self._waiting and len(sent) < MAX_SENT_CALLS and channel.unread_byte_count < CHANNEL_BUFFER_BYTES
-        ):
+        channel = self._channel  # a hostile worker may reply without reading
+        while self._waiting and self._sent is None and channel.unread_byte_count < CHANNEL_BUFFER_BYTES:
             answer, (index, arguments) = self._waiting.popitem(last=False)
             if not answer.done():
-                sent.append(answer)
+                self._sent = answer
                 channel.feed(HEADER.pack(index, len(arguments)) + arguments)
                 self._count_traffic(len(arguments))
 
@@ -161,12 +158,17 @@ class ExportServer(LocalExports):
         received += content
         while len(received) >= HEADER.size:
             outcome, size = HEADER.unpack_from(received)
-            if not self._sent or outcome > Outcome.RESULT_TOO_LARGE or size > MAX_CONTENT_BYTES:
+            if (
+                (answer := self._sent) is None
+                or outcome > Outcome.RESULT_TOO_LARGE
+                or size > MAX_CONTENT_BYTES
+            ):
                 self._on_protocol_error()
                 return
             if len(received) < (end := HEADER.size + size):
                 break
-            if not (answer := self._sent.popleft()).done():
+            self._sent = None
+            if not answer.done():
                 answer.set_result(_reply(outcome, bytes(received[HEADER.size : end])))
             del received[:end]
         self._count_traffic(len(content))
@@ -187,10 +189,10 @@ class ExportServer(LocalExports):
         self._channel.writer.on_data = self._channel.writer.on_end = None  # a reference cycle
         self._received.clear()
         self._end = asyncio.ensure_future(_describe_end(process))
-        for answer in (*self._sent, *self._waiting):
-            if not answer.done():
+        for answer in (self._sent, *self._waiting):
+            if answer is not None and not answer.done():
                 answer.set_result(None)
-        self._sent.clear()
+        self._sent = None
         self._waiting.clear()
 
 
