@@ -10,10 +10,12 @@ from guests_fixtures import PYTHON_GUESTS
 from typed_components import ALLOCATOR, CALCULATOR, OPTIONS, mirror, named
 
 from wetware import Cluster, Exports, Membrane, Node, NotRunnableError, WetwareError, connect, leash
+from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.process.reasons import Exited, Killed
 from wetware.schema.host_object_capnp import HostObject
+from wetware.spawn.exports import LocalExports
 from wetware.wasm.component.export_calls import MAX_CONTENT_BYTES
 from wetware.wasm.component.linkage import check_component, check_import_types
 from wetware.wasm.component.reader import read_component
@@ -164,6 +166,31 @@ async def test_loop_of_calls_lets_other_tasks_run(start):
         await calculator.call()
 
 
+async def test_large_result_is_decoded_while_other_tasks_run():
+    class Large(LocalExports):
+        call = None
+
+        async def call_here(self, _method, _arguments):
+            return {"result": b"[" + b"[]," * 20_000 + b"[]]"}
+
+    other = asyncio.get_running_loop().create_future()
+    asyncio.get_running_loop().call_soon(other.set_result, None)
+    assert len(await Exports(hook_of(Large())).anything()) == 20_001
+    assert other.done()
+
+
+@IN_THE_NODE
+async def test_large_arguments_are_not_converted_at_once(start, monkeypatch):
+    _, plugin = await start(mirror("u8"))
+    at_once = []
+    monkeypatch.setattr("wetware.host.executor.Executor.run_now", lambda _, wake: at_once.append(wake()))
+    local(plugin)._yield_at = float("inf")
+    await plugin.echo(bytes(10_000))
+    assert not at_once
+    await plugin.echo(b"")
+    assert at_once
+
+
 @pytest.mark.slow
 async def test_large_reply_does_not_wait_for_the_next_call(start):
     program = mirror("string").replace(
@@ -233,6 +260,15 @@ async def test_missing_or_ambiguous_capability_fails_the_spawn(start):
     with pytest.raises(LocalError, match="cannot be traced"):
         await start(CALCULATOR, trace=print)
     assert start.node.ps() == []
+
+
+@IN_THE_NODE
+async def test_imports_that_a_worker_cannot_relay_fail_the_spawn(start, monkeypatch):
+    monkeypatch.setattr("wetware.wasm.isolation.relayed_calls.MAX_NAMES", 1)
+    talking = importing("a:b/one").replace(b"(component", b'(component (import "ww:guest/host" (instance))')
+    for program in talking, importing("a:b/one", "a:b/two"):
+        with pytest.raises(LocalError, match="an isolated component cannot import"):
+            await start.node.spawn(program, capabilities={"one": Peer(), "two": Peer()}, isolation="process")
 
 
 @IN_THE_NODE

@@ -660,7 +660,16 @@ def _imported_capabilities(plan: SpawnPlan, functions: OwnFunctions) -> Collecti
         raise LocalError(
             "the calls of a component's own functions cannot be traced; use a leash with `record`"
         )
-    return functions.required_capabilities(plan.get("capabilities") or ())
+    names = functions.required_capabilities(plan.get("capabilities") or ())
+    if names and plan.get("isolated") is not None:
+        from wetware.wasm.isolation.relayed_calls import MAX_NAMES  # most nodes never need it
+
+        if plan["program"].can_talk or len(names) > MAX_NAMES:
+            raise LocalError(
+                f"an isolated component cannot import more than {MAX_NAMES} capabilities, or any together "
+                "with ww:guest/host; remove some of its imports"
+            )
+    return names
 
 
 def _grants_any_capability(plan: SpawnPlan) -> bool:

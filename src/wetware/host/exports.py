@@ -18,6 +18,7 @@ import time
 from collections import OrderedDict
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.plain_steps import SMALL_BYTES
 from wetware.base.units import format_size
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc import runner as _runner  # noqa: F401 - it makes capabilities of objects of ours
@@ -100,7 +101,9 @@ class ExportServer(LocalExports):
 
     async def call_here(self, method: str, arguments: bytes) -> Reply:
         if time.monotonic() < self._yield_at:
-            return await self._call(method, arguments, at_once=self._sent is None)
+            return await self._call(
+                method, arguments, at_once=self._sent is None and len(arguments) <= SMALL_BYTES
+            )
         reply = await self._call(method, arguments, at_once=False)
         self._yield_at = time.monotonic() + _MAX_UNYIELDING_SECONDS
         return reply

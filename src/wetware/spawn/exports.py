@@ -6,6 +6,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.base import plain_data
+from wetware.base.plain_steps import decoding
+from wetware.base.steps import in_steps
 from wetware.capnp.client import hook_of, resolved
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.errors import RemoteError
@@ -78,6 +80,6 @@ async def _call(target: Exports, method: str, /, *args: object, **named: object)
     if raised := fields.get("raised"):
         raise _ERRORS.get(raised, RemoteError)(fields.get("message"))
     try:
-        return plain_data.decode(bytes(fields["result"]))
+        return await in_steps(decoding(fields["result"]), len(fields["result"]))
     except ValueError as error:  # it must not pass for the function's own error
         raise RemoteError(f"the result of {method} is invalid: {error!s:.200}") from None

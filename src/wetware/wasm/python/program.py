@@ -381,7 +381,8 @@ class PythonProgram(ComponentProgramBase):
         name = "" if memory is None else self.runner.parts.landmarks.last_exception(memory.mapping.loan)
         if not name:
             return reason
-        return Trapped(reason.message.replace(UNCAUGHT_EXCEPTION, f"uncaught C++ exception {name}", 1))
+        message = reason.message.replace(UNCAUGHT_EXCEPTION, f"uncaught C++ exception {name}", 1)
+        return Trapped(message, reason.backtrace)
 
     def outcome(self, fiber: Guest, store: Store) -> ExitReason:
         code, starved = _read_exit_status(store) or (0, False)
