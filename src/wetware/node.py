@@ -40,8 +40,6 @@ from wetware.wasm.wasi.setup import Directory as Dir
 from wetware.work_methods import WorkMethods
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable
-
     from wetware.features import Features
     from wetware.host.executor_capability import ProcessFacade
     from wetware.host.extension import Extension
@@ -383,8 +381,14 @@ class Node(WorkMethods):
     def max_limits(self) -> Mapping[str, float | None] | None:
         return {}
 
-    def spawn_run(self, program: Program | Source, **spec: Unpack[NodeSpawnSpec]) -> Awaitable[Process]:
-        return self.spawn(program, **spec)
+    async def spawn_run(self, program: Program | Source, **spec: Unpack[NodeSpawnSpec]) -> Process:
+        process = await self.spawn(program, **spec)  # only it knows how the program may be loaded
+        try:
+            process.fiber.program.check_has_main()
+        except LocalError:
+            process.kill()
+            raise
+        return process
 
     async def spawn_sandbox(self, program: Program | Source, **spec: Unpack[NodeSpawnSpec]) -> Process:
         process = await self.spawn(program, **spec)

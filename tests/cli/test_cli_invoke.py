@@ -34,3 +34,9 @@ def test_inspect_lists_the_signatures():
     assert exports["unclear"].startswith("cannot be called: it has an option of an option")
     signature = "func(items: list<u8>) -> list<u8>"
     assert ("test:plugin/peer@1.0.0", "echo", signature) in inspect_bytes("plugin", mirror("u8")).imports
+
+
+@pytest.mark.slow
+def test_cluster_run_refuses_a_component_without_a_main_function(fleet, tmp_path):
+    (plugin := tmp_path / "plugin.wat").write_bytes(CALCULATOR)
+    assert b"has no main function" in fleet.ww("cluster", "run", plugin, code=126).stderr

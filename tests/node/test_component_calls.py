@@ -4,6 +4,7 @@ import asyncio
 import gc
 import struct
 import weakref
+from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -13,6 +14,7 @@ from wetware import Cluster, Exports, Membrane, Node, NotRunnableError, WetwareE
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError, RemoteError
+from wetware.host.direct_start import start_directly
 from wetware.process.reasons import Exited, Killed
 from wetware.schema.host_object_capnp import HostObject
 from wetware.spawn.exports import LocalExports
@@ -237,6 +239,22 @@ async def test_invalid_reply_from_a_worker_ends_the_process(start, header):
     await asyncio.gather(call, return_exceptions=True)
 
 
+@pytest.mark.slow
+async def test_runs_and_jobs_refuse_a_component_without_a_main_function():
+    async with (
+        Node() as node,
+        Cluster(node, listen="127.0.0.1:0", multicast=False) as cluster,
+        connect([cluster.address]) as client,
+    ):
+        there = await client.at(cluster.me)
+        for spawner in node, there:
+            with pytest.raises(WetwareError, match="has no main function"):
+                await spawner.run(CALCULATOR, limits={"deadline": 5})
+        executor = SimpleNamespace(client_session=True, load_local=node.load)
+        with pytest.raises(LocalError, match="has no main function"):
+            await start_directly(executor, CALCULATOR, {})
+
+
 # --- imports ---
 async def test_import_calls_only_the_capability_of_its_own_spawn(start):
     class Named:
@@ -354,7 +372,8 @@ async def test_values_are_charged_to_the_process_before_they_are_expanded(start)
 
 
 FETCHING = f"""(component (import "fetch" (func $fetch (result (result (list u8) (error string)))))
-  (import "wasi:cli/environment@0.2.0" (instance $wasi (export "initial-cwd" (func (result (option string))))))
+  (import "wasi:cli/environment@0.2.0" (instance $wasi
+    (export "initial-cwd" (func (result (option string))))))
   {ALLOCATOR} (core func $fetch (canon lower (func $fetch) {OPTIONS}))
   (core func $cwd (canon lower (func $wasi "initial-cwd") {OPTIONS}))
   (core module $m (import "" "memory" (memory 0))

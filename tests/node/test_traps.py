@@ -1,5 +1,7 @@
 """What a trap reports, and which of the instructions for threads run."""
 
+from unittest.mock import Mock
+
 import pytest
 from isolated_node import BOTH_WAYS, NODES
 
@@ -10,6 +12,8 @@ from wetware.schema.process_capnp import ExitReason
 from wetware.spawn.process_info import exit_reason_fields, reason_of
 from wetware.wasm.engine import Engine, InvalidModuleError, wat_to_wasm
 from wetware.wasm.isolation.messages import MessageError, decode_exit_report
+from wetware.wasm.python.program import PythonProgram
+from wetware.wasm.traps import UNCAUGHT_EXCEPTION
 
 CRASH = """(memory (export "memory") 1)
     (func $parse (drop (i32.load (i32.const -8)))) (func $load (call $parse))"""
@@ -96,3 +100,9 @@ def test_interpreter_refuses_atomic_instructions_clearly():
     with pytest.raises(InvalidModuleError, match="atomic instructions, which cannot be interpreted"):
         engine.compile(wat_to_wasm(ATOMIC))
     engine.close()
+
+
+def test_uncaught_cpp_exception_keeps_its_backtrace():
+    program = Mock(**{"runner.parts.landmarks.last_exception.return_value": "8OwnError"})
+    reason = PythonProgram._with_exception_type(program, Mock(), Trapped(UNCAUGHT_EXCEPTION, ("parse",)))
+    assert (reason.message, reason.backtrace) == ("uncaught C++ exception 8OwnError", ("parse",))

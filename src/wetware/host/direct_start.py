@@ -66,6 +66,7 @@ async def start_directly(executor: ExecutorFacade, source: bytes | Path, spec: M
     label_with_grants(spec := dict(spec))
     asked = is_isolated(spec.get("isolation", "shared"))
     program = await executor.load_local(source)
+    program.check_has_main()
     volumes = await local_volumes(list((spec.get("dirs") or {}).items()))
     plan: SpawnPlan = {
         "program": program,

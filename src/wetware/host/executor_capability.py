@@ -408,6 +408,8 @@ class ExecutorFacade(Executor_Server):
             program = await self._load_program(Cid(bytes(requested.cid)), source or None)
         else:
             program = await self._load_program(bytes(requested.bytecode))
+        if request.soon:
+            program.check_has_main()
         if "modules_of" in given and request.modules_of:
             state = _state_of_this_node(request.modules_of)
             program = await state.program_for_files(program, self.effective_limits(request.limits))

@@ -46,7 +46,7 @@ from wetware.cli.options import (
 )
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.serving import pop_serving_options, serving_options
-from wetware.errors import LimitError
+from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import NodeLost
 
 if TYPE_CHECKING:
@@ -219,7 +219,11 @@ class _RunOptions:
         from wetware.cli.program_by_cid import cid_of
         from wetware.cli.run import read_program
         from wetware.services.blobs.program_source import ProgramSource
+        from wetware.wasm.component.linkage import is_callable
+        from wetware.wasm.component.reader import read_component
         from wetware.wasm.loading.loader import program_bytes
+        from wetware.wasm.loading.module import ModuleKind, kind_of
+        from wetware.wasm.program import NO_MAIN_FUNCTION
 
         if cid := cid_of(self.file):
             return cid
@@ -227,7 +231,15 @@ class _RunOptions:
         if self.fetch:
             source = await asyncio.to_thread(bundle_script_packages, source, self.name)
         with translate_load_errors(self.name, lambda: INSPECT_HINT):
-            return ProgramSource(await program_bytes(source))
+            content = await program_bytes(source)
+        with contextlib.suppress(LocalError):  # the node reports a malformed component
+            if (
+                not self.detach
+                and kind_of(content) is ModuleKind.COMPONENT
+                and is_callable(read_component(content))
+            ):
+                raise CommandError(f"{self.name}: {NO_MAIN_FUNCTION}", exit_code=ExitCode.NOT_RUNNABLE)
+        return ProgramSource(content)
 
 
 async def _run(
