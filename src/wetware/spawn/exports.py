@@ -80,6 +80,6 @@ async def _call(target: Exports, method: str, /, *args: object, **named: object)
     if raised := fields.get("raised"):
         raise _ERRORS.get(raised, RemoteError)(fields.get("message"))
     try:
-        return await in_steps(decoding(fields["result"]), len(fields["result"]))
+        return await in_steps(decoding(bytes(fields["result"])), len(fields["result"]))
     except ValueError as error:  # it must not pass for the function's own error
         raise RemoteError(f"the result of {method} is invalid: {error!s:.200}") from None

@@ -239,7 +239,7 @@ class Compiler:
         for atomics in (True, False):  # the code of earlier releases still loads
             key = self._cache_key(cid, core=core, worker=True, atomics=atomics)
             if (kept := await _to_thread_uninterrupted(self.cache.load, key, _open_binary)) is not None:
-                return kept
+                return cast("IO[bytes]", kept)
         return None
 
     async def cache_worker_code(
