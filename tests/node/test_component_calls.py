@@ -4,17 +4,20 @@ import asyncio
 import gc
 import struct
 import weakref
+from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from typed_components import ALLOCATOR, CALCULATOR, OPTIONS, mirror, named
 
 from wetware import Cluster, Exports, Membrane, Node, NotRunnableError, WetwareError, connect, leash
+from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError, RemoteError
-from wetware.host.exports import MAX_SENT_CALLS
+from wetware.host.direct_start import start_directly
 from wetware.process.reasons import Exited, Killed
 from wetware.schema.host_object_capnp import HostObject
+from wetware.spawn.exports import LocalExports
 from wetware.wasm.component.export_calls import MAX_CONTENT_BYTES
 from wetware.wasm.component.linkage import check_component, check_import_types
 from wetware.wasm.component.reader import read_component
@@ -127,10 +130,9 @@ async def test_calls_run_in_order_and_wait_during_a_pause(start):
     while process.fiber.state == "running":  # noqa: ASYNC110 - a pause takes effect after the time slice
         await asyncio.sleep(0.001)
     process.pause()
-    calls = [asyncio.ensure_future(calculator.call()) for _ in range(3 * MAX_SENT_CALLS)]
+    calls = [asyncio.ensure_future(calculator.call()) for _ in range(10)]
     assert not (await asyncio.wait(calls, timeout=0.02))[0]
-    assert len(local(calculator)._sent) == MAX_SENT_CALLS
-    calls.pop(2 * MAX_SENT_CALLS).cancel()
+    calls.pop(1).cancel()
     await asyncio.wait(calls, timeout=0.02)
     process.resume()
     assert await asyncio.gather(*calls) == list(range(2, len(calls) + 2))
@@ -166,6 +168,59 @@ async def test_loop_of_calls_lets_other_tasks_run(start):
         await calculator.call()
 
 
+async def test_large_result_is_decoded_while_other_tasks_run():
+    class Large(LocalExports):
+        call = None
+
+        async def call_here(self, _method, _arguments):
+            return {"result": b"[" + b"[]," * 20_000 + b"[]]"}
+
+    other = asyncio.get_running_loop().create_future()
+    asyncio.get_running_loop().call_soon(other.set_result, None)
+    assert len(await Exports(hook_of(Large())).anything()) == 20_001
+    assert other.done()
+
+
+@IN_THE_NODE
+async def test_large_arguments_are_not_converted_at_once(start, monkeypatch):
+    _, plugin = await start(mirror("u8"))
+    at_once = []
+    monkeypatch.setattr("wetware.host.executor.Executor.run_now", lambda _, wake: at_once.append(wake()))
+    local(plugin)._yield_at = float("inf")
+    await plugin.echo(bytes(10_000))
+    assert not at_once
+    await plugin.echo(b"")
+    assert at_once
+
+
+@pytest.mark.slow
+async def test_large_reply_does_not_wait_for_the_next_call(start):
+    program = mirror("string").replace(
+        b"(result i32) (local.get 0))", b"(result i32) (loop (br 0)) (local.get 0))"
+    )
+    process, plugin = await start(program)
+    large = ["x" * 2_000_000]
+    first, spinning = asyncio.ensure_future(plugin.echo(large)), asyncio.ensure_future(plugin.forge(b""))
+    assert await asyncio.wait_for(first, 20) == large
+    process.kill()
+    await asyncio.gather(spinning, return_exceptions=True)
+
+
+async def test_waiting_calls_do_not_start_after_their_leash_is_revoked(start):
+    process, calculator = await start(CALCULATOR)
+    assert await calculator.call() == 1
+    while process.fiber.state == "running":  # noqa: ASYNC110 - a pause takes effect after the time slice
+        await asyncio.sleep(0.001)
+    process.pause()
+    limited = leash(calculator)
+    calls = [asyncio.ensure_future(limited.client.call()) for _ in range(10)]
+    await asyncio.wait(calls, timeout=0.02)
+    limited.revoke()
+    await asyncio.gather(*calls, return_exceptions=True)
+    process.resume()
+    assert await calculator.call() <= 3
+
+
 async def test_reply_before_a_trap_is_delivered(start):
     _, calculator = await start(CALCULATOR)
     first, _ = await asyncio.gather(calculator.add(1, 2), calculator.crash(), return_exceptions=True)
@@ -182,6 +237,22 @@ async def test_invalid_reply_from_a_worker_ends_the_process(start, header):
     server._on_data(struct.pack(f"<{len(header)}I", *header))
     assert "violated the protocol" in str(await process.monitor())
     await asyncio.gather(call, return_exceptions=True)
+
+
+@pytest.mark.slow
+async def test_runs_and_jobs_refuse_a_component_without_a_main_function():
+    async with (
+        Node() as node,
+        Cluster(node, listen="127.0.0.1:0", multicast=False) as cluster,
+        connect([cluster.address]) as client,
+    ):
+        there = await client.at(cluster.me)
+        for spawner in node, there:
+            with pytest.raises(WetwareError, match="has no main function"):
+                await spawner.run(CALCULATOR, limits={"deadline": 5})
+        executor = SimpleNamespace(client_session=True, load_local=node.load)
+        with pytest.raises(LocalError, match="has no main function"):
+            await start_directly(executor, CALCULATOR, {})
 
 
 # --- imports ---
@@ -207,6 +278,15 @@ async def test_missing_or_ambiguous_capability_fails_the_spawn(start):
     with pytest.raises(LocalError, match="cannot be traced"):
         await start(CALCULATOR, trace=print)
     assert start.node.ps() == []
+
+
+@IN_THE_NODE
+async def test_imports_that_a_worker_cannot_relay_fail_the_spawn(start, monkeypatch):
+    monkeypatch.setattr("wetware.wasm.isolation.relayed_calls.MAX_NAMES", 1)
+    talking = importing("a:b/one").replace(b"(component", b'(component (import "ww:guest/host" (instance))')
+    for program in talking, importing("a:b/one", "a:b/two"):
+        with pytest.raises(LocalError, match="an isolated component cannot import"):
+            await start.node.spawn(program, capabilities={"one": Peer(), "two": Peer()}, isolation="process")
 
 
 @IN_THE_NODE
@@ -291,6 +371,36 @@ async def test_values_are_charged_to_the_process_before_they_are_expanded(start)
     assert (await process.monitor()).which == "memory"
 
 
+FETCHING = f"""(component (import "fetch" (func $fetch (result (result (list u8) (error string)))))
+  (import "wasi:cli/environment@0.2.0" (instance $wasi
+    (export "initial-cwd" (func (result (option string))))))
+  {ALLOCATOR} (core func $fetch (canon lower (func $fetch) {OPTIONS}))
+  (core func $cwd (canon lower (func $wasi "initial-cwd") {OPTIONS}))
+  (core module $m (import "" "memory" (memory 0))
+    (import "" "fetch" (func $fetch (param i32))) (import "" "cwd" (func $cwd (param i32)))
+    (func (export "grow") (result i32)
+      (call $fetch (i32.const 0)) (if (i32.load8_u (i32.const 0)) (then unreachable))
+      (call $cwd (i32.const 0)) (memory.grow (i32.const 80))))
+  (core instance $m (instantiate $m (with "" (instance (export "memory" (memory $memory))
+    (export "fetch" (func $fetch)) (export "cwd" (func $cwd))))))
+  (func (export "grow") (result s32) (canon lift (core func $m "grow"))))""".encode()
+
+
+async def test_result_of_an_import_is_charged_only_until_the_next_host_call(start):
+    _, plugin = await start(
+        FETCHING, capabilities={"fetch": lambda: bytes(60_000)}, limits={"memory": 8 << 20}
+    )
+    assert await plugin.grow() > 0
+
+
+async def test_trap_after_a_refused_result_is_not_blamed_on_the_memory_limit(start):
+    _, plugin = await start(
+        FETCHING, capabilities={"fetch": lambda: bytes(200_000)}, limits={"memory": 8 << 20}
+    )
+    with pytest.raises(BrokenError, match=r"has ended \(trapped: unreachable"):
+        await plugin.grow()
+
+
 async def test_result_that_repeats_its_bytes_is_refused_before_it_is_decoded(start):
     _, plugin = await start(mirror("string"), limits={"memory": 8 << 20})
     assert await plugin.forge(forged(2, *[2048, 3] * 2)) == ["\0\0\0"] * 2
@@ -360,6 +470,16 @@ async def test_exports_can_be_leashed_stored_and_imported_by_another_component(s
     limited.revoke()
     with pytest.raises(BrokenError, match="revoked"):
         await second.relay([1])
+
+
+@IN_THE_NODE
+async def test_leash_refuses_a_rule_that_names_no_function(start):
+    _, calculator = await start(CALCULATOR)
+    with pytest.raises(LocalError, match="no method 'next'; its methods are: add, call"):
+        leash(calculator, ask=["next"])
+    hidden = leash(calculator, max_calls={"math_next": 1}).client
+    with pytest.raises(LocalError, match="no method 'math-next': write '_'"):
+        leash(hidden, max_calls={"math-next": 1})
 
 
 @IN_THE_NODE

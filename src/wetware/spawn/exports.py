@@ -6,13 +6,15 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.base import plain_data
+from wetware.base.plain_steps import decoding
+from wetware.base.steps import in_steps
 from wetware.capnp.client import hook_of, resolved
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.errors import RemoteError
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable
+    from collections.abc import Awaitable, Collection
     from typing import Protocol
 
     from wetware.schema.host_object_capnp import HostObject_CallResults_Fields
@@ -58,6 +60,10 @@ class LocalExports(HostObject_Server):
 
     __slots__ = ()
 
+    def method_names(self) -> Collection[str]:
+        """Return the names of the functions."""
+        raise NotImplementedError
+
     async def call_here(self, method: str, arguments: bytes) -> HostObject_CallResults_Fields:
         """Like `call`, for a caller that holds this server itself, and not a leash or another proxy."""
         raise NotImplementedError
@@ -74,6 +80,6 @@ async def _call(target: Exports, method: str, /, *args: object, **named: object)
     if raised := fields.get("raised"):
         raise _ERRORS.get(raised, RemoteError)(fields.get("message"))
     try:
-        return plain_data.decode(bytes(fields["result"]))
+        return await in_steps(decoding(bytes(fields["result"])), len(fields["result"]))
     except ValueError as error:  # it must not pass for the function's own error
         raise RemoteError(f"the result of {method} is invalid: {error!s:.200}") from None
