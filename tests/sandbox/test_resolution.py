@@ -183,6 +183,32 @@ async def test_refusal_names_the_blocker(index, requested, kind, package, requir
 
 
 @pytest.mark.slow
+async def test_refusal_names_an_extra_only_if_leaving_it_out_helps(index):
+    optional = '{0}; extra == "{1}"\nProvides-Extra: {1}'.format
+    index.wheel("server", requires=[optional("cipher", "fast")])
+    index.wheel("app", requires=[optional("server[fast]", "standard")])
+    index.wheel("site", requires=["server[fast]"])
+    for requested, advice in [
+        ("server[fast]", "that is optional: install server without [fast]"),
+        ("app[standard]", "that is optional: install app without [standard]"),
+        ("site", ""),
+    ]:
+        _, [found] = await deliver(requested)
+        assert (found["package"], found["message"].partition("; ")[2]) == ("cipher", advice)
+
+
+@pytest.mark.slow
+async def test_package_comes_alone_unless_it_must_bring_a_requested_one(index):
+    index.wheel("tea", requires=["leaf"])
+    index.wheel("leaf")
+    assert len((await deliver("tea", options=["wheels", "alone"]))[0]) == 1
+    assert len((await deliver("tea", options=["wheels"]))[0]) == 2
+    host = Installer(["tea"])
+    await host.deliver(["tea", "leaf"], [], [], ["wheels", "alone"])
+    assert b"leaf-1-py3-none-any.whl" in host.read(0)
+
+
+@pytest.mark.slow
 async def test_wheel_of_an_extra_is_preferred_unless_its_version_is_excluded(index, tmp_path):
     make_wheel(tmp_path / "extras", "fast", "1", files={"fast.abi3.so": LIBRARY}, tag=WASI)
     index.wheel("fast", "2", files={"fast.abi3.so": LIBRARY}, tag=WASI)
@@ -279,6 +305,7 @@ async def test_pip_installs_each_kind_and_names_the_differences(node, index):
             "WARNING: pyyaml is used without its native code, which only makes it faster",
             "built",
         ]
+        assert "Would install client-2" in await sh(python, "pip install --dry-run -U --no-deps client")
         assert "fast-1 wetware-compression-1.0" in await sh(python, "pip install --dry-run fast | tr _ -")
         digest = hashlib.sha256(next(index.folder.glob("fast-*")).read_bytes()).hexdigest()
         pin = "echo fast==1 --hash=sha256:{} > pins && pip install -q --no-deps -r pins".format

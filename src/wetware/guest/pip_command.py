@@ -63,7 +63,7 @@ RUN_PIP_SOURCE: Final = "import sys, wetware.guest.pip_command as it; sys.exit(i
 _HOW_TO_GRANT: Final = (
     "Only the operator grants packages: at the start of a session with packages=[...] (`ww mcp --package`), "
     "or for pip with installable=[...] (in a template, or as `--installable` of `ww mcp` and `ww gateway`). "
-    "`pip list` shows what is here."
+    "A sandbox that was created without internet can install nothing. `pip list` shows what is here."
 )
 _NOT_UPGRADED: Final = (
     "WARNING: {} stays as it is, since it is granted or not installable. Only the operator can change that."
@@ -306,9 +306,9 @@ def _add(
 ) -> list[str]:
     """Download and unpack packages, or change nothing. The `renewed` ones must keep their version."""
     omitted = [name for name in present if name not in renewed]
-    archive, notes = download(Request([*wanted], [], omitted, []))
+    archive, notes = download(Request([*wanted], [], omitted, ["alone"] * alone))
     if alone and (dependencies := _packages_in(archive).keys() - wanted.values()):
-        archive, notes = download(Request([*wanted], [], [*omitted, *dependencies], []))
+        archive, notes = download(Request([*wanted], [], [*omitted, *dependencies], ["alone"]))
     sent = _packages_in(archive)
     if not sent:  # the operator's entry has a condition that does not hold here
         raise LocalError(f"the host sent nothing for {', '.join(wanted)}. {_HOW_TO_GRANT}")

@@ -116,8 +116,8 @@ def _installed_dependents(wanted: InstallRequirement) -> Iterator[str]:
 class _Resolution:
     """What one run of pip's resolver has met. Each build environment has its own."""
 
-    def __init__(self, factory: Factory) -> None:
-        self.factory = factory
+    def __init__(self, resolver: Resolver) -> None:
+        self.factory, self.is_alone = resolver.factory, resolver.ignore_dependencies
         self.requirements: list[InstallRequirement] = []
         self.constraints: list[str] = []
         self.asked: list[list[str]] = []
@@ -146,7 +146,7 @@ class _HostIndex:
         *more: object,
         **named: object,
     ) -> RequirementSet:
-        self._resolutions.append(_Resolution(resolver.factory))
+        self._resolutions.append(_Resolution(resolver))
         try:
             chosen = original(roots, *more, **named)
         finally:
@@ -300,6 +300,7 @@ class _HostIndex:
             "sources": ":all:" not in factory._finder.format_control.only_binary,
             "pre": self.options.get("pre"),
             "refresh": self.options.get("upgrade"),
+            "alone": resolution.is_alone,
         }
         present = [f"{name}=={each.raw_version}" for name, each in installed.items()]
         chosen = [name for name, value in options.items() if value]

@@ -102,6 +102,7 @@ class _Request(NamedTuple):
     pre: bool = False
     sources: bool = False
     refresh: bool = False
+    alone: bool = False
 
 
 class _Archive:
@@ -168,7 +169,8 @@ class Installer:
             constraints: Versions for packages that are delivered only if something needs them.
             present: What the sandbox has, as "NAME==VERSION", or as "NAME" if any version will do.
             options: "wheels" for wheel files instead of their contents; "sources" if source archives are
-                welcome too; "pre" for pre-releases; "refresh" to ask the index again.
+                welcome too; "pre" for pre-releases; "refresh" to ask the index again; "alone" if no
+                dependency is needed.
         """
         unlinkable = "" if self.native else _NO_MODULES
         archive = await self._serve(requested, constraints, present, frozenset(options), unlinkable)
@@ -238,6 +240,7 @@ class Installer:
             pre="pre" in options,
             sources="wheels" in options and "sources" in options,
             refresh="refresh" in options,
+            alone="alone" in options and not refusals,  # those can come only as dependencies
         )
         return await self._prepare(request)
 
@@ -386,6 +389,7 @@ def _archive_or_refusal(request: _Request, stop: Future[None]) -> _Archive:
             request.requirements,
             constraints=request.constraints,
             pre=request.pre,
+            alone=request.alone,
             receiver=Receiver(prefers_pure=True, webassembly=not request.unlinkable, sources=request.sources),
             note=findings.append,
             cache_for=request.account,

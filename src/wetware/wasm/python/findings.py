@@ -63,6 +63,7 @@ class Finding:
         usable: Its newest version that has a pure-Python or a WebAssembly wheel, if any.
         chosen: The older version that is used because of this finding, and `newest` the one that it replaces.
             They are versions of the first package in `required_by`, or else of `package`.
+        optional_in: The extras of the requested package that need it, if that package itself does not.
     """
 
     kind: Kind
@@ -73,6 +74,7 @@ class Finding:
     usable: str = ""
     chosen: str = ""
     newest: str = ""
+    optional_in: str = ""
 
     @classmethod
     def of(cls, text: str) -> Finding:
@@ -102,6 +104,8 @@ class Finding:
     @property
     def alternative(self) -> str:
         """What to use instead of the requested package. Nobody can replace one of its dependencies."""
+        if self.optional_in and self.kind in {Kind.NATIVE, Kind.SOURCE}:
+            return f"that is optional: install {self.names[0]} without [{self.optional_in}]"
         is_hopeless = self.kind in {Kind.NATIVE, Kind.SOURCE, Kind.NOT_INSTALLABLE}
         return ALTERNATIVES.get(self.names[0], "") if is_hopeless else ""
 

@@ -65,6 +65,7 @@ def fetch_index_wheels(
     *,
     constraints: Sequence[str] = (),
     pre: bool = False,
+    alone: bool = False,
     receiver: Receiver = _PROGRAM,
     allowed: Collection[str] | None = None,
     max_bytes: int = MAX_BUNDLE_BYTES,
@@ -79,6 +80,7 @@ def fetch_index_wheels(
         requirements: Names with optional versions, such as "jinja2>=3".
         constraints: Versions for packages that are fetched only if they are dependencies.
         pre: Whether pre-releases count like other versions, also for dependencies.
+        alone: Whether the dependencies are left out.
         receiver: What the files are for.
         allowed: The normalized names of the packages that may be used, including dependencies; None for all.
         max_bytes: The maximum size of the downloads.
@@ -104,10 +106,10 @@ def fetch_index_wheels(
         "deadline": time.monotonic() + MAX_FETCH_SECONDS,
     }
     options = [guest_pip.INDEX_ONLY_OPTION, "--no-cache-dir", guest_pip.BOUNDS_OPTION + json.dumps(bounds)]
-    options += ["--pre"] * pre
+    options += ["--pre"] * pre + ["--no-deps"] * alone
     cache = None if cache_for is None else DownloadCache.of(cache_for, pip_variables())
     extras = [stamp_of(str(each)) for each in data_package.wheels().values()]
-    request = [requirements, constraints, pre, astuple(receiver), bounds["allowed"], max_bytes, extras]
+    request = [requirements, constraints, pre, alone, astuple(receiver), bounds["allowed"], max_bytes, extras]
     with scratch_folder() as empty, scratch_folder() as downloads:
         if cache is not None and not refresh and (cached := cache.load(request, Path(downloads))):
             found = Resolution(cached[0], [Finding.of(each) for each in cached[1]])

@@ -94,6 +94,14 @@ def _rank(original: Callable[..., int], wheel: Wheel, tags: list[Tag], prioritie
     return len(tags) + sum(mark not in wheel.filename for mark in marks)
 
 
+def _optional_in(wanted: InstallRequirement) -> str:
+    """Return the extras of a requested package that have led to a requirement."""
+    marker = None
+    while not isinstance(wanted.comes_from, str | None):
+        marker, wanted = wanted.markers, wanted.comes_from
+    return ",".join(re.findall(r'extra == "([\w.-]+)"', str(marker)))[:_MAX_TEXT_LENGTH]
+
+
 @dataclass
 class _Project:
     """What pip has learned about a package.
@@ -383,6 +391,7 @@ class Chooser:
         common = {each for each in own if all(rule.contains(each, prereleases=True) for rule in rules)}
         native = [file for version, file in project.native.items() if _matches(specifier, version)]
         finding = Finding(Kind.UNKNOWN, name, str(specifier)[:_MAX_TEXT_LENGTH], self._required_by(last))
+        finding = replace(finding, optional_in=_optional_in(last))
         if passed := common & project.passed_over.keys():
             if common & usable and name not in ALTERNATIVES:
                 return None
