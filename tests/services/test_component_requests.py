@@ -265,6 +265,20 @@ async def test_dropped_headers_and_bodies_are_no_longer_charged(node):
     assert await run(node, code.command(), limits=Limits(memory=2 << 20)) == (0, b"")
 
 
+class Guest:
+    def call_on_loop(self, callback):
+        asyncio.get_running_loop().call_soon(callback)
+
+
+async def test_closed_stream_keeps_nothing_of_an_aborted_upload():
+    channel = Channel()
+    stream = ChannelStream(channel, lambda: None, lambda _count: None)
+    channel.writer.write(Guest(), bytes(200_000))
+    await stream.read(1)
+    stream.close()
+    assert stream.held_bytes == 0
+
+
 def head(*words):
     timeouts = records.REQUEST_HEAD.pack(*[records.NO_TIMEOUT] * 3)
     payload = timeouts + records.encode_words(words)
@@ -286,10 +300,6 @@ def head(*words):
     ids=range(8),
 )
 async def test_invalid_records_from_a_worker_send_nothing(content, case):
-    class Guest:
-        def call_on_loop(self, callback):
-            asyncio.get_running_loop().call_soon(callback)
-
     channel = Channel()
     channel.writer.write(Guest(), content)
     channel.writer.close()

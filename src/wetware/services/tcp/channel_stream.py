@@ -96,6 +96,7 @@ class ChannelStream:
     def close(self) -> None:
         """End both directions."""
         self._channel.close()
+        self._read_buffer.clear()  # a guest's handle may keep this object, which is no longer charged
         self._wake_guest()
         self._count_bytes = _ignore_byte_count
         # The channel references this object, so the callback would keep the process's network alive.
