@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+from unittest.mock import Mock
 
 import pytest
 from http_components import FILLER, ISOLATIONS, Code, error_of
@@ -18,6 +19,7 @@ from wetware.services.outbound.dialer import Dialer
 from wetware.services.tcp.channel_stream import ChannelStream
 from wetware.wasm.streams.channel import Channel
 from wetware.wasm.wasi2.http import exchange_records as records
+from wetware.wasm.wasi2.http.bodies import OutgoingBody
 
 POST = 2
 
@@ -126,6 +128,21 @@ async def test_incomplete_body_never_reaches_the_server_as_complete(node, option
     async with WebServer({"/": answer}) as server:
         outcome = await run(node, posting(1, 10, **options), http=f"api.test={server.at}")
     assert (outcome, completed) == (("HTTP-request-body-size", b""), [])
+
+
+@pytest.mark.parametrize("is_flushed", [False, True])
+def test_body_finishes_only_if_its_stream_has_passed_on_all_bytes(is_flushed):
+    caller, sink = Mock(), Mock()
+    body = OutgoingBody(caller, "response", None)
+    body.attach(sink)
+    _, stream = body.open_stream(caller)
+    sink.has_space.return_value = False
+    stream.write_all(caller, b"last")
+    sink.has_space.return_value = True
+    if is_flushed:
+        stream.flush(caller)
+    stream.drop()
+    assert (body.finish(caller, None)[0], sink.abort.called) == (is_flushed, not is_flushed)
 
 
 def sending(content, *, closes=True):

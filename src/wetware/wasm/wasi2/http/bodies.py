@@ -175,6 +175,7 @@ class OutgoingBody:
 
     filetype = FILETYPE_UNKNOWN
     __slots__ = (
+        "_is_behind",
         "_length",
         "_memory",
         "_permit",
@@ -192,7 +193,7 @@ class OutgoingBody:
         self._sink: Sink | None = None
         self._unsent = bytearray()
         self._permit = self._written = 0
-        self.has_stream = False
+        self.has_stream = self._is_behind = False  # behind: its stream has bytes that were not taken
 
     # --- for the message ---
     def attach(self, sink: Sink) -> None:
@@ -252,7 +253,9 @@ class OutgoingBody:
 
     def write(self, waker: Waker, content: bytes) -> int | None:
         # Permitted bytes are always taken, because a stream that is dropped discards those that it has kept.
-        if (len(content) > self._permit or self._state is not _State.OPEN) and not self.writable(waker):
+        is_permitted = len(content) <= self._permit and self._state is _State.OPEN
+        self._is_behind = not (is_permitted or self.writable(waker))
+        if self._is_behind:
             return None
         self._permit -= len(content)
         self._written += len(content)
@@ -285,7 +288,7 @@ class OutgoingBody:
                 return False, self._size_error("trailer-section", None)
         has_wrong_size = self._length not in (None, self._written)
         # A response may only state a length, as to HEAD. The node fails the others.
-        if has_wrong_size and self._side == "request":
+        if self._is_behind or (has_wrong_size and self._side == "request"):
             self.abort()
         if self._state is _State.OPEN:
             self._state = _State.FINISHED
