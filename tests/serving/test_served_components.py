@@ -221,6 +221,30 @@ async def test_request_body_of_a_client_that_leaves_does_not_read_as_finished(no
     assert await instance.wait() == 107  # connection-terminated
 
 
+@pytest.mark.parametrize("method", [b"GET", b"HEAD"])
+async def test_instance_that_sends_nothing_to_a_closed_client_is_killed(node, method):
+    code = Code()
+    stream = code.begin_response()[2]
+    with code.repeat():
+        code.write(stream, b"event")
+        code("pollable.block", code("subscribe-duration", 10**6))
+    site = (await served(node, code.handler())).site
+    ((worker, instance),) = site.workers.items()
+    async with Client(site.address) as client:
+        client.writer.write(method + b" / HTTP/1.1\r\nhost: a\r\n\r\n")
+        await client.reader.readuntil(b"\r\n\r\n")
+        client.writer.write_eof()
+        (connection,) = site.connections
+        await until(lambda: connection._half_closed)
+        for _ in range(3 * (method == b"GET")):  # a client that still reads keeps its stream
+            site.check_deadlines(site.now + site.settings.answer + 1)
+            await until(lambda: worker.requests[1].deadline == float("inf"))
+        for _ in range(2):
+            site.check_deadlines(site.now + site.settings.answer + 1)
+        assert not worker.open
+        assert (await instance.monitor()).kind == "killed"
+
+
 async def test_instance_can_work_after_its_response_but_not_for_ever(node):
     code = Code()
     code.finish(*code.begin_response()[1:])

@@ -84,7 +84,7 @@ class ScriptedConnection:
     date = b""
     draining = False
     route = None
-    has_websockets = True
+    is_component = False
 
     def __init__(self, **settings):
         self.errors = None

@@ -329,7 +329,7 @@ class HttpConnection:
                 and not (old or has_body)
                 and method == "GET"
                 and wants_websocket(headers)
-                and self.site.has_websockets
+                and not self.site.is_component
             ):
                 self._socket = WebSocket(self, fields[1:-1])
                 return
@@ -545,6 +545,9 @@ class HttpConnection:
         if self._paused:
             (self._socket or self).update_flow_control()
         request = self._socket or self._active_request
+        if request is not None and self._half_closed and self.site.is_component and not self.slow:
+            # Only a write shows whether the client has left, and wasi:http cannot tell the handler.
+            request.deadline = min(request.deadline, now + self.site.settings.answer)
         if request is not None and request.deadline < now and not self.transport.is_closing():
             if request.worker is not None:
                 request.worker.cancel_request(request)

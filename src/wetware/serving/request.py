@@ -46,7 +46,7 @@ class PendingRequest(Protocol):
     Attributes:
         worker: The worker that handles the request; None while it is unassigned.
         number: The request's id within that worker.
-        deadline: The time on the site's clock by which the response must start.
+        deadline: The time on the site's clock by which the response must start, or continue.
     """
 
     worker: Worker | None
@@ -148,7 +148,9 @@ class HttpRequest:
                 if not answer.started:
                     raise InvalidResponseError("the application sent a body before starting its response")
                 last = kind == LAST_BODY_CHUNK
-                connection.write(answer.encode_chunk(content, last=last))
+                if chunk := answer.encode_chunk(content, last=last):
+                    connection.write(chunk)
+                    self.deadline = NO_DEADLINE
                 if last:
                     connection.on_response_done(self)
                     return True

@@ -125,7 +125,7 @@ class Site:
         self._tls = tls
         self._launch = launch
         self._scaling = scaling
-        self.has_websockets = scaling is None
+        self.is_component = scaling is not None
         self._is_single_use = settings.fresh or scaling is not None
         self._dispatcher: Dispatcher[Worker, PendingRequest] = Dispatcher(once=self._is_single_use)
         self.workers: dict[Worker, RunningProcess] = {}

@@ -73,7 +73,7 @@ class Protocol(asyncio.Protocol):
     scheme = "http"
     draining = False
     route = None
-    has_websockets = True
+    is_component = False
     date = b""
     now = 0.0
     unread_byte_count = 0
