@@ -5,13 +5,16 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from http_components import Code
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 from test_job_rules import simulated
 
+from wetware import Node
 from wetware.base.versions import CURRENT_VERSION, OutdatedNodesError, TooNewError
 from wetware.kv.internal_records import InternalRecords
 from wetware.tokens.credentials import TokenRecord
 from wetware.tokens.registry import Registry
+from wetware.work import access
 from wetware.work.core.functions import STATE_PREFIX
 from wetware.work.core.records import Job, QueueConfig
 from wetware.work.core.replicas import VERSION_PREFIX
@@ -58,6 +61,21 @@ async def test_accepted_queue_can_be_paused_after_an_older_node_has_joined(world
         await world.queue().use("1")
         world.service.require_version = AsyncMock(side_effect=OutdatedNodesError("upgrade"))
         assert await world.queue().pause()
+
+
+async def test_work_that_uses_wasi_http_is_refused_beside_an_older_node(tmp_path):
+    code = Code()
+    code("fields")
+    (client := tmp_path / "client.wat").write_bytes(code.command())
+    (other := tmp_path / "other.wat").write_bytes(Code().command() + b";; wasi:http/types")
+    async with Node(data=tmp_path / "node") as node:
+        jobs, service = await node.jobs("queue"), await node.service("web")
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(access, "require_version", AsyncMock(side_effect=OutdatedNodesError("upgrade")))
+            await jobs.use(other)
+            for request in jobs.use(client), service.run(Code().handler(), serve="127.0.0.1:0"):
+                with pytest.raises(OutdatedNodesError):
+                    await request
 
 
 @simulated

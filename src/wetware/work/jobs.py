@@ -83,7 +83,7 @@ from wetware.work.job_records import (
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
 from wetware.work.ownership import Part, owner_key
 from wetware.work.pausable_queue import PausableQueue, is_paused
-from wetware.work.programs import check_packages_and_imports, packages_with_header
+from wetware.work.programs import check_packages_and_imports, packages_with_header, uses_wasi_http
 from wetware.work.results import pack
 from wetware.work.stored_spec import stored_spec
 from wetware.work.trace_links import trace_submission
@@ -213,6 +213,7 @@ class Jobs(PausableQueue, JobOutputs):
             0.0 if keep is None else to_seconds("keep", keep),
             named=needs_newer_node(stored, "capabilities"),
             grants="grants" in stored,
+            wasi_http=await uses_wasi_http(source),
             backoff=None if backoff is None else to_seconds("backoff", backoff),
             max_backoff=None if max_backoff is None else to_seconds("max_backoff", max_backoff),
             group_at_once=group_concurrency or 0,

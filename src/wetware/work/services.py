@@ -57,7 +57,7 @@ from wetware.work.core.replicas import Service as DesiredState
 from wetware.work.core.scaling import MAX_REPLICAS, SCALING_KEY, Scaling, service_writes
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.guest_objects import ServiceObject
-from wetware.work.programs import read_program, warn_about_packages
+from wetware.work.programs import read_program, uses_wasi_http, warn_about_packages
 from wetware.work.service_states import (
     CopyState,
     Records,
@@ -525,6 +525,7 @@ class Service:
         version = Version(b"", "", name, list(where), stored, named=needs_newer_node(stored, "capabilities"))
         version = replace(version, max_surge=max_surge or 0, grants="grants" in stored)
         version = replace(version, health=asdict(check) if check else {}, drain=drain, **asdict(readiness))
+        version = replace(version, wasi_http=await uses_wasi_http(source))
         if len(source) <= MAX_INLINE_PROGRAM_BYTES:
             return replace(version, source=source), referenced_blobs(stored)
         cid = str(await self._access.blobs(lambda blobs: blobs.put(source, pin=False, name=name)))

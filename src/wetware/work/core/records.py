@@ -114,7 +114,8 @@ class Record:
     @property
     def needs(self) -> Version | None:
         """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
-        return version_for_spec(getattr(self, "spec", {}))
+        uses_wasi_http = getattr(self, "wasi_http", False)
+        return Version(0, 3) if uses_wasi_http else version_for_spec(getattr(self, "spec", {}))
 
     def content(self) -> bytes:
         """Encode the record."""
@@ -278,6 +279,7 @@ class QueueConfig(Record):
         backoff, max_backoff: the first and the longest delay of a retry, in seconds; None for the default.
         job_api: set only by earlier versions, so that nodes of format 5 skipped the queue.
         blob: the CID of a large program file, in place of `source`. Nodes of format 6 skip such a queue.
+        wasi_http: True if the program uses wasi:http, which needs 0.3.
     """
 
     source: str | bytes = field(default="", metadata={"types": (str, bytes)})
@@ -296,6 +298,7 @@ class QueueConfig(Record):
     max_backoff: float | None = None
     job_api: bool = False
     blob: str = ""
+    wasi_http: bool = False
 
     @property
     def kind(self) -> str:

@@ -122,6 +122,7 @@ class Version(Record):
         drain: how long a replica keeps serving after it was taken out, in seconds. Nodes of format 5 skip
             versions that set this field or `health`.
         start_timeout, ready_after, health_host: see `Readiness`. Nodes of format 8 skip versions with one.
+        wasi_http: True if the program uses wasi:http, which needs 0.3.
     """
 
     source: bytes = b""
@@ -137,6 +138,7 @@ class Version(Record):
     start_timeout: float = 0.0
     ready_after: float = 0.0
     health_host: str = ""
+    wasi_http: bool = False
 
 
 @dataclass(frozen=True, slots=True)
