@@ -14,6 +14,7 @@ from wetware.capnp.client import hook_of
 from wetware.errors import RemoteError
 from wetware.process.reasons import Limit
 from wetware.schema.http_capnp import Requester
+from wetware.services.http import component_requests
 from wetware.services.http.component_requests import serve_exchange
 from wetware.services.outbound.dialer import Dialer
 from wetware.services.tcp.channel_stream import ChannelStream
@@ -203,6 +204,19 @@ async def test_failed_connection_has_its_error_code(node):
 async def test_timeouts_of_a_request_apply(node, content, timeouts, expected):
     async with sending(content, closes=False) as port:
         assert await run(node, fetching(**timeouts), http=f"api.test=127.0.0.1:{port}") == expected
+
+
+async def test_request_whose_body_never_begins_is_still_checked_and_timed(node, monkeypatch):
+    monkeypatch.setattr(component_requests, "_GATHER_SECONDS", 0)
+    code = Code()
+    code("outgoing-request.set-method", request := code.request(), POST)
+    code("outgoing-request.body", request)
+    code.response(code.send(request))
+    async with WebServer({"/": "thanks"}) as server:
+        assert await run(node, code.command(), http=f"other.test={server.at}") == ("HTTP-request-denied", b"")
+        http = Http(f"api.test={server.at}", seconds=0.05)
+        assert await run(node, code.command(), http=http) == ("HTTP-response-timeout", b"")
+        assert await run(node, posting(3), http=f"api.test={server.at}") == (0, b"thanks")
 
 
 @pytest.mark.parametrize("isolation", ISOLATIONS)

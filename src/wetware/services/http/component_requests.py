@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 __all__ = ["serve_exchange"]
 
 _MAX_GATHERED_RECORDS: Final = 16
+_GATHER_SECONDS: Final = 1.0
+"""How long a request waits for its body before the grant's checks and the timeouts begin."""
 _CASE_BY_CODE: Final = {
     "host-not-found": "destination-not-found",
     "connection-refused": "connection-refused",
@@ -91,10 +93,13 @@ class _Upload(ByteSource_Server):
         self.is_complete = False
         self.connected = asyncio.Event()
 
-    async def read_more(self) -> None:
-        """Add the next record to `waiting`."""
+    async def read_more(self, deadline: float | None = None) -> None:
+        """Add the next record to `waiting`. Raises `TimeoutError` if none has begun by the deadline."""
         if self._stream is None:
             raise BrokenError("the request has ended")
+        if deadline is not None:
+            async with asyncio.timeout_at(deadline):
+                await self._stream.read(0)  # takes nothing, so that no record is torn
         kind, chunk = await _read_record(self._stream)
         self.waiting += chunk
         self.is_complete = kind == records.END
@@ -158,9 +163,11 @@ async def _request(
     except LocalError:
         raise _ExchangeError("HTTP-request-body-size") from None
     # A short body goes with its request, which can then be retried on another connection.
-    for _ in range(_MAX_GATHERED_RECORDS if length is not None and length <= MAX_CHUNK_BYTES else 1):
-        if not upload.is_complete and len(upload.waiting) <= MAX_CHUNK_BYTES:
-            await upload.read_more()
+    deadline = asyncio.get_running_loop().time() + _GATHER_SECONDS
+    with contextlib.suppress(TimeoutError):
+        for _ in range(_MAX_GATHERED_RECORDS if length is not None and length <= MAX_CHUNK_BYTES else 1):
+            if not upload.is_complete and len(upload.waiting) <= MAX_CHUNK_BYTES:
+                await upload.read_more(deadline)
     if upload.is_complete and length not in (None, len(upload.waiting)):
         raise _ExchangeError("HTTP-request-body-size")
     if upload.is_complete and length is None:
