@@ -155,6 +155,32 @@ async def test_request_waits_while_no_further_instance_is_allowed(node, tmp_path
         await end_upload(second)
 
 
+@pytest.mark.parametrize("bound", ["total_memory", "node"])
+async def test_instances_on_demand_leave_memory_for_growth(node, bound):
+    code = Code()
+    _, body, stream = code.begin_response()
+    code.lines.append("(drop (memory.grow (i32.const 16)))")
+    code.copy(code.REQUEST, "request", stream)
+    code.lines.append("(drop (memory.grow (i32.const 8)))")
+    code.finish(body, stream)
+    limits = Limits(memory=4 << 20, total_memory=10 << 20 if bound == "total_memory" else None)
+    site = (await served(node, code.handler(), limits=limits)).site
+    if bound == "node":
+        node.executor.memory.allowed = node.executor.memory.committed + (10 << 20)
+    async with contextlib.AsyncExitStack() as stack:
+        clients = [await stack.enter_async_context(Client(site.address)) for _ in range(10)]
+        for client in clients:
+            begin_upload(client)
+            arrived = asyncio.ensure_future(client.reader.readuntil(b"first"))
+            await until(lambda: arrived.done() or site._scaling.is_blocked)  # noqa: B023
+            assert not arrived.done() or arrived.result()
+            arrived.cancel()
+        assert 1 < len(site.processes) < len(clients)
+        for client in clients:
+            await end_upload(client)
+    assert site.responses[2] == len(clients)
+
+
 def test_scaling_follows_the_waiting_requests():
     scaling = Scaling(2, 20)
     assert scaling.should_add(0)

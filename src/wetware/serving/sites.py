@@ -17,13 +17,14 @@ import socket
 import ssl
 import tempfile
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
-from wetware.errors import BrokenError, LocalError
+from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.serving.core.scaling import Scaling
 from wetware.serving.settings import MAX_PROCESSES
 from wetware.serving.site import Site, url_of
 from wetware.wasm.limits import Limits
+from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
 from wetware.wasm.streams.outputs import BorrowedOutput
 from wetware.wasm.wasi.setup import normalize_granted_directories
 
@@ -153,6 +154,8 @@ class Sites:
         }
 
         def launch(channel: Channel) -> Process:
+            if len(site.workers) >= address.settings.processes:
+                self._check_headroom(leader, cast("list[Process]", site.processes))
             return self._executor.start({**each, "requests": channel})
 
         scaling = None
@@ -167,6 +170,19 @@ class Sites:
         site.responses, site.routed = self.responses, self.routed
         self._sites[site] = asyncio.get_running_loop().create_task(self._supervise(site, leader))
         return leader
+
+    def _check_headroom(self, leader: Process, instances: list[Process]) -> None:
+        """Refuse a further instance unless it leaves as much memory free as the instances hold.
+
+        A spawn reserves only the initial memory, and growth that does not fit ends a process.
+        """
+        memory, held = self._executor.memory, sum([each.fiber.committed for each in instances])
+        shared = [each.memory - each.held for each in leader.fiber.budgets if each.memory is not None]
+        free = min([memory.allowed - memory.committed + memory.idle, *shared])
+        if (needed := held + 2 * held // len(instances)) > free:
+            raise LimitError(
+                "too little free memory", limit=NODE_MEMORY_LIMIT_NAME, used=needed, allowed=free
+            )
 
     async def _supervise(self, site: Site, leader: Process) -> None:
         """Close the site when the process that represents it ends, and end that process if the site stops.
