@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+from unittest.mock import Mock
 
 import h11
 import pytest
@@ -179,6 +180,20 @@ async def test_instances_on_demand_leave_memory_for_growth(node, bound):
         for client in clients:
             await end_upload(client)
     assert site.responses[2] == len(clients)
+
+
+async def test_site_serves_at_once_when_instances_can_start_again(node, monkeypatch, caplog):
+    monkeypatch.setattr("wetware.serving.site.INITIAL_BACKOFF_SECONDS", 1000)
+    monkeypatch.setattr("wetware.serving.site.MAX_BACKOFF_SECONDS", 1000)
+    site = (await served(node, echoing())).site
+    with monkeypatch.context() as patch:
+        patch.setattr(site, "_launch", refuse := Mock(side_effect=LocalError("the account is full")))
+        await get(site.address)
+        await until(lambda: refuse.called)
+        site.check_deadlines(site.now + 1)
+        await until(lambda: refuse.call_count > 1)
+    assert (await get(site.address)).status == 200
+    assert caplog.text.count("the account is full") == 1
 
 
 def test_scaling_follows_the_waiting_requests():

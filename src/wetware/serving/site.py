@@ -329,6 +329,9 @@ class Site:
             if self._failures and not self._has_served and (reason is not None or not self.workers):
                 self._set_exit_code(1 if reason is None else reason.exit_status or 1)
                 return
+            if reason is None and self._scaling is not None and self._has_served:
+                self._scaling.total -= 1  # the next tick retries; in a backoff, it would count as starting
+                return
             if self._is_surplus():
                 return
             if self._failures:
@@ -343,11 +346,12 @@ class Site:
         try:
             process = self._launch(channel)
         except WetwareError as error:
-            self._failures += 1
-            if self._scaling is not None:
-                self._scaling.is_blocked = True
-            if self._scaling is None or not self.workers:  # otherwise the site is merely full
+            if self._scaling is None or not (self.workers or self._failures):  # not if it is merely full
                 log.warning("cannot start a process for %s: %s", self.address, error)
+            if self._scaling is None:
+                self._failures += 1
+            else:
+                self._scaling.is_blocked, self._failures = True, self._failures or 1
             return None
         worker = Worker(channel, process.kill, self)
         worker.busy = True  # until it has started
