@@ -20,7 +20,8 @@ from wetware.services.outbound.dialer import Dialer
 from wetware.services.tcp.channel_stream import ChannelStream
 from wetware.wasm.streams.channel import Channel
 from wetware.wasm.wasi2.http import exchange_records as records
-from wetware.wasm.wasi2.http.bodies import OutgoingBody
+from wetware.wasm.wasi2.http.bodies import HttpError, OutgoingBody
+from wetware.wasm.wasi2.http.outgoing import Exchange
 
 POST = 2
 
@@ -144,6 +145,31 @@ def test_body_finishes_only_if_its_stream_has_passed_on_all_bytes(is_flushed):
         stream.flush(caller)
     stream.drop()
     assert (body.finish(caller, None)[0], sink.abort.called) == (is_flushed, not is_flushed)
+
+
+def test_error_that_a_poll_finds_is_reported_by_the_next_write():
+    caller, body = Mock(), OutgoingBody(Mock(), "request", None)
+    body.attach(Mock(has_space=Mock(side_effect=HttpError(("HTTP-request-denied", None)))))
+    _, stream = body.open_stream(caller)
+    assert stream.ready(caller)
+    with pytest.raises(HttpError, match="denied"):
+        stream.writable_byte_count(caller)
+
+
+async def test_body_that_is_too_long_to_wait_for_its_request_fails(node, monkeypatch):
+    monkeypatch.setattr("wetware.wasm.wasi2.http.bodies.MAX_UNSENT_BYTES", 100_000)
+    async with WebServer({"/": "thanks"}) as server:
+        outcome = await run(node, posting(5, first=True), http=f"api.test={server.at}")
+    assert outcome == ("HTTP-request-body-size", b"")
+
+
+async def test_upload_does_not_wait_for_a_node_that_has_the_response():
+    channel = Channel()
+    exchange = Exchange(Mock(), Mock(), channel, Mock(method=("post", None)), b"")
+    while exchange.has_space():
+        exchange.send(bytes(60_000), last=False)
+    channel.feed(records.encode_record(records.HEAD, records.RESPONSE_HEAD.pack(413)))
+    assert exchange.has_space()
 
 
 def sending(content, *, closes=True):

@@ -154,6 +154,15 @@ class IncomingBody:
         return FAILED if was_reported else (True, OK if self._error is None else (False, self._error))
 
 
+class _BodyStream(OutputStream):
+    __slots__ = ()
+
+    def ready(self, caller: Caller) -> bool:
+        had_failed, is_ready = self._failed, super().ready(caller)
+        self._failed = had_failed  # so that the next call reports the sink's error, and not `closed`
+        return is_ready
+
+
 class _State(Enum):
     OPEN = auto()
     FINISHED = auto()  # by the guest; some bytes may be unsent
@@ -244,10 +253,10 @@ class OutgoingBody:
     def writable(self, _waker: Waker) -> bool:
         if self._state is not _State.OPEN:
             raise BrokenPipeError(errno.EPIPE, "the body is finished")
-        if self._sink is None:
-            has_space = len(self._unsent) < MAX_UNSENT_BYTES
-        else:
-            has_space = self.deliver() and self._sink.has_space()
+        if self._sink is None and len(self._unsent) > MAX_UNSENT_BYTES:
+            self.abort()
+            raise HttpError(self._size_error("body", self._written))
+        has_space = self._sink is None or (self.deliver() and self._sink.has_space())
         self._permit = WRITE_PERMIT_BYTES if has_space else 0
         return has_space
 
@@ -277,7 +286,7 @@ class OutgoingBody:
     def open_stream(self, _caller: Caller) -> Result:
         """Implement `outgoing-body.write`."""
         had_stream, self.has_stream = self.has_stream, True
-        return FAILED if had_stream else (True, OutputStream(self, owned=True))
+        return FAILED if had_stream else (True, _BodyStream(self, owned=True))
 
     def finish(self, _caller: Caller, trailers: Fields | None) -> Result | Blocked:
         if trailers is not None:

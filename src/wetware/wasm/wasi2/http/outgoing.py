@@ -76,7 +76,7 @@ class Exchange:
         if self._response is None:
             self.receive()
         try:
-            if self._link is not None:
+            if self._link is not None and self._response is None:
                 return self._channel.writer.writable(self._caller)
         except OSError:
             self._close(CONNECTION_TERMINATED)
