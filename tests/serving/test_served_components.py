@@ -167,7 +167,8 @@ async def test_instances_on_demand_leave_memory_for_growth(node, bound):
     limits = Limits(memory=4 << 20, total_memory=10 << 20 if bound == "total_memory" else None)
     site = (await served(node, code.handler(), limits=limits)).site
     if bound == "node":
-        node.executor.memory.allowed = node.executor.memory.committed + (10 << 20)
+        memory = site.processes[0].executor.memory
+        memory.allowed = memory.committed + (10 << 20)
     async with contextlib.AsyncExitStack() as stack:
         clients = [await stack.enter_async_context(Client(site.address)) for _ in range(10)]
         for client in clients:

@@ -7,14 +7,13 @@ import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from http_components import Code
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
-from test_job_rules import simulated
+from test_job_rules import World, simulated
 
-from wetware import Node
 from wetware.base.versions import CURRENT_VERSION, OutdatedNodesError, TooNewError
 from wetware.kv.internal_records import InternalRecords
 from wetware.tokens.credentials import TokenRecord
 from wetware.tokens.registry import Registry
-from wetware.work import access
+from wetware.wasm.engine import wat_to_wasm
 from wetware.work.core.functions import STATE_PREFIX
 from wetware.work.core.records import Job, QueueConfig
 from wetware.work.core.replicas import VERSION_PREFIX
@@ -63,19 +62,15 @@ async def test_accepted_queue_can_be_paused_after_an_older_node_has_joined(world
         assert await world.queue().pause()
 
 
-async def test_work_that_uses_wasi_http_is_refused_beside_an_older_node(tmp_path):
-    code = Code()
+async def test_work_that_uses_wasi_http_is_refused_beside_an_older_node():
+    world, code = World(), Code()
     code("fields")
-    (client := tmp_path / "client.wat").write_bytes(code.command())
-    (other := tmp_path / "other.wat").write_bytes(Code().command() + b";; wasi:http/types")
-    async with Node(data=tmp_path / "node") as node:
-        jobs, service = await node.jobs("queue"), await node.service("web")
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(access, "require_version", AsyncMock(side_effect=OutdatedNodesError("upgrade")))
-            await jobs.use(other)
-            for request in jobs.use(client), service.run(Code().handler(), serve="127.0.0.1:0"):
-                with pytest.raises(OutdatedNodesError):
-                    await request
+    world.service.require_version = AsyncMock(side_effect=OutdatedNodesError("upgrade"))
+    jobs = world.queue()
+    await jobs.use(wat_to_wasm(Code().command().replace(b'(data (i32.const 0x8000) "', b'(data "wasi:http/')))
+    for request in jobs.use(code.command()), Service(jobs._access, "web").run(Code().handler()):
+        with pytest.raises(OutdatedNodesError):
+            await request
 
 
 @simulated
