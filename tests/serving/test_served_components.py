@@ -160,17 +160,16 @@ async def test_request_waits_while_no_further_instance_is_allowed(node, tmp_path
 async def test_instances_on_demand_leave_memory_for_growth(node, bound):
     code = Code()
     _, body, stream = code.begin_response()
-    code.lines.append("(drop (memory.grow (i32.const 16)))")
     code.copy(code.REQUEST, "request", stream)
-    code.lines.append("(drop (memory.grow (i32.const 8)))")
+    code.lines.append("(drop (memory.grow (i32.const 10)))")
     code.finish(body, stream)
-    limits = Limits(memory=4 << 20, total_memory=10 << 20 if bound == "total_memory" else None)
+    limits = Limits(memory=4 << 20, total_memory=4 << 20 if bound == "total_memory" else None)
     site = (await served(node, code.handler(), limits=limits)).site
     if bound == "node":
         memory = site.processes[0].executor.memory
-        memory.allowed = memory.committed + (10 << 20)
+        memory.allowed = memory.committed + (4 << 20)
     async with contextlib.AsyncExitStack() as stack:
-        clients = [await stack.enter_async_context(Client(site.address)) for _ in range(10)]
+        clients = [await stack.enter_async_context(Client(site.address)) for _ in range(16)]
         for client in clients:
             begin_upload(client)
             arrived = asyncio.ensure_future(client.reader.readuntil(b"first"))
