@@ -163,11 +163,11 @@ async def test_instances_on_demand_leave_memory_for_growth(node, bound):
     code.copy(code.REQUEST, "request", stream)
     code.lines.append("(drop (memory.grow (i32.const 10)))")
     code.finish(body, stream)
-    limits = Limits(memory=4 << 20, total_memory=4 << 20 if bound == "total_memory" else None)
+    limits = Limits(memory=4 << 20, total_memory=3 << 20 if bound == "total_memory" else None)
     site = (await served(node, code.handler(), limits=limits)).site
     if bound == "node":
         memory = site.processes[0].executor.memory
-        memory.allowed = memory.committed + (4 << 20)
+        memory.allowed = memory.committed + (3 << 20)
     async with contextlib.AsyncExitStack() as stack:
         clients = [await stack.enter_async_context(Client(site.address)) for _ in range(16)]
         for client in clients:

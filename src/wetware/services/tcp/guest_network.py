@@ -103,6 +103,7 @@ class _GuestSocket:
         self._task.add_done_callback(self._on_done)  # a task that is cancelled early runs no `finally`
 
     def _on_done(self, _task: object) -> None:
+        self._task = None  # a cancelled task keeps its frames, and with them the capability of a response
         self._network.release_socket()
         if self._linger is not None:
             self._linger.cancel()
