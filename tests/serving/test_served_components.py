@@ -161,7 +161,7 @@ async def test_instances_on_demand_leave_memory_for_growth(node, bound):
     code = Code()
     _, body, stream = code.begin_response()
     code.copy(code.REQUEST, "request", stream)
-    code.lines.append("(drop (memory.grow (i32.const 10)))")
+    code.lines.append("(if (i32.lt_s (memory.grow (i32.const 10)) (i32.const 0)) (then unreachable))")
     code.finish(body, stream)
     limits = Limits(memory=4 << 20, total_memory=3 << 20 if bound == "total_memory" else None)
     site = (await served(node, code.handler(), limits=limits)).site
