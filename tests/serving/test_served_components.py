@@ -179,6 +179,7 @@ async def test_instances_on_demand_leave_memory_for_growth(node, bound):
         assert 1 < len(site.processes) < len(clients)
         for client in clients:
             await end_upload(client)
+            await until(lambda: all(worker.open or not worker.used for worker in site.workers))
     assert site.responses[2] == len(clients)
 
 
