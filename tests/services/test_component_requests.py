@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+from unittest.mock import Mock
 
 import pytest
 from http_components import FILLER, ISOLATIONS, Code, error_of
@@ -13,11 +14,14 @@ from wetware.capnp.client import hook_of
 from wetware.errors import RemoteError
 from wetware.process.reasons import Limit
 from wetware.schema.http_capnp import Requester
+from wetware.services.http import component_requests
 from wetware.services.http.component_requests import serve_exchange
 from wetware.services.outbound.dialer import Dialer
 from wetware.services.tcp.channel_stream import ChannelStream
 from wetware.wasm.streams.channel import Channel
 from wetware.wasm.wasi2.http import exchange_records as records
+from wetware.wasm.wasi2.http.bodies import HttpError, OutgoingBody
+from wetware.wasm.wasi2.http.outgoing import Exchange
 
 POST = 2
 
@@ -128,6 +132,46 @@ async def test_incomplete_body_never_reaches_the_server_as_complete(node, option
     assert (outcome, completed) == (("HTTP-request-body-size", b""), [])
 
 
+@pytest.mark.parametrize("is_flushed", [False, True])
+def test_body_finishes_only_if_its_stream_has_passed_on_all_bytes(is_flushed):
+    caller, sink = Mock(), Mock()
+    body = OutgoingBody(caller, "response", None)
+    body.attach(sink)
+    _, stream = body.open_stream(caller)
+    sink.has_space.return_value = False
+    stream.write_all(caller, b"last")
+    sink.has_space.return_value = True
+    if is_flushed:
+        stream.flush(caller)
+    stream.drop()
+    assert (body.finish(caller, None)[0], sink.abort.called) == (is_flushed, not is_flushed)
+
+
+def test_error_that_a_poll_finds_is_reported_by_the_next_write():
+    caller, body = Mock(), OutgoingBody(Mock(), "request", None)
+    body.attach(Mock(has_space=Mock(side_effect=HttpError(("HTTP-request-denied", None)))))
+    _, stream = body.open_stream(caller)
+    assert stream.ready(caller)
+    with pytest.raises(HttpError, match="denied"):
+        stream.writable_byte_count(caller)
+
+
+async def test_body_that_is_too_long_to_wait_for_its_request_fails(node, monkeypatch):
+    monkeypatch.setattr("wetware.wasm.wasi2.http.bodies.MAX_UNSENT_BYTES", 100_000)
+    async with WebServer({"/": "thanks"}) as server:
+        outcome = await run(node, posting(5, first=True), http=f"api.test={server.at}")
+    assert outcome == ("HTTP-request-body-size", b"")
+
+
+async def test_upload_does_not_wait_for_a_node_that_has_the_response():
+    channel = Channel()
+    exchange = Exchange(Mock(), Mock(), channel, Mock(method=("post", None)), b"")
+    while exchange.has_space():
+        exchange.send(bytes(60_000), last=False)
+    channel.feed(records.encode_record(records.HEAD, records.RESPONSE_HEAD.pack(413)))
+    assert exchange.has_space()
+
+
 def sending(content, *, closes=True):
     """Return a server that answers with these bytes."""
 
@@ -186,6 +230,19 @@ async def test_failed_connection_has_its_error_code(node):
 async def test_timeouts_of_a_request_apply(node, content, timeouts, expected):
     async with sending(content, closes=False) as port:
         assert await run(node, fetching(**timeouts), http=f"api.test=127.0.0.1:{port}") == expected
+
+
+async def test_request_whose_body_never_begins_is_still_checked_and_timed(node, monkeypatch):
+    monkeypatch.setattr(component_requests, "_GATHER_SECONDS", 0)
+    code = Code()
+    code("outgoing-request.set-method", request := code.request(), POST)
+    code("outgoing-request.body", request)
+    code.response(code.send(request))
+    async with WebServer({"/": "thanks"}) as server:
+        assert await run(node, code.command(), http=f"other.test={server.at}") == ("HTTP-request-denied", b"")
+        http = Http(f"api.test={server.at}", seconds=0.05)
+        assert await run(node, code.command(), http=http) == ("HTTP-response-timeout", b"")
+        assert await run(node, posting(3), http=f"api.test={server.at}") == (0, b"thanks")
 
 
 @pytest.mark.parametrize("isolation", ISOLATIONS)
@@ -265,6 +322,20 @@ async def test_dropped_headers_and_bodies_are_no_longer_charged(node):
     assert await run(node, code.command(), limits=Limits(memory=2 << 20)) == (0, b"")
 
 
+class Guest:
+    def call_on_loop(self, callback):
+        asyncio.get_running_loop().call_soon(callback)
+
+
+async def test_closed_stream_keeps_nothing_of_an_aborted_upload():
+    channel = Channel()
+    stream = ChannelStream(channel, lambda: None, lambda _count: None)
+    channel.writer.write(Guest(), bytes(200_000))
+    await stream.read(1)
+    stream.close()
+    assert stream.held_bytes == 0
+
+
 def head(*words):
     timeouts = records.REQUEST_HEAD.pack(*[records.NO_TIMEOUT] * 3)
     payload = timeouts + records.encode_words(words)
@@ -286,10 +357,6 @@ def head(*words):
     ids=range(8),
 )
 async def test_invalid_records_from_a_worker_send_nothing(content, case):
-    class Guest:
-        def call_on_loop(self, callback):
-            asyncio.get_running_loop().call_soon(callback)
-
     channel = Channel()
     channel.writer.write(Guest(), content)
     channel.writer.close()

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+from unittest.mock import Mock
 
 import h11
 import pytest
@@ -155,6 +156,47 @@ async def test_request_waits_while_no_further_instance_is_allowed(node, tmp_path
         await end_upload(second)
 
 
+@pytest.mark.parametrize("bound", ["total_memory", "node"])
+async def test_instances_on_demand_leave_memory_for_growth(node, bound):
+    code = Code()
+    _, body, stream = code.begin_response()
+    code.copy(code.REQUEST, "request", stream)
+    code.lines.append("(if (i32.lt_s (memory.grow (i32.const 10)) (i32.const 0)) (then unreachable))")
+    code.finish(body, stream)
+    limits = Limits(memory=4 << 20, total_memory=3 << 20 if bound == "total_memory" else None)
+    site = (await served(node, code.handler(), limits=limits)).site
+    if bound == "node":
+        memory = site.processes[0].executor.memory
+        memory.allowed = memory.committed + (3 << 20)
+    async with contextlib.AsyncExitStack() as stack:
+        clients = [await stack.enter_async_context(Client(site.address)) for _ in range(16)]
+        for client in clients:
+            begin_upload(client)
+            arrived = asyncio.ensure_future(client.reader.readuntil(b"first"))
+            await until(lambda: arrived.done() or site._scaling.is_blocked)  # noqa: B023
+            assert not arrived.done() or arrived.result()
+            arrived.cancel()
+        assert 1 < len(site.processes) < len(clients)
+        for client in clients:
+            await end_upload(client)
+            await until(lambda: all(worker.open or not worker.used for worker in site.workers))
+    assert site.responses[2] == len(clients)
+
+
+async def test_site_serves_at_once_when_instances_can_start_again(node, monkeypatch, caplog):
+    monkeypatch.setattr("wetware.serving.site.INITIAL_BACKOFF_SECONDS", 1000)
+    monkeypatch.setattr("wetware.serving.site.MAX_BACKOFF_SECONDS", 1000)
+    site = (await served(node, echoing())).site
+    with monkeypatch.context() as patch:
+        patch.setattr(site, "_launch", refuse := Mock(side_effect=LocalError("the account is full")))
+        await get(site.address)
+        await until(lambda: refuse.called)
+        site.check_deadlines(site.now + 1)
+        await until(lambda: refuse.call_count > 1)
+    assert (await get(site.address)).status == 200
+    assert caplog.text.count("the account is full") == 1
+
+
 def test_scaling_follows_the_waiting_requests():
     scaling = Scaling(2, 20)
     assert scaling.should_add(0)
@@ -219,6 +261,30 @@ async def test_request_body_of_a_client_that_leaves_does_not_read_as_finished(no
         begin_upload(client)
         await client.reader.readuntil(b"first")
     assert await instance.wait() == 107  # connection-terminated
+
+
+@pytest.mark.parametrize("method", [b"GET", b"HEAD"])
+async def test_instance_that_sends_nothing_to_a_closed_client_is_killed(node, method):
+    code = Code()
+    stream = code.begin_response()[2]
+    with code.repeat():
+        code.write(stream, b"event")
+        code("pollable.block", code("subscribe-duration", 10**6))
+    site = (await served(node, code.handler())).site
+    ((worker, instance),) = site.workers.items()
+    async with Client(site.address) as client:
+        client.writer.write(method + b" / HTTP/1.1\r\nhost: a\r\n\r\n")
+        await client.reader.readuntil(b"\r\n\r\n")
+        client.writer.write_eof()
+        (connection,) = site.connections
+        await until(lambda: connection._half_closed)
+        for _ in range(3 * (method == b"GET")):  # a client that still reads keeps its stream
+            site.check_deadlines(site.now + site.settings.answer + 1)
+            await until(lambda: worker.requests[1].deadline == float("inf"))
+        for _ in range(2):
+            site.check_deadlines(site.now + site.settings.answer + 1)
+        assert not worker.open
+        assert (await instance.monitor()).kind == "killed"
 
 
 async def test_instance_can_work_after_its_response_but_not_for_ever(node):

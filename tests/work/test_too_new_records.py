@@ -5,13 +5,15 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from http_components import Code
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
-from test_job_rules import simulated
+from test_job_rules import World, simulated
 
 from wetware.base.versions import CURRENT_VERSION, OutdatedNodesError, TooNewError
 from wetware.kv.internal_records import InternalRecords
 from wetware.tokens.credentials import TokenRecord
 from wetware.tokens.registry import Registry
+from wetware.wasm.engine import wat_to_wasm
 from wetware.work.core.functions import STATE_PREFIX
 from wetware.work.core.records import Job, QueueConfig
 from wetware.work.core.replicas import VERSION_PREFIX
@@ -58,6 +60,17 @@ async def test_accepted_queue_can_be_paused_after_an_older_node_has_joined(world
         await world.queue().use("1")
         world.service.require_version = AsyncMock(side_effect=OutdatedNodesError("upgrade"))
         assert await world.queue().pause()
+
+
+async def test_work_that_uses_wasi_http_is_refused_beside_an_older_node():
+    world, code = World(), Code()
+    code("fields")
+    world.service.require_version = AsyncMock(side_effect=OutdatedNodesError("upgrade"))
+    jobs = world.queue()
+    await jobs.use(wat_to_wasm(Code().command().replace(b'(data (i32.const 0x8000) "', b'(data "wasi:http/')))
+    for request in jobs.use(code.command()), Service(jobs._access, "web").run(Code().handler()):
+        with pytest.raises(OutdatedNodesError):
+            await request
 
 
 @simulated

@@ -154,6 +154,15 @@ class IncomingBody:
         return FAILED if was_reported else (True, OK if self._error is None else (False, self._error))
 
 
+class _BodyStream(OutputStream):
+    __slots__ = ()
+
+    def ready(self, caller: Caller) -> bool:
+        had_failed, is_ready = self._failed, super().ready(caller)
+        self._failed = had_failed  # so that the next call reports the sink's error, and not `closed`
+        return is_ready
+
+
 class _State(Enum):
     OPEN = auto()
     FINISHED = auto()  # by the guest; some bytes may be unsent
@@ -175,6 +184,7 @@ class OutgoingBody:
 
     filetype = FILETYPE_UNKNOWN
     __slots__ = (
+        "_is_behind",
         "_length",
         "_memory",
         "_permit",
@@ -192,7 +202,7 @@ class OutgoingBody:
         self._sink: Sink | None = None
         self._unsent = bytearray()
         self._permit = self._written = 0
-        self.has_stream = False
+        self.has_stream = self._is_behind = False  # behind: its stream has bytes that were not taken
 
     # --- for the message ---
     def attach(self, sink: Sink) -> None:
@@ -243,16 +253,18 @@ class OutgoingBody:
     def writable(self, _waker: Waker) -> bool:
         if self._state is not _State.OPEN:
             raise BrokenPipeError(errno.EPIPE, "the body is finished")
-        if self._sink is None:
-            has_space = len(self._unsent) < MAX_UNSENT_BYTES
-        else:
-            has_space = self.deliver() and self._sink.has_space()
+        if self._sink is None and len(self._unsent) > MAX_UNSENT_BYTES:
+            self.abort()
+            raise HttpError(self._size_error("body", self._written))
+        has_space = self._sink is None or (self.deliver() and self._sink.has_space())
         self._permit = WRITE_PERMIT_BYTES if has_space else 0
         return has_space
 
     def write(self, waker: Waker, content: bytes) -> int | None:
         # Permitted bytes are always taken, because a stream that is dropped discards those that it has kept.
-        if (len(content) > self._permit or self._state is not _State.OPEN) and not self.writable(waker):
+        is_permitted = len(content) <= self._permit and self._state is _State.OPEN
+        self._is_behind = not (is_permitted or self.writable(waker))
+        if self._is_behind:
             return None
         self._permit -= len(content)
         self._written += len(content)
@@ -274,7 +286,7 @@ class OutgoingBody:
     def open_stream(self, _caller: Caller) -> Result:
         """Implement `outgoing-body.write`."""
         had_stream, self.has_stream = self.has_stream, True
-        return FAILED if had_stream else (True, OutputStream(self, owned=True))
+        return FAILED if had_stream else (True, _BodyStream(self, owned=True))
 
     def finish(self, _caller: Caller, trailers: Fields | None) -> Result | Blocked:
         if trailers is not None:
@@ -285,7 +297,7 @@ class OutgoingBody:
                 return False, self._size_error("trailer-section", None)
         has_wrong_size = self._length not in (None, self._written)
         # A response may only state a length, as to HEAD. The node fails the others.
-        if has_wrong_size and self._side == "request":
+        if self._is_behind or (has_wrong_size and self._side == "request"):
             self.abort()
         if self._state is _State.OPEN:
             self._state = _State.FINISHED
