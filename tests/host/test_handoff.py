@@ -219,6 +219,7 @@ async def test_process_and_session_capabilities_are_never_handed_off_and_break_w
 
 def test_only_the_built_in_servers_for_channels_and_exported_objects_allow_handoff():
     import wetware.kv.server  # noqa: F401 - has the leases
+    from wetware.host.exports import ExportServer
 
     def descendants(kind):
         return [kind, *(found for child in kind.__subclasses__() for found in descendants(child))]
@@ -230,7 +231,7 @@ def test_only_the_built_in_servers_for_channels_and_exported_objects_allow_hando
         if kind.__module__.startswith("wetware.") and not kind.__module__.startswith(generic)
         if _class_allows_handoff(kind)
     }
-    assert allowed == {type(exported(print)).__module__, type(new_channel()).__module__}
+    assert allowed == {kind.__module__ for kind in (type(exported(print)), type(new_channel()), ExportServer)}
 
 
 async def test_object_whose_class_forbids_handoff_is_proxied(cluster):
