@@ -131,7 +131,10 @@ async def test_worker_with_an_output_limit_or_further_runs_gets_no_output_file(l
     guest = IsolatedGuest(
         program, None, limits, BytesInput(b""), *[FileOutput(tmp_path / "out")] * 2, *[None] * 3
     )
-    guest._code, guest.reuse_key = SimpleNamespace(descriptors=[], recipe=lambda _: None), key
+    guest._code, guest.reuse_key = (
+        SimpleNamespace(descriptors=[], recipe=lambda _: None, loads_late=False),
+        key,
+    )
     task, files = guest._build_worker_task([])
     assert (task.streams[1].kind, files) == ("node", [])
 

@@ -2077,7 +2077,7 @@ func (c Process_bootstrap) Args() Process_bootstrap_Params {
 
 // AllocResults allocates the results struct.
 func (c Process_bootstrap) AllocResults() (Process_bootstrap_Results, error) {
-	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 1})
 	return Process_bootstrap_Results(r), err
 }
 
@@ -4560,12 +4560,12 @@ type Process_bootstrap_Results capnp.Struct
 const Process_bootstrap_Results_TypeID = 0xc2a805060f933369
 
 func NewProcess_bootstrap_Results(s *capnp.Segment) (Process_bootstrap_Results, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
 	return Process_bootstrap_Results(st), err
 }
 
 func NewRootProcess_bootstrap_Results(s *capnp.Segment) (Process_bootstrap_Results, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
 	return Process_bootstrap_Results(st), err
 }
 
@@ -4618,13 +4618,20 @@ func (s Process_bootstrap_Results) SetCapability(c capnp.Client) error {
 	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(c))
 	return capnp.Struct(s).SetPtr(0, in.ToPtr())
 }
+func (s Process_bootstrap_Results) IsExports() bool {
+	return capnp.Struct(s).Bit(0)
+}
+
+func (s Process_bootstrap_Results) SetIsExports(v bool) {
+	capnp.Struct(s).SetBit(0, v)
+}
 
 // Process_bootstrap_Results_List is a list of Process_bootstrap_Results.
 type Process_bootstrap_Results_List = capnp.StructList[Process_bootstrap_Results]
 
 // NewProcess_bootstrap_Results creates a new list of Process_bootstrap_Results.
 func NewProcess_bootstrap_Results_List(s *capnp.Segment, sz int32) (Process_bootstrap_Results_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1}, sz)
 	return capnp.StructList[Process_bootstrap_Results](l), err
 }
 
@@ -6383,12 +6390,12 @@ func (w ExitReason_Which) String() string {
 const ExitReason_TypeID = 0x8822180def448314
 
 func NewExitReason(s *capnp.Segment) (ExitReason, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 24, PointerCount: 2})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 24, PointerCount: 3})
 	return ExitReason(st), err
 }
 
 func NewRootExitReason(s *capnp.Segment) (ExitReason, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 24, PointerCount: 2})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 24, PointerCount: 3})
 	return ExitReason(st), err
 }
 
@@ -6637,12 +6644,36 @@ func (s ExitReason) SetNodeLost(v string) error {
 	return capnp.Struct(s).SetText(0, v)
 }
 
+func (s ExitReason) Backtrace() (capnp.TextList, error) {
+	p, err := capnp.Struct(s).Ptr(2)
+	return capnp.TextList(p.List()), err
+}
+
+func (s ExitReason) HasBacktrace() bool {
+	return capnp.Struct(s).HasPtr(2)
+}
+
+func (s ExitReason) SetBacktrace(v capnp.TextList) error {
+	return capnp.Struct(s).SetPtr(2, v.ToPtr())
+}
+
+// NewBacktrace sets the backtrace field to a newly
+// allocated capnp.TextList, preferring placement in s's segment.
+func (s ExitReason) NewBacktrace(n int32) (capnp.TextList, error) {
+	l, err := capnp.NewTextList(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return capnp.TextList{}, err
+	}
+	err = capnp.Struct(s).SetPtr(2, l.ToPtr())
+	return l, err
+}
+
 // ExitReason_List is a list of ExitReason.
 type ExitReason_List = capnp.StructList[ExitReason]
 
 // NewExitReason creates a new list of ExitReason.
 func NewExitReason_List(s *capnp.Segment, sz int32) (ExitReason_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 24, PointerCount: 2}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 24, PointerCount: 3}, sz)
 	return capnp.StructList[ExitReason](l), err
 }
 
