@@ -354,3 +354,12 @@ async def test_options_that_do_not_fit_a_component_are_refused(node):
         await node.spawn(Code().command(), serve=LOCAL)
     with pytest.raises(LocalError, match="--serve"):
         await node.spawn(echoing())
+
+
+async def test_trap_of_a_handler_is_logged_with_its_backtrace(node, caplog):
+    code = Code()
+    code.lines.append("unreachable")
+    named = code.handler().replace(b'(func (export "main")', b'(func $checkout (export "main")')
+    assert (await get((await served(node, named)).site.address)).status == 502
+    await until(lambda: "has ended" in caplog.text)
+    assert "\n  in checkout" in caplog.text

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 from wetware.base.backoff import exponential_delay
 from wetware.errors import ClosedError, WetwareError
+from wetware.process.reasons import with_backtrace
 from wetware.serving.buffers import SiteBuffers
 from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEADER_TIMEOUT_SECONDS, HttpConnection
 from wetware.serving.core.dispatcher import Dispatcher
@@ -374,7 +375,7 @@ class Site:
             self._scaling.is_blocked = not worker.used
             is_expected = worker.used and reason.exit_status == 0
         if self._has_served and not (self.draining or is_expected):
-            log.warning("a process of %s has ended: %s", self.address, reason)
+            log.warning("a process of %s has ended: %s", self.address, with_backtrace(reason))
         is_retired = worker.used and (self._is_single_use or reason.exit_status == 0)
         if self._has_served and not (self.draining or is_retired):
             self.on_crash(reason)
