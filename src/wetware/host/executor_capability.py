@@ -410,8 +410,8 @@ class ExecutorFacade(Executor_Server):
             program = await self._load_program(bytes(requested.bytecode))
         if request.soon:
             program.check_has_main()
-        if "modules_of" in given and request.modules_of:
-            state = _state_of_this_node(request.modules_of)
+        # A leash hides a client's `State`. Failing here would keep that client from its files.
+        if "modules_of" in given and (state := _state_of_this_node(request.modules_of)) is not None:
             program = await state.program_for_files(program, self.effective_limits(request.limits))
         if link and self.root is None:
             raise LocalError(
@@ -593,14 +593,13 @@ class ExecutorFacade(Executor_Server):
     async def _resumed_program(self, request: SpawnRequest) -> Program:
         """Return the program to spawn in order to resume the saved session that the request specifies."""
         self.check()
-        state = _state_of_this_node(request.state)
+        if (state := _state_of_this_node(request.state)) is None:
+            raise LocalError("cannot resume the session: its `State` capability must come from this node")
         return cast("Program", await state.program(self.effective_limits(request.limits)))
 
 
 def _state_of_this_node(given: Client) -> Any:
-    if (state := local(given) or _nodes_own_state(given)) is None:
-        raise LocalError("cannot resume the session: its `State` capability must come from this node")
-    return state
+    return (local(given) or _nodes_own_state(given)) if given else None
 
 
 def _nodes_own_state(given: Client) -> Any:
