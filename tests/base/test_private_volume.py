@@ -65,3 +65,18 @@ def test_invalid_volume_is_refused(tmp_path, monkeypatch, value):
 def test_every_kubernetes_container_sets_ww_private_volume():
     manifest = (Path(__file__).parents[2] / "deploy/kubernetes.yaml").read_text()
     assert len(re.findall("WW_PRIVATE_VOLUME, value: /data", manifest)) == manifest.count(" image: ") == 2
+
+
+def test_private_directory_is_created_while_another_thread_creates_its_parent(tmp_path, monkeypatch):
+    wanted, mkdir = tmp_path / "cache" / "packages", os.mkdir
+
+    def racing(path, mode):
+        try:
+            mkdir(path, mode)
+        except FileNotFoundError:
+            mkdir(wanted.parent, mode)
+            raise
+
+    monkeypatch.setattr(os, "mkdir", racing)
+    assert private_directory(wanted) == wanted.resolve()
+    assert wanted.is_dir()

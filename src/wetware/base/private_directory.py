@@ -123,15 +123,15 @@ def in_private_volume(path: Path) -> bool:
     return Path(os.path.realpath(path)).is_relative_to(volume)
 
 
-def _create_directory(path: Path) -> bool:
+def _create_directory(path: Path, *, parents: bool = True) -> bool:
     """Create a private directory and its parents. Return True if the directory did not exist before."""
     try:
         path.mkdir(mode=0o700)
     except FileNotFoundError:
-        if path.parent.exists():  # as in /proc, where nothing can be created
+        if not parents or path.parent == path:  # as in /proc, where nothing can be created
             raise
-        _create_directory(path.parent)
-        return _create_directory(path)
+        _create_directory(path.parent)  # another thread may just have done that
+        return _create_directory(path, parents=False)
     except OSError:
         if path.is_dir():  # a read-only file system reports EROFS rather than EEXIST
             return False
