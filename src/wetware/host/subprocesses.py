@@ -289,6 +289,8 @@ async def start_command(
         else:
             launch.on_done = lambda: _resolve(done, launch.error)
             command = RunningCommand(launch.process, code)
+            if launch.error is not None:  # it has failed at once, and nothing would call `on_done`
+                _resolve(done, launch.error)
 
     if sandbox.root_fiber.may_wait_for_disk:  # it searches PATH, and reads the program
         sandbox.lock_queue.defer(begin)
