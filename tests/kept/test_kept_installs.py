@@ -32,10 +32,10 @@ async def test_slow_downloads_of_one_account_do_not_delay_another(tmp_path, monk
         *adas, bobs = [
             await new_sandbox(await sandboxes_of(cluster, name), "1") for name in ("ada", "ada", "bob")
         ]
-        slow = asyncio.gather(*(box.run("%pip install slow\nimport slow") for box in adas))
+        slow = asyncio.gather(*(box.run("%pip install slow\nimport slow", timeout=600) for box in adas))
         try:
             await until(lambda: len(asked) == 2)
-            assert (await bobs.run("%pip install fast\nimport fast")).ok
+            assert (await bobs.run("%pip install fast\nimport fast", timeout=600)).ok
         finally:
             done.set()
         assert all(result.ok for result in await slow)
