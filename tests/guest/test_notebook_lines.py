@@ -127,7 +127,8 @@ def test_hint_says_that_nothing_listens_on_the_loopback(guest):
     assert guest.hint(refused.value, {}).startswith("no server in the sandbox listens")
 
 
-def test_hint_in_a_command_recommends_pip(guest):
+def test_hint_in_a_command_recommends_pip(guest, monkeypatch):
+    monkeypatch.delitem(sys.modules, "yaml", raising=False)  # another test may have imported it
     assert "use `pip install pyyaml`" in guest.hint(ModuleNotFoundError(name="yaml"), {}, in_subprocess=True)
 
 

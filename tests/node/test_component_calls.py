@@ -7,6 +7,7 @@ import weakref
 from types import SimpleNamespace
 
 import pytest
+from cluster_of_nodes import until
 from guests_fixtures import PYTHON_GUESTS
 from typed_components import ALLOCATOR, CALCULATOR, OPTIONS, mirror, named
 
@@ -451,8 +452,12 @@ async def test_callbacks_and_coders_are_freed_with_their_program():
         coders = program._linker._functions[0]._encode, program._exports[1][1].prepare()[1]
         references = [*map(weakref.ref, coders)]
     del node, program, process, coders
-    gc.collect()
-    assert [each() for each in references] == [None, None]
+
+    def are_freed():
+        gc.collect()
+        return [each() for each in references] == [None, None]
+
+    await until(are_freed)  # a callback or a thread that is about to end can still hold one
 
 
 # --- like any other capability ---
