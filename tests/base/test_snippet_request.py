@@ -24,6 +24,13 @@ def test_fast_encoding_carries_the_names_of_capabilities(names):
     assert plain_data.decode(content) == snippet_request.decode(content.decode()) == expected
 
 
+@pytest.mark.parametrize("flags", [["script"], ["script", "may_await"]])
+def test_fast_encoding_carries_the_flags_of_a_script(flags):
+    content = snippet_request.encode(TOKEN, "1", ["f"], flags)
+    expected = {"token": TOKEN, "source": "1", **USUAL, "capabilities": ["f"], **dict.fromkeys(flags, True)}
+    assert plain_data.decode(content) == snippet_request.decode(content.decode()) == expected
+
+
 @pytest.mark.parametrize(
     "other",
     [

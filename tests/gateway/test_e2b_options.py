@@ -5,6 +5,7 @@ import json
 
 import pytest
 from gateways import running_gateway
+from old_guest import AS_IF_OLD
 from tiny_wheels import make_wheel
 from web_server import WebServer
 
@@ -105,10 +106,7 @@ async def test_variable_of_the_client_overrides_the_template_but_not_a_secret(ga
             return await value(http, sandbox, "[os.environ['TOKEN'], os.environ.update(TOKEN='own')][0]")
 
         assert [await token_after_waking(each) for each in ("second", "second")] == ["second", "own"]
-        as_if_old = """runner = __import__("sys").modules["wetware.guest.snippets"]._runners[0]
-runner._set_variables = lambda *_: None
-del type(runner)._set_variables"""
-        await execute(http, sandbox, as_if_old)
+        await execute(http, sandbox, AS_IF_OLD)
         assert [await token_after_waking(each) for each in ("third", "third")] == ["third", "own"]
 
 

@@ -125,11 +125,6 @@ async def test_variables_reach_no_other_call_command_or_saved_state(gateway, mon
             assert (await seen(), await seen(KEY="c")) == ("None", "c")
         assert "hunter2" not in str(await execute(http, access, "globals()"))
 
-        _, access = await create(http)
-        monkeypatch.setattr(code, "_install_source", lambda: "pass")  # as after a restart between the calls
-        assert "send it again" in (await execute(http, access, show, env_vars=secret))[0]["value"]
-        assert "hunter2" not in str(await execute(http, access, "globals()"))
-
 
 async def test_variables_of_one_execution_end_with_it(gateway):
     source = "import os; [os.getenv('A'), os.getenv('B'), os.getcwd()]"

@@ -4,6 +4,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Dir, Limits, Node
+from wetware.sandbox.replies import Snippet
 from wetware.wasm.python.command_files import shell_commands
 
 pytestmark = PYTHON_GUESTS
@@ -55,7 +56,7 @@ async def test_commands_and_agents_snippets_are_one_user_and_other_snippets_are_
         assert (await session.run(IDENTITY)).stdout == root
         result = await session.commands.run("id -u; id -un; python who.py", merge_stderr=True)
         assert result.stdout == f"1000\nuser\n{user}"
-        assert (await session.run(IDENTITY, values={"__inline_figures__": True})).stdout == user
+        assert (await session.run(Snippet(IDENTITY, inline_figures=True))).stdout == user
         [fork] = await session.fork()
         async with fork:
             assert (await fork.run(IDENTITY)).stdout == user

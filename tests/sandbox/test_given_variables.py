@@ -3,18 +3,13 @@
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
+from old_guest import AS_IF_OLD
 
 from wetware import Node
 from wetware.base.hash_seed import SEED_WARNING, log_seed_warning
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
-AS_IF_OLD = """
-import os, sys
-runner = sys.modules["wetware.guest.snippets"]._runners[0]
-runner._set_variables = lambda *_: None
-del type(runner)._set_variables
-"""
 READ_AND_CHANGE = "[os.environ['MODE'], os.environ.update(MODE='own')][0]"
 
 

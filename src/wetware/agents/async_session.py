@@ -36,6 +36,8 @@ from wetware.process.reasons import RESTART
 from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.interpreter import check_session_arguments
 from wetware.sandbox.named_interpreter import ENDED_NOTICE, kept_state
+from wetware.sandbox.old_guests import install_ahead_source
+from wetware.sandbox.replies import Snippet
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
 from wetware.wasm.limits import Limits
 
@@ -57,9 +59,6 @@ _T = TypeVar("_T")
 _log = logging.getLogger(__name__)
 
 DEFAULT_IDLE_SECONDS: Final = 3600.0
-_INSTALL_AHEAD: Final = (
-    "__import__('wetware.guest.notebook.commands', fromlist=['_']).install_ahead({!r}, {!r})"
-)
 
 
 class StepInput(TypedDict, total=False):
@@ -124,7 +123,7 @@ class AsyncSession:
             create = partial(create, keep=keep)
         spec["step_limits"] = step_limits_of(spec)
         spec["capabilities"] = {**(spec.get("capabilities") or {}), **self._tools.capabilities}
-        self._create_interpreter = partial(create, idle=idle, **_with_inline_figures(spec))
+        self._create_interpreter = partial(create, idle=idle, **spec)
         self._python: Interpreter | None = None
         self._setup: dict[str, dict[str, object]] = {}
         self._turn = asyncio.Lock()
@@ -198,7 +197,8 @@ class AsyncSession:
 
         async def step(python: Interpreter) -> Result:
             refusals = b""
-            if source := installer_source(self._spec, command, str(given.get("cwd") or "/")):
+            source = installer_source(self._spec, command, str(given.get("cwd") or "/"))
+            if source and not python.has_versioned_guest:
                 installed = await python.run(source)
                 if not python.alive:
                     return installed
@@ -312,6 +312,7 @@ class AsyncSession:
         if self._python is not None:
             return self._python
         python = self._create_interpreter()
+        python.modes = {"inline_figures": True}
         python._has_agent_defaults = True
         python._continue_with(self._files)
         self._python = await python.__aenter__()
@@ -361,12 +362,7 @@ class AsyncSession:
 
 def installer_source(spec: SessionSpec, command: str, cwd: str) -> str:
     """Return the snippet that must precede a command, if any. A saved interpreter's pip may need it."""
-    return _INSTALL_AHEAD.format(command, cwd) if spec.get("installable") and "pip" in command else ""
-
-
-def _with_inline_figures(spec: SessionSpec) -> SessionSpec:
-    """Make each step finish its figures. The setting is a variable, which older interpreters ignore."""
-    return {**spec, "values": {**(spec.get("values") or {}), "__inline_figures__": True}}
+    return install_ahead_source(command, cwd) if spec.get("installable") and "pip" in command else ""
 
 
 async def run_single_step(
@@ -380,6 +376,6 @@ async def run_single_step(
     files = {**(spec.get("files") or {}), **files}
     limits = limits_of_single_run(spec, node.max_deadline)
     limits = with_agent_defaults(limits, Limits.of(spec.get("limits")).given, node.max_limits)
-    given = run_spec_of({**_with_inline_figures(spec), "limits": limits, "files": files})
+    given = run_spec_of({**spec, "limits": limits, "files": files})
     given["stdin"] = stdin
-    return Step(await node.run(source, **given))
+    return Step(await node.run(Snippet(source, inline_figures=True), **given))

@@ -1,21 +1,21 @@
-"""A fast encoding for the most common request to a new interpreter: run source code with default options.
+"""The requests of a host to `guest/snippets.py`, and a fast encoding for the most common ones.
 
-The request is plain data like any other, but a fresh interpreter takes as long to parse it as to compile
+A request is plain data like any other, but a fresh interpreter takes as long to parse it as to compile
 several lines of source. The constant part of the request therefore comes last, so that the decoder can
-compare that part instead of parsing it. Only the names of the granted functions follow it.
+compare that part instead of parsing it. Only the names of the granted functions, and flags, follow it.
 """
 
 from __future__ import annotations
 
 from json.decoder import scanstring  # type: ignore[attr-defined]  # the stubs leave it out
 from json.encoder import encode_basestring_ascii
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict
 
 from wetware.base import plain_data
 from wetware.base.data_file_names import DATA_FILE_PREFIX
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
 __all__ = [
     "FILES_VARIABLE",
@@ -23,8 +23,11 @@ __all__ = [
     "MAX_FILE_BYTES",
     "MAX_TRACEBACK_LENGTH",
     "MAX_VALUE_BYTES",
+    "OLD_SWITCHES",
     "SNIPPET_FILENAME",
     "STDIN_PATH",
+    "VERSION",
+    "Request",
     "decode",
     "default_fields",
     "encode",
@@ -32,6 +35,10 @@ __all__ = [
     "top_entry",
 ]
 
+VERSION: Final = 1
+"""Stated in a process's first request, and in the reply to an action. Releases up to 0.2.0 state none."""
+OLD_SWITCHES: Final = {"inline_figures": "__inline_figures__", "survive_exit": "__survive_exit__"}
+"""The names in `values` with which those releases set these fields."""
 SNIPPET_FILENAME: Final = "<snippet>"
 """The name of a snippet in its tracebacks."""
 MAX_VALUE_BYTES: Final = 4 << 20
@@ -54,6 +61,32 @@ _TOKEN_LENGTH: Final = 32
 """The length of the token that marks the reply."""
 
 
+class Request(TypedDict, total=False):
+    """A request to run source or an action. A process's first request also has its token and its grants.
+
+    A flag is either true or absent.
+    """
+
+    source: str
+    name: str
+    stdin: bytes
+    values: Mapping[str, object]
+    files: Mapping[str, bytes]
+    old_switches: Sequence[str]  # the `values` that are only for a guest without a version
+    quiet: bool  # the traceback is only in the reply
+    step_environment: Mapping[str, str]  # variables that end with the snippet
+    inline_figures: bool  # from now on, finish figures, log calls, and see the files as commands do
+    survive_exit: bool  # `SystemExit` ends only the snippet; in a first request, this applies to all
+    keep_modules: bool  # in a first request: changed modules are not imported again
+    script: bool  # these three are described in `guest/script.py`
+    may_await: bool
+    fetch: Sequence[str]
+    action: Literal["prepare", "after_resume", "end_all", "wait_for_files"]  # runs instead of `source`
+    program: str  # with an action: the new `sys.argv`, and a working directory to create
+    arguments: Sequence[str]
+    directory: str
+
+
 def default_fields() -> dict[str, Any]:
     """Return the default values for all fields of a request except the token and the source."""
     return {
@@ -71,6 +104,11 @@ def default_fields() -> dict[str, Any]:
 _DEFAULT_FIELDS: Final = default_fields()
 _REQUEST_SUFFIX: Final = "," + plain_data.encode(_DEFAULT_FIELDS)[1:].decode().removesuffix("]}")
 """The text between the source and the names in "capabilities", which is the last field."""
+_ENDINGS: Final[dict[str, Request]] = {
+    "]}": {},
+    '],"script":true}': {"script": True},
+    '],"script":true,"may_await":true}': {"script": True, "may_await": True},
+}
 _TOKEN_OFFSET: Final = len(_REQUEST_PREFIX)
 _TOKEN_END_OFFSET: Final = _TOKEN_OFFSET + _TOKEN_LENGTH
 _SOURCE_OFFSET: Final = _TOKEN_END_OFFSET + len(_REQUEST_SEPARATOR)
@@ -97,11 +135,12 @@ def _decode_persistent_request(content: str) -> dict[str, Any] | None:
     return {"source": source, "name": name, "stdin": b"", "values": {}, "files": {}}
 
 
-def encode(token: str, source: str, capabilities: Sequence[str] = ()) -> bytes:
-    """Encode the first request to a new interpreter. `capabilities` names the granted objects."""
+def encode(token: str, source: str, capabilities: Sequence[str] = (), flags: Collection[str] = ()) -> bytes:
+    """Encode a single run without values, given the names of its granted objects and of its true fields."""
     quote = encode_basestring_ascii
     names = ",".join(map(quote, capabilities))
-    return f'{_REQUEST_PREFIX}{token}","source":{quote(source)}{_REQUEST_SUFFIX}{names}]}}'.encode()
+    ending = ',"' + '":true,"'.join(flags) + '":true' if flags else ""
+    return f'{_REQUEST_PREFIX}{token}","source":{quote(source)}{_REQUEST_SUFFIX}{names}]{ending}}}'.encode()
 
 
 def decode(content: str) -> dict[str, Any] | None:
@@ -119,10 +158,10 @@ def decode(content: str) -> dict[str, Any] | None:
         name, end = scanstring(content, end + 1)
         names.append(name)
         end += content.startswith(",", end)
-    if content[end:] != "]}":
+    if (flags := _ENDINGS.get(content[end:])) is None:
         return None
     token = content[_TOKEN_OFFSET:_TOKEN_END_OFFSET]
-    return {"token": token, "source": source, **_DEFAULT_FIELDS, "capabilities": names}
+    return {"token": token, "source": source, **_DEFAULT_FIELDS, "capabilities": names, **flags}
 
 
 def top_entry(path: str) -> str:

@@ -17,13 +17,14 @@ import sys
 from importlib.machinery import PathFinder
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.script_request import decode_script
 from wetware.guest import host
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
     from importlib.machinery import ModuleSpec
     from types import CodeType, FrameType
+
+    from wetware.base.snippet_request import Request
 
 __all__ = ["Script"]
 
@@ -80,14 +81,15 @@ class _OwnModules:
 
 
 class Script:
-    """A script from `encode_script`, and the files that its request has brought.
+    """A request's script. Its result has the files in `fetch`, named by their indices.
 
     Attributes:
         path: Its `__file__`.
     """
 
-    def __init__(self, encoded: str, files: Mapping[str, bytes]) -> None:
-        self._source, self._may_await, self._fetch = decode_script(encoded)
+    def __init__(self, request: Request) -> None:
+        self._source, files = request["source"], request["files"]
+        self._may_await, self._fetch = request.get("may_await"), request.get("fetch", ())
         self._modules = {f"/{name.lstrip('/')}": files[name] for name in files if name.endswith(".py")}
         self._found: list[tuple[str, int]] = []
         self.path = "/script.py"

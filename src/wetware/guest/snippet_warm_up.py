@@ -10,7 +10,6 @@ import sys
 from typing import Any, Final
 
 from wetware.base import plain_data, snippet_request
-from wetware.base.script_request import encode_script
 from wetware.guest import host
 from wetware.guest.snippets import SnippetRunner, read_request
 
@@ -48,7 +47,7 @@ def _run_script(source: str) -> None:
     before, read, limit = {name: vars(sys)[name] for name in names}, input, sys.getrecursionlimit()
     sys.path, sys.stdin = [""], io.TextIOWrapper(io.BytesIO(b"1 2\n"), encoding="utf-8")
     try:
-        _run(encode_script(source, (), may_await=False), {})
+        _run(source, {}, "script")
     finally:
         vars(sys).update(before)
         vars(builtins)["input"] = read
@@ -56,14 +55,14 @@ def _run_script(source: str) -> None:
         linecache.cache.pop("/script.py", None)
 
 
-def _run(source: str, values: dict[str, object]) -> None:
+def _run(source: str, values: dict[str, object], *flags: str) -> None:
     """Run a warm-up snippet against a fake host, because there is no real one at build time."""
     token = "0" * 32
     if values:
         first = {"token": token, **snippet_request.default_fields(), "source": source, "values": values}
-        content = plain_data.encode({**first, "capabilities": ["tool"]})
+        content = plain_data.encode({**first, "capabilities": ["tool"], "version": snippet_request.VERSION})
     else:
-        content = snippet_request.encode(token, source, ["tool"] if "tool" in source else [])
+        content = snippet_request.encode(token, source, ["tool"] if "tool" in source else [], flags)
     snippet_request.decode(snippet_request.encode_persistent_request(source, token).decode())
     imports: Any = host._host  # noqa: SLF001 - so that the real wrappers are warmed up too
     main_module, streams = sys.modules.get("__main__"), (sys.stdout, sys.stderr)

@@ -13,6 +13,7 @@ Invariants:
    snippet ends.
 3. Granted host objects are called through `session.granted`.
 4. A snippet can tamper with everything in this module, but gains nothing: the host trusts no reply.
+5. Hosts without a version send source that uses `_runners`, `_run_and_report` and `_set_variables`.
 """
 
 from __future__ import annotations
@@ -29,13 +30,12 @@ import os
 import sys
 import traceback
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base import plain_data, snippet_request
 from wetware.base.call_log import CallLog
 from wetware.base.plain_values import to_plain
 from wetware.base.process_calls import Operation
-from wetware.base.script_request import SCRIPT_MARK
 from wetware.errors import LocalError
 from wetware.guest import background_work, display, host, outcome, snapshot_resources, threads, unstarted
 from wetware.guest.host_objects import CALL_LOGS
@@ -88,7 +88,7 @@ class SnippetRunner:
         self._large_numbers = False
         self._short_value = ""  # the encoded value, if the snippet has succeeded with a short, plain one
         self.persistent = False
-        self._inline_figures = False
+        self._inline_figures = self._survives_exit = self._keeps_modules = self._has_old_host = False
         self._loop: GuestLoop | None = None
         self._empty_stdin: Any = None
         self._has_input = False
@@ -109,7 +109,7 @@ class SnippetRunner:
 
     def apply_initial_settings(self, first: dict[str, Any]) -> None:
         """Apply the settings in the first request. They stay in effect for all later requests."""
-        self._token = first["token"]
+        self._meet_host(first)
         self._max_value = first["max_value"]
         self._large_numbers = first.get("large_numbers", False)
         self.persistent = first.get("persistent", False)
@@ -126,14 +126,22 @@ class SnippetRunner:
         for name in first["capabilities"]:
             names[name] = granted(name)
 
+    def _meet_host(self, first: dict[str, Any]) -> None:
+        """Apply the settings that a snapshot does not keep."""
+        self._token, self._has_old_host = first["token"], "version" not in first
+        self._survives_exit, self._keeps_modules = "survive_exit" in first, "keep_modules" in first
+
     # --- running
     def load_inputs(self, request: dict[str, Any]) -> None:
         """Set the variables and files of a request."""
         if values := request["values"]:
-            if values.pop("__inline_figures__", False):  # it marks an agent's session, or a kept sandbox
-                self._inline_figures = True
-                command_view.enable()
+            for field, name in snippet_request.OLD_SWITCHES.items():
+                if (self._has_old_host or name in request.get("old_switches", ())) and values.pop(name, None):
+                    request[field] = True
             self.module.__dict__.update(values)
+        if "inline_figures" in request:
+            self._inline_figures = True
+            command_view.enable()
         for name, content in request["files"].items():
             host.put_file(name, content)
         if request["files"]:
@@ -154,13 +162,15 @@ class SnippetRunner:
 
     def _run_source(self, request: dict[str, Any]) -> dict[str, Any]:
         names = self.module.__dict__
-        if not self.persistent and request["source"].startswith(SCRIPT_MARK):
-            self._script = script = Script(request["source"], request["files"])
+        if "action" in request:
+            return _run_action(request)
+        if "script" in request:
+            self._script = script = Script(cast("snippet_request.Request", request))
             request["name"] = script.path
             self._evaluate([script.prepare(names)], names)
             return {}
         names.pop(_VALUE_VARIABLE, None)
-        if changed_modules.WATCHED and not _is_turn_of_function(request["source"]):
+        if changed_modules.WATCHED and not self._is_turn_of_function(request["source"]):
             changed_modules.reload_changed()
         source, name = request["source"], request["name"]
         linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
@@ -194,6 +204,9 @@ class SnippetRunner:
         if size <= _MAX_SHORT_VALUE_BYTES:
             self._short_value = encoded.decode()
         return {"value": value}
+
+    def _is_turn_of_function(self, source: str) -> bool:
+        return "wetware.guest.functions" in source if self._has_old_host else self._keeps_modules
 
     def report_failure(self, error: BaseException, request: dict[str, object]) -> dict[str, object]:
         """Print a snippet's traceback and the calls that it has made, and return the fields of its reply."""
@@ -347,7 +360,7 @@ class SnippetRunner:
         background_work.after_resume()
         self._interruption.install()
         self._detach_stdin()
-        self._token = first["token"]
+        self._meet_host(first)
         self._set_variables(first["environment"], first.get("given_environment", {}))
         self._warn_of_new_packages(first.get("packages", ()))
         if first["renewed"]:
@@ -390,8 +403,9 @@ class SnippetRunner:
         self._open_stdin(request.get("stdin", b""))
         self._short_value = ""
         left: SystemExit | None = None
+        run = self._run_with_environment if "step_environment" in request else self._run_and_report
         try:
-            reply = {"done": True, **self._run_and_report(request)}
+            reply = {"done": True, **run(request)}
         except SystemExit as error:
             left = SystemExit(error.code)  # a new exception, for the reason given in `main`
         if left is not None:
@@ -399,6 +413,8 @@ class SnippetRunner:
             self.reply({})
             raise left
         threads.pause_others(last_turn=True)
+        if "action" in request:
+            reply["version"] = snippet_request.VERSION
         if hooks.RESTART_REQUESTS:  # the host first makes sure that the files outlive this process
             hooks.RESTART_REQUESTS.clear()
             reply["restart"], self._short_value = self._packages or [], ""
@@ -441,9 +457,20 @@ class SnippetRunner:
         reply = f"{self._token}{len(content):08x}{content}"
         return not display.has_queued_values() and host.finish_snippet(reply, self._token)
 
+    def _run_with_environment(self, request: dict[str, Any]) -> dict[str, Any]:
+        """Set variables for one snippet. Interrupts and timers, which could skip `finally`, are off here."""
+        environment, variables = os.environ, request["step_environment"]
+        before = {name: environment[name] for name in variables if name in environment}
+        try:
+            environment.update(variables)
+            return self._run_and_report(request)
+        finally:
+            for name in variables.keys() - before.keys():
+                environment.pop(name, None)
+            environment.update(before)
+
     def _run_and_report(self, request: dict[str, Any]) -> dict[str, Any]:
         interruption = self._interruption
-        survives_exit = (values := request["values"]) and values.pop("__survive_exit__", False)  # as on E2B
         interruption.begin()
         try:
             try:
@@ -456,7 +483,7 @@ class SnippetRunner:
             if isinstance(error, SystemExit):
                 if _is_raised_by_unittest(error):
                     return {"failed": bool(error.code)}
-                if not survives_exit:
+                if not (self._survives_exit or "survive_exit" in request):
                     if error.code:
                         _print_calls()
                     raise
@@ -483,9 +510,23 @@ def _is_raised_by_unittest(end: SystemExit) -> bool:
     return any(frame.f_globals.get("__name__") == "unittest.main" for frame, _ in frames)
 
 
-def _is_turn_of_function(source: str) -> bool:
-    """Return whether a snippet drives a durable function, whose code must not change while it runs."""
-    return "wetware.guest.functions" in source
+def _run_action(request: dict[str, Any]) -> dict[str, Any]:
+    """Do the host's own work between snippets, and return the fields of the reply."""
+    if "program" in request:
+        sys.argv[:1] = [request["program"]]
+    if "arguments" in request:
+        sys.argv[1:] = request["arguments"]
+    if "directory" in request:
+        os.makedirs(request["directory"], exist_ok=True)  # noqa: PTH103 - `Path` is slower
+        os.chdir(request["directory"])
+    match request["action"]:
+        case "after_resume":
+            return {"ended": background_work.after_resume()}
+        case "end_all":
+            return {"ended": background_work.end_all()}
+        case "wait_for_files":
+            os.stat("/")  # noqa: PTH116 - as above
+    return {}
 
 
 def _cancel_and_wait(loop: asyncio.AbstractEventLoop, tasks: set[asyncio.Task[Any]]) -> None:

@@ -31,6 +31,7 @@ from wetware.kept.records import (
     checked_seconds,
 )
 from wetware.process.reasons import Exited
+from wetware.sandbox import old_guests
 from wetware.sandbox.replies import result_fields
 from wetware.sandbox.result import ExceptionInfo, Result
 from wetware.sandbox.run import as_bytes, files_as_bytes
@@ -251,6 +252,18 @@ class KeptSandbox:
         `on_output` is a sync or async function. It gets the name of a stream and its next bytes.
         The result has at most 32 MiB of the changed files: read the others with `files`.
         """
+        return (await self._run(source, stdin, values, files, wire_timeout(timeout), on_output))[0]
+
+    async def _run(
+        self,
+        source: str,
+        stdin: str | bytes,
+        values: Mapping[str, object] | None,
+        files: Mapping[str, bytes | str] | None,
+        seconds: float,
+        on_output: OnOutput | None,
+        **with_env: bytes,
+    ) -> tuple[Result, bool]:
         if not isinstance(source, str):
             raise LocalError(f"the source must be text, not {type(source).__name__}")
         sink = None if on_output is None else _OutputSink(on_output)
@@ -262,12 +275,13 @@ class KeptSandbox:
                 {"name": name.encode(errors="surrogatepass"), "content": content}
                 for name, content in (await files_as_bytes(files)).items()
             ],
-            timeout=wire_timeout(timeout),
+            timeout=seconds,
             output=sink,
             quiet=self._is_quiet,
+            **with_env,
         )
         try:
-            outcome = (await self._call(call)).outcome
+            outcome = (reply := await self._call(call)).outcome
         finally:
             if sink is not None:  # or the traceback of an interrupted snippet would arrive after this call
                 sink.is_open = False
@@ -290,7 +304,7 @@ class KeptSandbox:
         await self._received(outcome.notice)
         missed = "" if self._undelivered in outcome.notice else self._undelivered
         self.notice, self._undelivered = f"{missed} {outcome.notice}".strip(), ""
-        return result
+        return result, reply.used_env
 
     @cached_property
     def _connection(self) -> KeptConnection:
@@ -340,6 +354,23 @@ class RelayedSandbox(KeptSandbox):
 
     async def _received(self, notice: str) -> None:
         self.notice = notice
+
+    async def run_with_env(self, source: str, env: Mapping[str, str], on_output: OnOutput) -> Result:
+        """Run a snippet with environment variables that end with it."""
+        if not env:
+            return await self.run(source, on_output=on_output)
+        given = {
+            "env": SandboxOptions(env=dict(env)).encode(),
+            "env_source": source.encode(errors="surrogatepass"),
+        }
+        prepare = old_guests.STEP_ENVIRONMENT_SOURCE  # what an older node runs instead
+        result, used_env = await self._run(prepare, b"", None, None, NO_TIMEOUT, on_output, **given)
+        if used_env or not result.ok:
+            return result
+        notice, old = self.notice, old_guests.translate({"source": source, "step_environment": dict(env)})
+        result = await self.run(old["source"], values=old["values"], on_output=on_output)
+        self.notice = self.notice or notice  # a node before 0.2.0 sends it only once
+        return result
 
     async def start_command(
         self, argv: Sequence[str], cwd: str, env: Mapping[str, str], seconds: float | None

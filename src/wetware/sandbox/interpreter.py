@@ -32,17 +32,18 @@ from wetware.base.steps import QUEUES
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
 from wetware.process.reasons import Killed, Limit
-from wetware.sandbox import background_work
+from wetware.sandbox import background_work, old_guests
 from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.call_places import CallPlace
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
+    Snippet,
     encode_inputs,
     encode_request,
+    reported_text,
     served_account,
     with_length_prefix,
 )
-from wetware.sandbox.resume_source import argv_source, split_variables_notice, variables_source
 from wetware.sandbox.run import (
     DEFAULT_DEADLINE_SECONDS,
     SandboxSpec,
@@ -55,7 +56,6 @@ from wetware.sandbox.run import (
 from wetware.sandbox.running import wait_for_delivery
 from wetware.sandbox.session_streams import SessionStreams
 from wetware.sandbox.snapshots.saved import SessionLimits
-from wetware.sandbox.stale_files import CLOSE_STALE_FILES_SOURCE
 from wetware.sandbox.step_limits import (
     MIN_CPU_BETWEEN_STEPS,
     step_values,
@@ -69,6 +69,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
 
     from wetware.base.limit_table import LimitSpec
+    from wetware.base.snippet_request import Request
     from wetware.sandbox.commands import Commands
     from wetware.sandbox.connection import Connection
     from wetware.sandbox.files import Files
@@ -95,6 +96,10 @@ _CREATION_ONLY_ARGUMENTS: Final = ("packages", "imports")
 NEW_SESSION_ARGUMENTS: Final = ("values", "files", "packages", "imports", "env", "pool_processes")
 """The arguments that apply only to a new session. A forked or resumed session keeps the originals, except
 for variables to which its caller gives new values."""
+_KEPT_VARIABLES_NOTICE: Final = (
+    "These variables differ from `env`, and keep their values because a snippet may have set them; "
+    "if not, set them in `os.environ`"
+)
 
 
 def expiry_time(after: float | str | None) -> float:
@@ -144,8 +149,9 @@ class Interpreter(StepRunner):
     """
 
     notice = ""
-    _start_up_source = "None"
-    _resume_source = ""
+    has_versioned_guest = False  # internal: its process has stated a version, and needs no `old_guests.py`
+    _start_request: Request  # the action that precedes a process's first snippet
+    _old_start_source = ""
     _secret_names: Collection[str] = ()  # the variables that hold secrets
     _has_agent_defaults = False  # see `agent_limits.py`
     _keeps_files = False  # its files outlive its process
@@ -153,7 +159,6 @@ class Interpreter(StepRunner):
     _resumed: SavedSession | None = None  # what its process has started from, until `_keep_files`
     _keeping: asyncio.Task[None] | None = None
     _current_files: CurrentFiles | None = None
-    _is_quiet = False  # a snippet's traceback is only in `Result.error`, if the guest reports that
     _suspended = False  # its process was ended on purpose, and the next use starts another
     _has_supervisor = False  # another object replaces this one once its process has ended
     _is_old_guest = False  # it lacks `guest/background_work.py`
@@ -179,6 +184,9 @@ class Interpreter(StepRunner):
         self._requirements = [
             each for each in (packages if isinstance(packages, Collection) else ()) if isinstance(each, str)
         ]
+        # Internal: before the start, its owner may set `survive_exit` and `keep_modules`, and for a new
+        # interpreter `inline_figures` and `directory`.
+        self.modes: Request = {}
         self._start, self._renewed = start, renewed
         if start is not None and getattr(start, "has_memory", True):
             for name in _CREATION_ONLY_ARGUMENTS:
@@ -258,12 +266,17 @@ class Interpreter(StepRunner):
         self._keeping = self._current_files = None
         self._calls = trace_calls(options)
         options["limits"] = replace(self._limits, output=None)
-        first = await initial_request(self._token, options, served_account(self._node))
+        request = await initial_request(self._token, options, served_account(self._node))
+        if self._is_new and "inline_figures" in self.modes:
+            request = old_guests.translate({**request, "inline_figures": True})
+        first = {**request, **dict.fromkeys(self.modes.keys() & {"survive_exit", "keep_modules"}, True)}
         # These are added after the first request is built, so that they do not become variables.
         if (installer := self._installer) is not None:
             options["capabilities"] |= export_capabilities({INSTALLER_NAME: installer})[1]
             installer.native, installer.has_sent_native = self._limits.module_size != 0, False
         first["packages"] = self._requirements
+        self._start_request, self.has_versioned_guest = {"action": "prepare"}, False
+        self._old_start_source = old_guests.STEP_ENVIRONMENT_SOURCE if "survive_exit" in self.modes else ""
         has_modules = False
         if self._is_new:
             program = plain = await snippet_runner_for(self._node, options)
@@ -271,14 +284,17 @@ class Interpreter(StepRunner):
                 program = await self._node.sessions.program_for_files(start, plain, self._limits)
                 has_modules = program is not plain
             first["persistent"] = True
+            if directory := self.modes.get("directory"):
+                self._start_request["directory"] = directory
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
-            self._resume_source = argv_source(self._spec.get("name"), *(options.get("args") or ()))
-            if start is not None and start.files_are_newer:
-                self._resume_source += CLOSE_STALE_FILES_SOURCE
+            if program_name := self._spec.get("name"):
+                self._start_request["program"] = str(program_name)
+            if arguments := options.get("args"):
+                self._start_request["arguments"] = [*map(str, arguments)]
             if self._command_env:
                 options["env"], first["given_environment"] = self._command_env, dict(self._command_env)
-                self._resume_source += variables_source(self._command_env, self._secret_names)
+            self._old_start_source += old_guests.resume_source(start, self._command_env, self._secret_names)
         spawn = self._node.spawn_sandbox
         try:
             self._process = await spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
@@ -421,28 +437,21 @@ class Interpreter(StepRunner):
             LocalError: An argument is invalid.
         """
         seconds = self._step_seconds if timeout is None else to_seconds("timeout", timeout, maximum=math.inf)
-        inputs: dict[str, object] = {}
-        if (content := as_bytes(stdin)) or values or files or self._is_quiet or not isinstance(source, str):
-            inputs = {
-                "stdin": content,
-                "values": dict(values or {}),
-                "files": await files_as_bytes(files, served_account(self._node)),
-                "quiet": self._is_quiet,
-            }
+        request: Request = {"source": source}
+        if isinstance(source, Snippet):
+            request = {"source": str(source), **source.fields}
+        if (content := as_bytes(stdin)) or values or files or not isinstance(source, str):
+            request["stdin"], request["values"] = content, dict(values or {})
+            request["files"] = await files_as_bytes(files, served_account(self._node))
         async with self._lock:
             if self.needs_new_worker:
                 await self._move_to_new_worker()
             await self._check_alive()
             try:
                 self._count += 1
-                name = f"<snippet {self._count}>"
-                if inputs:
-                    request = {"source": source, "name": name, **inputs}
-                    encoded = await encode_inputs(request, served_account(self._node))
-                else:
-                    encoded = _snippet_request(source, name)
+                request["name"] = f"<snippet {self._count}>"
                 with traced_snippet(self._node, self._calls) as traced:
-                    running = self._run_and_deliver(encoded, seconds)
+                    running = self._run_and_deliver(request, seconds)
                     result = await (self._place.step(running) if self._place else running)
                     if traced is not None:
                         traced.ended(result.reason, ok=result.ok)
@@ -450,20 +459,32 @@ class Interpreter(StepRunner):
             finally:
                 self._start_idle_timer()
 
-    async def _run_and_deliver(self, message: bytes, seconds: float) -> Result:
-        run = self._run_first_snippet if self._is_starting else self._run
-        result = await run(message, seconds, self._step_limits.cpu)
+    async def _encode(self, request: Request, old_source: str = "") -> bytes:
+        if not self.has_versioned_guest:
+            if "survive_exit" in self.modes:
+                request = {**request, "survive_exit": True}
+            request = old_guests.translate(request, old_source)
+        if len(request) == 2:
+            return _snippet_request(request["source"], request["name"])
+        return await encode_inputs({"values": {}, "files": {}, **request}, served_account(self._node))
+
+    async def _run_and_deliver(self, request: Request, seconds: float) -> Result:
+        if self._is_starting:
+            result = await self._run_first_snippet(request, seconds, self._step_limits.cpu)
+        else:
+            result = await self._run(await self._encode(request), seconds, self._step_limits.cpu)
         if QUEUES and result.ok and self._spec.get("capabilities"):
             await wait_for_delivery(self._process, min(seconds, DEFAULT_DEADLINE_SECONDS))
         return result
 
-    async def _run_first_snippet(self, message: bytes, seconds: float, max_cpu: float | None) -> Result:
+    async def _run_first_snippet(self, request: Request, seconds: float, max_cpu: float | None) -> Result:
         """Run a process's first snippet.
 
-        An empty snippet runs beforehand, so that the real one is not charged for the startup of the process.
+        An action runs beforehand, so that the snippet is not charged for the startup of the process.
         """
         allowed = max(seconds, DEFAULT_DEADLINE_SECONDS) if self._has_step_limits else seconds
         startup = await self._start_up(allowed)
+        message = await self._encode(request)
         self._is_starting = False  # only now, because a cancelled start must be repeated
         if not self.alive or (isinstance(startup.reason, Limit) and startup.reason.which == "deadline"):
             return startup
@@ -477,17 +498,17 @@ class Interpreter(StepRunner):
 
     async def _start_up(self, seconds: float) -> Result:
         if self._startup is None:
-            report = "" if self._is_new else background_work.report_source("after_resume")
-            self._startup, has_reported = await self._run_own(
-                report + self._resume_source + self._start_up_source, seconds
-            )
-            self._is_old_guest = bool(report) and not has_reported
+            request = self._start_request.copy()
+            if not self._is_new:
+                request["action"] = "after_resume"
+            self._startup, has_reported = await self._run_own(request, seconds, self._old_start_source)
+            self._is_old_guest = not (self._is_new or has_reported)
         if (start := self._resumed) is not None or self._keeps_files:
             self._keeping = self._keeping or asyncio.create_task(self._keep_files())
             await asyncio.shield(self._keeping)
             if start is not None and (self._is_new or start.files_are_newer) and self.alive:
                 # Wait for the files here, or restoring them could make each short step time out again.
-                await self._run_own("__import__('os').stat('/'); None", DEFAULT_DEADLINE_SECONDS)
+                await self._run_own({"action": "wait_for_files"}, DEFAULT_DEADLINE_SECONDS)
         self._ready.set()
         return self._startup
 
@@ -522,16 +543,20 @@ class Interpreter(StepRunner):
         has_refused = keeping and keeping.done() and not keeping.cancelled() and keeping.exception()
         return self._resumed if self._is_new and not has_refused else None
 
-    async def _run_own(self, source: str, seconds: float) -> tuple[Result, bool]:
-        """Run a snippet of the host's. Also return whether it has reported on ended work."""
-        result = await self._run(_snippet_request(source, "<start>"), seconds, None)
-        result, ended = background_work.split_report(result)
-        if ended:
+    async def _run_own(self, action: Request, seconds: float, old_source: str = "") -> tuple[Result, bool]:
+        """Run an action; an old guest also runs `old_source`. Return whether it reports on ended work."""
+        message = await self._encode({"source": "", "name": "<start>", **action}, old_source)
+        result, reply = await self._run(message, seconds, None), self._streams.reply
+        if "version" in reply:
+            self.has_versioned_guest = True
+        else:
+            result, reply = old_guests.split_reply(result)
+        if ended := reported_text(reply, "ended"):
             self._note_ended_work(background_work.notice_of(ended))
-        result, kept = split_variables_notice(result)
+        kept = (names := reported_text(reply, "kept_variables")) and f"{_KEPT_VARIABLES_NOTICE}: {names}."
         if kept not in self.notice:
             self.notice = f"{self.notice} {kept}".lstrip()
-        return result, ended is not None
+        return result, "ended" in reply
 
     def _note_ended_work(self, notice: str) -> None:
         if notice not in self.notice:
@@ -669,9 +694,9 @@ class Interpreter(StepRunner):
             await self._start_up(DEFAULT_DEADLINE_SECONDS)
             self._ready.clear()
         # A node of version 0.2.0 refuses to save a process that still waits for its worker.
-        source = self._resume_source or ("pass" if self._spec.get("isolation") == "auto" else "")
-        if source and self._is_starting and self._startup is None:
-            await self._run_own(source, DEFAULT_DEADLINE_SECONDS)
+        has_work = self._old_start_source or len(self._start_request) > 1
+        if (has_work or self._spec.get("isolation") == "auto") and self._is_starting and not self._startup:
+            await self._run_own(self._start_request, DEFAULT_DEADLINE_SECONDS, self._old_start_source)
         try:
             return await self._capture_if_idle()
         except WetwareError as error:
@@ -682,14 +707,12 @@ class Interpreter(StepRunner):
 
     async def _end_background_work(self, *, force: bool) -> None:
         """Teach an old guest to leave out idle threads; with `force`, end all threads and subprocesses."""
-        source = background_work.install_source() if self._is_old_guest else ""
+        source = old_guests.background_work_source() if self._is_old_guest else ""
         self._is_old_guest = False
         if force:
-            await self._run_own(
-                source + background_work.report_source("end_all"), background_work.END_SECONDS
-            )
+            await self._run_own({"action": "end_all"}, background_work.END_SECONDS, source)
         else:
-            await self._run_own(source, DEFAULT_DEADLINE_SECONDS)
+            await self._run_own({"action": "prepare"}, DEFAULT_DEADLINE_SECONDS, source)
         if self.ended is not None:
             raise ClosedError(f"the interpreter has ended while its threads were stopped ({self.ended})")
         if force and self._uses:  # a guest of format 5 or earlier cannot kill them
@@ -726,7 +749,7 @@ class Interpreter(StepRunner):
         ]
         try:
             for fork in forks:
-                fork._command_env = self._command_env  # noqa: SLF001 - of this class
+                fork._command_env, fork.modes = self._command_env, self.modes  # noqa: SLF001 - of this class
                 await fork._start_process()  # noqa: SLF001 - of this class
         except BaseException:
             started_forks = [fork for fork in forks if fork._process is not None]  # noqa: SLF001 - as above

@@ -13,7 +13,7 @@ from __future__ import annotations
 import contextlib
 import secrets
 import sys
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, Self, Unpack, cast
 
 from wetware.base import plain_data
 from wetware.base.plain_steps import decoding, encoding
@@ -28,15 +28,19 @@ from wetware.wasm.python.program import SNIPPET_RUNNER_SOURCE
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from wetware.base.snippet_request import Request
     from wetware.base.steps import Steps
 
 __all__ = [
     "SNIPPET_RUNNER_PROGRAM",
+    "Snippet",
     "encode_inputs",
     "encode_request",
     "exceeded_limit",
     "extracting_reply",
+    "fields_of",
     "new_token",
+    "reported_text",
     "result_fields",
     "served_account",
     "with_length_prefix",
@@ -49,6 +53,24 @@ MAX_REPLY_BYTES: Final = 3 * MAX_VALUE_BYTES
 
 _LENGTH_HEX_DIGITS: Final = 8
 _MAX_ERROR_NAME_LENGTH: Final = 200
+_MAX_REPORT_LENGTH: Final = 300
+
+
+class Snippet(str):
+    """Source with further fields of its request, except false ones. Only wetware passes it to `run`."""
+
+    __slots__ = ("fields",)
+    fields: Request
+
+    def __new__(cls, source: str, /, **fields: Unpack[Request]) -> Self:
+        snippet = super().__new__(cls, source)
+        snippet.fields = cast("Request", {name: value for name, value in fields.items() if value})
+        return snippet
+
+
+def fields_of(source: object) -> Request:
+    """Return the fields of a `Snippet`, or none for other source."""
+    return source.fields if isinstance(source, Snippet) else {}
 
 
 def new_token() -> str:
@@ -107,6 +129,12 @@ def result_fields(reply: Mapping[str, Any] | None) -> dict[str, Any]:
         "display": shown if isinstance(shown, tuple) else finish(_checking_display(shown)),
         "files": reply.get("files", {}),
     }
+
+
+def reported_text(reply: Mapping[str, object], field: str) -> str:
+    """Return a field of an action's reply as short, printable text, which is empty if it is not text."""
+    text = reply.get(field)
+    return "".join(filter(str.isprintable, text[:_MAX_REPORT_LENGTH])) if isinstance(text, str) else ""
 
 
 def _exception_info(reply: Mapping[str, object]) -> ExceptionInfo | None:

@@ -13,7 +13,7 @@ import time
 from dataclasses import replace
 from functools import lru_cache
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any, Final, Unpack
+from typing import TYPE_CHECKING, Any, Final, Unpack, cast
 
 from wetware.base import snippet_request
 from wetware.base.data_file_names import DATA_FILE_PREFIX
@@ -23,6 +23,7 @@ from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, Limit
+from wetware.sandbox import old_guests
 from wetware.sandbox.call_places import CallIn, CallPlace
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
@@ -30,6 +31,7 @@ from wetware.sandbox.replies import (
     encode_inputs,
     exceeded_limit,
     extracting_reply,
+    fields_of,
     new_token,
     result_fields,
     served_account,
@@ -55,6 +57,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from wetware.base.limit_table import LimitSpec
+    from wetware.base.snippet_request import Request
     from wetware.process.reasons import ExitReason
     from wetware.wasm.program import Program
 
@@ -76,6 +79,7 @@ DEFAULT_OUTPUT_BYTES: Final = 8 << 20
 _SOURCE_ONLY_ARGUMENTS: Final = ("values", "files", "packages", "imports")
 _REQUEST_ARGUMENTS: Final = ("values", "files", "dirs")
 """The arguments that are sent along with the source. Without them, a shorter request is enough."""
+_FAST_FLAGS: Final = frozenset({"script", "may_await"})
 _PROGRAM_NAME: Final = "python"
 _MAX_ANNOUNCED_ENTRIES: Final = 500
 _MAX_NAME_LENGTH: Final = 100
@@ -172,7 +176,7 @@ async def _run(
     apply_pool_processes(options)
     if "shell" in options or "cwd" in options:
         source = _apply_shell_options(source, options)
-    if isinstance(source, str):
+    if isinstance(source, str) and "script" not in fields_of(source):
         reject_file_name(source)
     start = _start_snippet if isinstance(source, str) else _start_program
     # `start` matches `source`
@@ -254,10 +258,12 @@ async def _start_snippet(
         allowed = replace(allowed, output=max(ceiling, output))
     stdin = as_bytes(options.pop("stdin", b""))
     token = new_token()
-    _add_compression(source, options)
-    if any(map(options.get, _REQUEST_ARGUMENTS)):
+    fields = fields_of(source)
+    _add_compression(" ".join((source, *fields["fetch"])) if "fetch" in fields else source, options)
+    if any(map(options.get, _REQUEST_ARGUMENTS)) or not _FAST_FLAGS.issuperset(fields):
         request = await initial_request(token, options, account := served_account(node))
-        content = await encode_inputs({**request, "source": source}, account)
+        request = old_guests.translate({**request, **fields, "source": str(source)})
+        content = await encode_inputs(request, account)
     else:
         for name in ("values", "files"):
             options.pop(name, None)
@@ -265,7 +271,7 @@ async def _start_snippet(
         names: list[str] = []
         if given := options.get("capabilities"):
             names, options["capabilities"] = export_capabilities(given)
-        content = with_length_prefix(snippet_request.encode(token, source, names))
+        content = with_length_prefix(snippet_request.encode(token, source, names, fields))
     content += stdin
     options["limits"] = allowed
     program = await snippet_runner_for(node, options)
@@ -299,7 +305,7 @@ async def snippet_runner_for(node: Spawner, options: dict[str, Any]) -> bytes | 
     return await program_with_packages(packages, imports, node=node, isolation=isolation)
 
 
-async def initial_request(token: str, options: dict[str, Any], account: str | None) -> dict[str, object]:
+async def initial_request(token: str, options: dict[str, Any], account: str | None) -> Request:
     """Build the first request to an interpreter from `options`.
 
     The options that the request consumes are removed, so that only the arguments for `spawn` remain.
@@ -319,14 +325,16 @@ async def initial_request(token: str, options: dict[str, Any], account: str | No
     names, options["capabilities"] = export_capabilities(options.get("capabilities"))
     options.setdefault("name", _PROGRAM_NAME)
     dirs = options.get("dirs") or ()
-    return {
+    request = {
         "token": token,
+        "version": snippet_request.VERSION,
         **snippet_request.default_fields(),
         "values": options.pop("values", None) or {},
         "files": files,
         "granted": list(dirs) if hasattr(dirs, "items") else [str(each.guest) for each in dirs],
         "capabilities": names,
     }
+    return cast("Request", request)
 
 
 def _announcement_of(paths: Iterable[str]) -> dict[str, str]:

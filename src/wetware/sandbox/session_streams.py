@@ -113,6 +113,11 @@ class SessionStreams:
                 self._decoding = asyncio.create_task(self._decode(steps))
         return self._reply if self._token.encode() in self.errors else None
 
+    @property
+    def reply(self) -> dict[str, object]:
+        """The reply to the latest request; empty if there is none."""
+        return self._reply or {}
+
     def _store_reply(self, found: dict[str, Any] | int) -> None:
         if isinstance(found, int):
             self._needed_bytes = found

@@ -236,7 +236,7 @@ class KeptSandbox_ForkResults(_rt.StructReader, size=(0, 1), id=0xa826833efad6a3
 class KeptSandbox_ForkResults_Builder(KeptSandbox_ForkResults, _rt.StructBuilder): __slots__ = ()
 class KeptSandbox_ForkResults_Promise(_rt.PendingCall[KeptSandbox_ForkResults]): __slots__ = ()
 
-class KeptSandbox_RunParams(_rt.StructReader, size=(2, 5), id=0xdde606f7a3d303da):
+class KeptSandbox_RunParams(_rt.StructReader, size=(2, 7), id=0xdde606f7a3d303da):
     __slots__ = ()
     Builder: _rt.TypeAlias = "KeptSandbox_RunParams_Builder"
     source: _rt.Data = _rt.at(0)
@@ -246,6 +246,8 @@ class KeptSandbox_RunParams(_rt.StructReader, size=(2, 5), id=0xdde606f7a3d303da
     timeout: _rt.Float64 = _rt.at(0)
     output: _rt.Interface[OutputSink, OutputSink_Server] = _rt.at(4)
     quiet: _rt.Bool = _rt.at(64)
+    env: _rt.Data = _rt.at(5)
+    env_source: _rt.Data = _rt.at(6)
     @staticmethod
     def new(**fields: _rt.Unpack[KeptSandbox_RunParams_Fields]) -> KeptSandbox_RunParams_Builder:
         return _rt.new_message(KeptSandbox_RunParams_Builder, fields)
@@ -253,11 +255,12 @@ class KeptSandbox_RunParams_Builder(KeptSandbox_RunParams, _rt.StructBuilder):
     __slots__ = ()
     init_files: _rt.InitList[File_Builder] = _rt.init("files")
 
-class KeptSandbox_RunResults(_rt.StructReader, size=(0, 1), id=0xf29a59151b750e6a):
+class KeptSandbox_RunResults(_rt.StructReader, size=(1, 1), id=0xf29a59151b750e6a):
     __slots__ = ()
     Builder: _rt.TypeAlias = "KeptSandbox_RunResults_Builder"
     outcome: _rt.Struct[Outcome, Outcome_Builder, Outcome_Fields] = _rt.at(0)
     has_outcome = _rt.has("outcome")
+    used_env: _rt.Bool = _rt.at(0)
     @staticmethod
     def new(**fields: _rt.Unpack[KeptSandbox_RunResults_Fields]) -> KeptSandbox_RunResults_Builder:
         return _rt.new_message(KeptSandbox_RunResults_Builder, fields)
@@ -340,6 +343,8 @@ class KeptSandbox(sandbox_capnp.Sandbox, id=0xf8818186526acb00):
     def run(self, **params: _rt.Unpack[KeptSandbox_RunParams_Fields]) -> KeptSandbox_RunResults_Promise:
         """Run a snippet. `values` is plain data, or empty. Cancelling the call interrupts the snippet.
         With `quiet`, an interpreter that reports an "error" does not also print its traceback.
+        With `env`, which is `SandboxOptions` with only variables, `envSource` runs instead of `source`, and the
+        variables end with it. An older node runs `source`, and does not set `usedEnv`.
         """
         ...
     @_rt.method(8)
@@ -379,7 +384,8 @@ class KeptSandbox_Server(sandbox_capnp.Sandbox_Server, client=KeptSandbox):
     @_rt.abstractmethod
     async def run(
         self, *, source: memoryview, stdin: memoryview, values: memoryview, files: _rt.ListReader[File],
-        timeout: float, output: OutputSink, quiet: bool, context: _rt.CallContext,
+        timeout: float, output: OutputSink, quiet: bool, env: memoryview, env_source: memoryview,
+        context: _rt.CallContext,
     ) -> _rt.Returns[KeptSandbox_RunResults, KeptSandbox_RunResults_Fields]: ...
     @_rt.abstractmethod
     async def commands(
@@ -587,10 +593,11 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     KeptSandbox_RunParams_Fields = _rt.TypedDict("KeptSandbox_RunParams_Fields", {
         "source": "_rt.Bytes | None", "stdin": "_rt.Bytes | None", "values": "_rt.Bytes | None",
         "files": "_rt.Iterable[File | File_Fields] | None", "timeout": "float",
-        "output": "OutputSink | OutputSink_Server | None", "quiet": "bool",
+        "output": "OutputSink | OutputSink_Server | None", "quiet": "bool", "env": "_rt.Bytes | None",
+        "env_source": "_rt.Bytes | None",
     }, total=False)
     KeptSandbox_RunResults_Fields = _rt.TypedDict("KeptSandbox_RunResults_Fields", {
-        "outcome": "Outcome | Outcome_Fields",
+        "outcome": "Outcome | Outcome_Fields", "used_env": "bool",
     }, total=False)
     KeptSandbox_CommandsResults_Fields = _rt.TypedDict("KeptSandbox_CommandsResults_Fields", {
         "commands": "_rt.Bytes",

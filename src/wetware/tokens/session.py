@@ -12,9 +12,9 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base.script_request import encode_script
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Limit
+from wetware.sandbox.replies import Snippet
 from wetware.sandbox.result import Result
 from wetware.services.reuse_labels import combined_label
 from wetware.tokens.pacing import Pacer
@@ -108,7 +108,7 @@ class TokenSession:
                 name = template or DEFAULT_TEMPLATE
                 stored["isolation_label"] = combined_label(name, stored.get("env"), label)
             spec = await resolve_spec(node, stored, JobSpec)
-            script = encode_script(source, fetch or (), may_await=bool(spec.get("capabilities")))
+            script = Snippet(source, script=True, may_await=bool(spec.get("capabilities")), fetch=fetch or ())
             try:
                 with RunningClock() as clock:
                     result = await node.run(script, stdin=stdin, files=files, **spec)

@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-from functools import cache
-from importlib.resources import files
 from typing import TYPE_CHECKING, Final
 
 from fastapi import APIRouter, Request
@@ -33,10 +31,6 @@ _HEADERS_SECONDS: Final = 1.0
 """When a silent snippet's response begins. Clients have a shorter timeout for that than for the code."""
 _PREFIXES: Final = {"python": "", "bash": "%%bash\n"}
 _FIRST_INDENT: Final = re.compile(r"^([ \t]*+)[^\s#]", re.MULTILINE)
-_CALL_KEY: Final = "__call_with_variables__"
-_REFUSAL_SOURCE: Final = f"""del {_CALL_KEY}
-raise RuntimeError("the sandbox was restarted before this code ran: send it again")"""
-"""Runs instead of a call's code if the interpreter has lost `_call_variables.py` since it was installed."""
 
 
 @dataclass
@@ -101,32 +95,16 @@ def _dedented(code: str) -> str:
     return f"\n{code}".replace(f"\n{found[1]}", "\n")[1:] if found else code
 
 
-@cache
-def _install_source() -> str:
-    """Return the snippet that installs `_call_variables.py`. It defines no variable, and has no value."""
-    source = files(__package__).joinpath("_call_variables.py").read_text(encoding="utf-8")
-    source += f"install({_CALL_KEY!r})"
-    return f"__import__('builtins').exec({source!r}, {{}})"
-
-
 async def _run_with_variables(
     sandbox: RelayedSandbox, stream: Stream, code: str, variables: dict[str, str]
 ) -> None:
-    events, notices, values = Events(), list[str](), None
+    events = Events()
 
     async def on_output(name: str, content: bytes) -> None:
         await _send(stream, events.of_output(name, content))
 
-    if variables:
-        result = await sandbox.run(_install_source(), on_output=on_output)
-        notices.append(sandbox.notice)  # an older node sends it only once
-        if not result.ok:
-            why = result.error.message if result.error else result.stderr
-            raise HttpError(400, f"the variables could not be set: {why[-500:] or result.reason}")
-        code, values = _REFUSAL_SOURCE, {_CALL_KEY: [code, variables]}
-    result = await sandbox.run(code, values=values, on_output=on_output)
-    notices.append(sandbox.notice)
-    reports = [text_event("stderr", f"ww: {each}\n") for each in dict.fromkeys(notices) if each]
+    result = await sandbox.run_with_env(code, variables, on_output)
+    reports = [text_event("stderr", f"ww: {sandbox.notice}\n")] if sandbox.notice else []
     await _send(stream, [*reports, *events.of_result(result)])
     await sandbox.confirm()
 

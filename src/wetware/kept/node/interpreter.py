@@ -129,10 +129,7 @@ class KeptInterpreter(Interpreter):
         )
         self.thawed = asyncio.Event()
         self.thawed.set()
-        if (start is None or not start.has_memory) and (directory := spawner.env.get("PWD")):
-            self._start_up_source = (
-                f"import os; os.makedirs({directory!r}, exist_ok=True); os.chdir({directory!r}); del os"
-            )
+        self.modes = {"inline_figures": True, "survive_exit": True, "directory": spawner.env.get("PWD", "")}
 
     def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
         return self._limits  # the operator may have raised or lowered them
@@ -321,7 +318,6 @@ class Launcher:
         if spec.get("isolation") == "account":  # or it could follow a run that is not of its template
             spec["isolation"] = "process"
         spec["step_limits"] = Limits.of(spec.get("step_limits"))  # None would not bound threads between steps
-        spec["values"] = {**spec.get("values", {}), "__inline_figures__": True}
         spawner = _Spawner(session, self._sessions, account, self._executor, leashed=self.is_leashed(account))
         spawner.packages = self.accounts.grant_of(account).packages
         secrets = cast("Mapping[str, str]", stored.get("secrets") or {})

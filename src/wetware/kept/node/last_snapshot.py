@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.snippet_request import encode_persistent_request
 from wetware.errors import WetwareError
 from wetware.kept.records import SandboxBusyError
-from wetware.sandbox import background_work
-from wetware.sandbox.replies import encode_request, with_length_prefix
+from wetware.sandbox import background_work, old_guests
+from wetware.sandbox.replies import encode_request
 from wetware.sandbox.snapshots.saved import SessionLimits
 
 if TYPE_CHECKING:
+    from wetware.base.snippet_request import Request
     from wetware.host.process import Process
     from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
 
@@ -24,7 +24,8 @@ _CAPTURE_SECONDS: Final = 20.0
 async def last_snapshot(process: Process, sessions: SessionStore) -> LoadedSession | None:
     """Interrupt a process, capture it, and kill it. Return None if it has ended or does not react."""
     stdin, process.stdin = process.stdin, None  # or its client could run code after the snapshot
-    end_all = background_work.install_source() + background_work.report_source("end_all")
+    end_all: Request = {"action": "end_all", "name": "<stop>", "values": {}, "files": {}}
+    end_all = old_guests.translate(end_all, old_guests.background_work_source())
     try:
         for seconds in (0.0, 0.5, background_work.END_SECONDS):
             if stdin is None or not process.entry.live:
@@ -32,7 +33,7 @@ async def last_snapshot(process: Process, sessions: SessionStore) -> LoadedSessi
             try:
                 async with asyncio.timeout(_CAPTURE_SECONDS):
                     if seconds:  # the reply goes to the client, and an earlier request would interrupt this
-                        await stdin.write(with_length_prefix(encode_persistent_request(end_all, "<stop>")))
+                        await stdin.write(encode_request(end_all))
                         await asyncio.sleep(seconds)
                     prepare = stdin.write(encode_request({"rest": True}))  # it interrupts a snippet
                     capture = await sessions.capture_when_idle(process, prepare)

@@ -26,7 +26,8 @@ from wetware.kept.node.commands import (
     describe_command,
 )
 from wetware.kept.node.ledger import MAX_NOTICE_LENGTH, Address, Entry, Record
-from wetware.kept.records import NoSandboxError, StateLostError, new_id, timeout_from_wire
+from wetware.kept.records import NoSandboxError, SandboxOptions, StateLostError, new_id, timeout_from_wire
+from wetware.sandbox.replies import Snippet
 from wetware.schema import kept_capnp as wire
 from wetware.spawn.process_info import exit_reason_fields
 
@@ -46,6 +47,7 @@ _MAX_RESULT_FILE_BYTES: Final = 32 << 20
 """Keeps an outcome within the size of a message."""
 _ITEM_OVERHEAD_BYTES: Final = 64
 _SINK_SECONDS: Final = 30.0
+_NOTHING: Final = memoryview(b"")
 
 
 class KeptSandboxServer(wire.KeptSandbox_Server):
@@ -191,15 +193,20 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         timeout: float,
         output: wire.OutputSink,
         quiet: bool = False,
+        env: memoryview = _NOTHING,
+        env_source: memoryview = _NOTHING,
         context: object,
     ) -> wire.KeptSandbox_RunResults_Fields:
-        code, variables = _bounded("source and values", (source, values), MAX_VALUE_BYTES)
+        code, variables, environment, env_code = _bounded(
+            "source and values", (source, values, env, env_source), MAX_VALUE_BYTES
+        )
         parts = _bounded(
             "files", (part for each in files for part in (each.name, each.content)), MAX_FILE_BYTES
         )
         (given,) = _bounded("stdin", [stdin], MAX_FILE_BYTES)
         async with self._in_order():
             contents = dict(await read_for(context, zip(parts, parts, strict=True), len(files)))
+        step = SandboxOptions.from_client(env).env if env else {}
         relay, seconds = _OutputRelay(output), timeout_from_wire(timeout)
         with contextlib.closing(relay):
             async with self._use() as box:
@@ -212,23 +219,25 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                         timeout=timeout,
                         output=relay if output else None,
                         quiet=quiet,
+                        env=environment,
+                        env_source=env_code,
                     )
                     async with self._in_order():
                         await build_for(context, params, {"files": listed}, len(listed))
                     sent = box._send(*_RUN_METHOD, params._m)  # noqa: SLF001 - `run` would copy in one piece
-                    outcome = (await wire.KeptSandbox_RunResults_Promise(sent)).outcome
-                    await self._sending(outcome.notice)
-                    return {"outcome": outcome}
+                    reply = await wire.KeptSandbox_RunResults_Promise(sent)
+                    await self._sending(reply.outcome.notice)
+                    return {"outcome": reply.outcome, "used_env": reply.used_env}
                 async with box.turn():
-                    box.python._is_quiet = quiet  # noqa: SLF001 - not a public option
                     try:
                         decoded = await in_steps(
                             decoding(variables or b"{}"), len(variables), None, self._access.account
                         )
+                        text = (env_code if environment else code).decode(errors="surrogatepass")
                         running = box.python.run(
-                            code.decode(errors="surrogatepass"),
+                            Snippet(text, quiet=quiet, step_environment=step),
                             stdin=given,
-                            values=dict(cast("dict[str, object]", decoded), __survive_exit__=True),
+                            values=dict(cast("dict[str, object]", decoded)),
                             files={
                                 name.decode(errors="surrogatepass"): each for name, each in contents.items()
                             },
@@ -242,7 +251,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
             await relay.finish()
         fields = await _outcome_fields(result, notice, self._access.account)
         await self._sending(notice)
-        return {"outcome": fields}
+        return {"outcome": fields, "used_env": bool(environment)}
 
     # --- files and commands
     async def keep_files(

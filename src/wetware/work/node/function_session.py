@@ -23,6 +23,7 @@ class Session(Interpreter):
     """The Python interpreter session in which a durable function runs."""
 
     async def _start_process(self) -> None:
+        self.modes = {"keep_modules": True}  # its code must not change while it runs
         await super()._start_process()
         self._is_starting = False  # a step's CPU time need not exclude the start, which saves a snippet
         if self._start is not None:
