@@ -35,6 +35,10 @@ async def test_values_with_the_names_of_old_switches_are_only_values(node):
         assert not python.alive
 
 
+async def test_script_that_looks_like_a_file_name_runs_as_source(node):
+    assert (await node.run(Snippet("main.py", script=True))).error.name == "NameError"
+
+
 @pytest.mark.parametrize(("modes", "expected"), [({}, 22), ({"keep_modules": True}, 1)])
 async def test_a_mode_and_not_the_source_decides_whether_modules_are_reloaded(node, modes, expected):
     python = node.interpreter()

@@ -38,7 +38,6 @@ __all__ = [
     "encode_request",
     "exceeded_limit",
     "extracting_reply",
-    "fields_of",
     "new_token",
     "reported_text",
     "result_fields",
@@ -66,11 +65,6 @@ class Snippet(str):
         snippet = super().__new__(cls, source)
         snippet.fields = cast("Request", {name: value for name, value in fields.items() if value})
         return snippet
-
-
-def fields_of(source: object) -> Request:
-    """Return the fields of a `Snippet`, or none for other source."""
-    return source.fields if isinstance(source, Snippet) else {}
 
 
 def new_token() -> str:

@@ -28,10 +28,10 @@ from wetware.sandbox.call_places import CallIn, CallPlace
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
     SNIPPET_RUNNER_PROGRAM,
+    Snippet,
     encode_inputs,
     exceeded_limit,
     extracting_reply,
-    fields_of,
     new_token,
     result_fields,
     served_account,
@@ -176,8 +176,6 @@ async def _run(
     apply_pool_processes(options)
     if "shell" in options or "cwd" in options:
         source = _apply_shell_options(source, options)
-    if isinstance(source, str) and "script" not in fields_of(source):
-        reject_file_name(source)
     start = _start_snippet if isinstance(source, str) else _start_program
     # `start` matches `source`
     running = await start(node, source, limits, on_output, options)  # type: ignore[arg-type]
@@ -252,15 +250,17 @@ async def _start_snippet(
     options: dict[str, Any],
 ) -> ActiveRun:
     """Start an interpreter process whose standard input holds the snippet and the snippet's own input."""
+    fields = source.fields if isinstance(source, Snippet) else {}
+    if "script" not in fields:  # or a token's holder could learn which files the node has
+        reject_file_name(source)
     output, allowed = limits.output or 0, _with_extra_output_for_reply(limits)
     # Without this, the space for the reply alone would make a node refuse the run under a policy.
     if (ceiling := node.max_output) and ceiling < (allowed.output or 0):
         allowed = replace(allowed, output=max(ceiling, output))
     stdin = as_bytes(options.pop("stdin", b""))
     token = new_token()
-    fields = fields_of(source)
     _add_compression(" ".join((source, *fields["fetch"])) if "fetch" in fields else source, options)
-    if any(map(options.get, _REQUEST_ARGUMENTS)) or not _FAST_FLAGS.issuperset(fields):
+    if any(map(options.get, _REQUEST_ARGUMENTS)) or (fields and not _FAST_FLAGS.issuperset(fields)):
         request = await initial_request(token, options, account := served_account(node))
         request = old_guests.translate({**request, **fields, "source": str(source)})
         content = await encode_inputs(request, account)
