@@ -36,7 +36,7 @@ async def test_values_with_the_names_of_old_switches_are_only_values(node):
 
 
 async def test_script_that_looks_like_a_file_name_runs_as_source(node):
-    assert (await node.run(Snippet("main.py", script=True))).error.name == "NameError"
+    assert "NameError" in (await node.run(Snippet("main.py", script=True))).stderr
 
 
 @pytest.mark.parametrize(("modes", "expected"), [({}, 22), ({"keep_modules": True}, 1)])
