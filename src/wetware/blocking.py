@@ -9,28 +9,41 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import os
 import sys
 import threading
 from collections import deque
 from concurrent.futures import CancelledError
-from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack
+from contextvars import copy_context
+from typing import TYPE_CHECKING, Any, Final, TypeVar, TypeVarTuple, Unpack
 
-from wetware.errors import ClosedError, LocalError
-from wetware.node import Node
+from wetware.errors import ClosedError, LocalError, WetwareError
 from wetware.sandbox.call_places import WAITER, BlockedThread
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
+    from collections.abc import Awaitable, Callable, Coroutine
+    from concurrent.futures import Executor
     from pathlib import Path
 
+    from wetware.node import Node
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
     from wetware.wasm.program import Program
 
-__all__ = ["close", "run", "run_on_background_node"]
+__all__ = [
+    "background_loop",
+    "background_node",
+    "call_on",
+    "close",
+    "close_at_exit",
+    "run",
+    "run_in_background",
+    "run_on_background_node",
+]
 
 T = TypeVar("T")
+_Arguments = TypeVarTuple("_Arguments")
 
 CLOSE_TIMEOUT_SECONDS: Final = 5.0
 """How long to wait for the node to shut down when the program exits."""
@@ -71,9 +84,24 @@ class _BackgroundLoop(asyncio.SelectorEventLoop):
         By then Python has already joined the executor's threads.
         """
 
+    def run_in_executor(
+        self, executor: Executor | None, func: Callable[[*_Arguments], T], *args: *_Arguments
+    ) -> asyncio.Future[T]:
+        """Call the function here once the program exits: pools then refuse work, such as a last save."""
+        try:
+            return super().run_in_executor(executor, func, *args)
+        except RuntimeError:
+            if threading.main_thread().is_alive():
+                raise
+
+        async def call() -> T:
+            return func(*args)
+
+        return self.create_task(call())
+
 
 class _BackgroundNode:
-    """A node with its own thread and event loop."""
+    """A thread with an event loop, and a node that starts on first use. A client of a cluster needs none."""
 
     def __init__(self) -> None:
         if (monkey := sys.modules.get("gevent.monkey")) and monkey.is_module_patched("threading"):
@@ -83,7 +111,10 @@ class _BackgroundNode:
             )
         self.pid = os.getpid()
         self.closed = False
-        self._running: tuple[Node, asyncio.AbstractEventLoop] | None = None
+        self.loop: asyncio.AbstractEventLoop | None = None
+        self.closers: dict[Callable[[], Awaitable[None]], None] = {}
+        self._node: Node | None = None
+        self._stack = contextlib.AsyncExitStack()
         self._start_error: BaseException | None = None
         self._started = _Mailbox()
         self._ended = asyncio.Event()
@@ -102,27 +133,35 @@ class _BackgroundNode:
             with asyncio.Runner(loop_factory=_BackgroundLoop) as runner:
                 runner.run(self._serve())
         except BaseException as error:
-            if self._running is not None:
+            if self.loop is not None:
                 raise
             self._start_error = error
             self._started.put(None)
 
     async def _serve(self) -> None:
-        async with Node() as node:
-            self._running = node, asyncio.get_running_loop()
+        async with self._stack:
+            self.loop = asyncio.get_running_loop()
             self._started.put(None)
             if not self.closed:  # an earlier shutdown request had no event loop to notify
                 await self._ended.wait()
 
-    def call(self, work: Callable[[Node], Coroutine[Any, Any, T]]) -> T:
-        """Run `work(node)` as a task and return its result. Cancel the task if the caller is interrupted."""
+    async def node(self) -> Node:
+        """Return the node. Starting it never waits, so two callers cannot each start one."""
+        if self._node is None:
+            from wetware.node import Node
+
+            self._node = await self._stack.enter_async_context(Node())
+        return self._node
+
+    def call(self, work: Callable[[], Awaitable[T]]) -> T:
+        """Run `work()` as a task and return its result. Cancel the task if the caller is interrupted."""
         if threading.get_ident() == self._thread.ident:
             raise LocalError(
                 "a blocking call such as wetware.run would deadlock in the node's own thread: pass "
                 'call_in="caller", or in an async function use `await asyncio.to_thread(wetware.run, source)`'
             )
-        assert self._running is not None  # the constructor waited for it
-        node, loop = self._running
+        assert self.loop is not None  # the constructor waited for it
+        loop = self.loop
         task: asyncio.Task[T] | None = None
         results: list[T] = []
         errors: list[BaseException] = []
@@ -131,7 +170,7 @@ class _BackgroundNode:
 
         async def run_work() -> T:
             WAITER.set(caller)
-            return await work(node)  # inside the task, so that the caller also gets errors in arguments
+            return await work()  # inside the task, so that the caller also gets errors in arguments
 
         def start() -> None:
             nonlocal task
@@ -170,18 +209,28 @@ class _BackgroundNode:
     def close(self) -> None:
         """Kill all processes and stop the thread."""
         if os.getpid() == self.pid:  # the thread does not exist in a forked child
-            self._request_shutdown()
-            self._thread.join(CLOSE_TIMEOUT_SECONDS)
+            try:
+                if self.closers and not self.closed:
+                    self.call(self._close_all)
+            finally:
+                self._request_shutdown()
+                self._thread.join(CLOSE_TIMEOUT_SECONDS)
+
+    async def _close_all(self) -> None:
+        for closer in reversed([*self.closers]):
+            try:
+                await closer()
+            except WetwareError as error:
+                logging.getLogger("wetware").warning("could not close a sandbox at exit: %s", error)
 
     def _request_shutdown(self) -> None:
         self.closed = True
         self._schedule_if_running(self._ended.set)
 
     def _schedule_if_running(self, callback: Callable[[], None]) -> None:
-        if self._running is not None:
-            _node, loop = self._running
+        if self.loop is not None:
             with contextlib.suppress(RuntimeError):  # the event loop is already closed
-                loop.call_soon_threadsafe(callback)
+                self.loop.call_soon_threadsafe(callback)
 
 
 _lock = threading.Lock()
@@ -212,7 +261,45 @@ def run_on_background_node(work: Callable[[Node], Coroutine[Any, Any, T]]) -> T:
 
     The node starts on the first call, and shuts down when the program exits.
     """
+    background = _get_background_node()
+
+    async def with_node() -> T:
+        return await work(await background.node())
+
+    return background.call(with_node)
+
+
+def run_in_background(work: Callable[[], Awaitable[T]]) -> T:
+    """Like `run_on_background_node`, for work that may need no node."""
     return _get_background_node().call(work)
+
+
+def background_loop() -> asyncio.AbstractEventLoop:
+    """Return the background node's event loop."""
+    loop = _get_background_node().loop
+    assert loop is not None  # the constructor waited for it
+    return loop
+
+
+async def background_node() -> Node:
+    """Return the background node. Call this on its event loop."""
+    return await _get_background_node().node()
+
+
+async def call_on(loop: asyncio.AbstractEventLoop, work: Coroutine[object, None, T]) -> T:
+    """Await `work` on another event loop, or on this one. Async host functions run on the caller's."""
+    if loop is (here := asyncio.get_running_loop()):
+        return await work
+    (context := copy_context()).run(WAITER.set, here)
+    return await asyncio.wrap_future(context.run(asyncio.run_coroutine_threadsafe, work, loop))
+
+
+def close_at_exit(closer: Callable[[], Awaitable[None]]) -> Callable[[], object]:
+    """On the background node's loop, await `closer` before that ends. Return a function that cancels this."""
+    if _background is None or _background.loop is not asyncio.get_running_loop():
+        return lambda: None
+    (closers := _background.closers)[closer] = None
+    return lambda: closers.pop(closer, None)
 
 
 def run(source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result:

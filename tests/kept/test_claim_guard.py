@@ -9,13 +9,15 @@ from virtual_time import in_virtual_time
 
 from wetware import Node
 from wetware.kept.node.claim_guard import ClaimGuard
+from wetware.sandbox.core.lifecycle import Lifecycle, Saving
 
 
 def guard_with_unconfirmed_lease(process=None):
     """Return a guard whose claim is still in the key-value store, and its lease."""
     lease = SimpleNamespace(take=AsyncMock(), is_confirmed=False)
     ledger = SimpleNamespace(check=AsyncMock(return_value=Mock(record=Mock(paused=False))))
-    return ClaimGuard(ledger, lease, Mock(), lambda: process, AsyncMock(), Mock()), lease
+    life = Lifecycle(Saving.CHECKPOINTS, 30.0, 0.0)
+    return ClaimGuard(ledger, lease, Mock(), life, lambda: process, AsyncMock(), Mock()), lease
 
 
 @in_virtual_time

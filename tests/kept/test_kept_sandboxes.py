@@ -159,10 +159,10 @@ async def test_sandbox_whose_process_ends_continues_from_its_checkpoint_and_says
 ):
     async with kept_cluster(tmp_path) as cluster:
         with monkeypatch.context() as patch:
-            patch.setattr("wetware.kept.node.awake.CHECKPOINT_SECONDS", 0)
+            patch.setattr("wetware.sandbox.core.lifecycle.CHECKPOINT_SECONDS", 0)
             box = await new_sandbox(await sandboxes_of(cluster), "x = 1")
             (awake,) = cluster.kept[0].keeper().awake.values()
-            while awake._changed_at is not None:  # noqa: ASYNC110 - the first save precedes the snippet
+            while awake.life.changed_at is not None:  # noqa: ASYNC110 - the first save precedes the snippet
                 await asyncio.sleep(0.01)
         assert (await box.run("import os; x = 2; os._exit(3)")).exit_code == 3
         assert "last saved state" in box.notice

@@ -1,6 +1,9 @@
 """A loss counts as reported only when a client has the report."""
 
 import asyncio
+import json
+import re
+from dataclasses import replace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -11,25 +14,75 @@ from wetware.errors import WetwareError
 from wetware.kept.client import RelayedSandbox
 from wetware.kept.node.ledger import Record
 from wetware.kept.records import StateLostError
+from wetware.sandbox.core.losses import MAX_LOSSES, Kept, Loss, LossKind, Receipt
 
 pytestmark = PYTHON_GUESTS
 
 
-def test_notices_add_up_and_fit_into_an_error():
-    record = Record(created=0.0).with_notice("First.").with_notice("Second")
-    assert record.notice == "First. Second."
-    for _ in range(3):
-        record = record.with_notice("\0\ud800" + "é" * 5000)
-    sent = str(StateLostError.of(record.notice))[:MAX_REASON_LENGTH]
-    assert StateLostError(sent).notice == record.notice
-    assert record.notice.encode().startswith(b"First. Second. ??")
+LOST, ENDED = (
+    Loss(LossKind.RESTART, Kept.FILES, "it exited"),
+    Loss(LossKind.ENDED_WORK, detail="the thread a"),
+)
 
 
-def test_confirming_a_report_keeps_what_was_added_since():
-    record = Record(created=0.0).with_notice("Lost. Why.").with_warning("Ended.").with_warning("Ended.")
-    assert record.report == "Lost. Why. Ended."
-    rest = record.with_notice("Lost. Again.").with_warning("Full.").without_report(record.report)
-    assert (rest.notice, rest.warning) == ("Lost. Again.", "Full.")
+def record_with(*losses):
+    return Record(created=0.0).with_losses(*losses)
+
+
+def rewritten_by_old_node(record, **texts):
+    return Record.decode(json.dumps(json.loads(record.encode()) | texts).encode())
+
+
+def test_stored_losses_keep_their_values_and_have_text_for_old_nodes():
+    record = record_with(ENDED, LOST, ENDED)
+    assert Record.decode(record.encode()) == record
+    assert [(each.number, each.kind, each.kept) for each in record.losses.pending] == [
+        (1, "ended-work", "all"),
+        (2, "restart", "files"),
+    ]
+    stored = json.loads(record.encode())
+    assert (stored["notice"], stored["warning"]) == (str(LOST), "Saving the session ended the thread a.")
+
+
+@pytest.mark.parametrize("by", ["number", "text"])
+def test_acknowledgement_keeps_an_equal_loss_that_was_added_since(by):
+    record = record_with(LOST, ENDED)
+    receipt = Receipt.of(record.losses.pending) if by == "number" else Receipt(record.losses.old_report)
+    assert [each.number for each in record.with_losses(LOST).acknowledged(receipt).losses.pending] == [3]
+
+
+def test_old_client_gets_many_long_losses_in_errors_that_it_can_acknowledge():
+    record, told = record_with(*(replace(LOST, detail=f"{n}\0\ud800" + "é" * 5000) for n in range(5))), ""
+    while record.losses.pending:
+        with pytest.raises(StateLostError) as raised:
+            record.check_losses(Receipt())
+        told += (notice := StateLostError(str(raised.value)[:MAX_REASON_LENGTH]).notice)
+        before, record = record, record.acknowledged(Receipt(notice))
+        assert record != before
+    assert re.findall(r": (\d)\?\?é", told) == [*"01234"]
+
+
+def test_crash_loop_keeps_the_record_small_and_the_worst_loss():
+    losses = record_with(LOST, replace(LOST, kept=Kept.NOTHING), *[LOST] * 100).losses.pending
+    assert (len(losses), losses[1].kept, losses[-1].number) == (MAX_LOSSES, Kept.NOTHING, 102)
+
+
+def test_changes_by_an_old_node_replace_the_values_that_it_has_seen():
+    record = record_with(LOST, ENDED)
+    assert [each.kind for each in rewritten_by_old_node(record, notice="").losses.pending] == ["ended-work"]
+    first = rewritten_by_old_node(record, notice=f"{LOST} More.", warning="")
+    assert [(each.kind, str(each)) for each in first.losses.pending] == [("text", f"{LOST} More.")]
+    receipt = Receipt.of(first.losses.pending)
+    assert not first.acknowledged(receipt).losses.pending
+    assert rewritten_by_old_node(first, notice=f"{LOST} More. Again.").acknowledged(receipt).losses.pending
+
+
+@pytest.mark.parametrize("change", [{"kind": "later"}, {"saved": 1e300}, {"number": -1}, {"detail": None}])
+def test_unreadable_loss_is_reported_by_its_text(change):
+    stored = json.loads(record_with(LOST).encode())
+    stored["losses"]["pending"][0] |= change
+    (loss,) = Record.decode(json.dumps(stored).encode()).losses.pending
+    assert (loss.kind, loss.is_warning, str(loss)) == ("text", False, str(LOST))
 
 
 @pytest.mark.slow
@@ -53,7 +106,9 @@ async def test_notice_stays_until_a_client_has_it(tmp_path, number):
             await boxes[box.id].run("print(1)", on_output=give_up)
         with pytest.raises(StateLostError):
             await RelayedSandbox(box).files.write("f", "x")
-        await (knowing := RelayedSandbox(box, near.notice)).files.write("f", "x")
+        for known in Receipt(near.notice), Receipt("", [each.number for each in near.losses]):
+            await (knowing := RelayedSandbox(box, known)).files.write("f", "x")
+        knowing.losses = near.losses
         await lose_state()
         await knowing.confirm()  # which is not for the second loss
         for count in 1, 0:

@@ -396,7 +396,7 @@ class History:
 
 async def play(fleet, count, seed, steps):
     if seed % 2:  # periodic saves then fall between and inside the steps
-        fleet.patch("from wetware.kept.node import awake; awake.CHECKPOINT_SECONDS = 1.0")
+        fleet.patch("from wetware.sandbox.core import lifecycle; lifecycle.CHECKPOINT_SECONDS = 1.0")
     async with contextlib.aclosing(FaultyNodes(fleet, count)) as nodes:
         await History(nodes, seed).play(sum(steps, Counter()))
     assert not any(b"Traceback" in node.errors for node in fleet.nodes)

@@ -101,7 +101,7 @@ async def test_forced_pause_keeps_the_files_of_code_that_never_yields(sandbox):
 async def test_files_of_a_busy_sandbox_survive_a_crash(sandbox, monkeypatch, busy):
     async with sandbox() as (box, _, keeper):
         await box.save()
-        monkeypatch.setattr("wetware.kept.node.awake.CHECKPOINT_SECONDS", 0.2)
+        monkeypatch.setattr("wetware.sandbox.core.lifecycle.CHECKPOINT_SECONDS", 0.2)
         (awake,) = keeper.awake.values()
         running = await start_snippet(box, "time.sleep(900)" if busy == "snippet" else CHILD)
         await box.files.write("/f", b"newer")
@@ -117,7 +117,9 @@ async def test_files_of_a_busy_sandbox_survive_a_crash(sandbox, monkeypatch, bus
 @pytest.mark.parametrize("end", ["pause", "crash"])
 async def test_files_that_change_between_requests_are_saved(sandbox, monkeypatch, end):
     async with sandbox() as (box, _, keeper):
-        monkeypatch.setattr("wetware.kept.node.awake.CHECKPOINT_SECONDS", 0.2 if end == "crash" else 900)
+        monkeypatch.setattr(
+            "wetware.sandbox.core.lifecycle.CHECKPOINT_SECONDS", 0.2 if end == "crash" else 900
+        )
         await box.save()
         (awake,) = keeper.awake.values()
         await awake.python.files.write("/f", b"new")  # without a request, as a task of its code does
@@ -144,7 +146,7 @@ async def test_write_that_a_forced_pause_overtakes_is_not_confirmed(sandbox, mon
         monkeypatch.setattr(awake, "report_loss", lambda _: captured.wait())
         monkeypatch.setattr(keeper.ledger, "save", save_slowly)
         writing = asyncio.create_task(box.files.write("/f", b"new"))
-        await until(lambda: awake.uses)
+        await until(lambda: awake.life.uses)
         await box.pause(force=True)
         with pytest.raises(WetwareError):
             await writing
@@ -164,8 +166,8 @@ async def test_due_save_goes_ahead_of_waiting_snippets(sandbox, monkeypatch):
         (awake,) = keeper.awake.values()
         first = await start_snippet(box, "x = 2\nwhile open('/f').read() != 'go': time.sleep(0.01)")
         second = asyncio.create_task(start_snippet(box, "x = 3; time.sleep(900)"))
-        await until(lambda: awake.uses == 2)
-        monkeypatch.setattr("wetware.kept.node.awake.CHECKPOINT_SECONDS", 0.01)
+        await until(lambda: awake.life.uses == 2)
+        monkeypatch.setattr("wetware.sandbox.core.lifecycle.CHECKPOINT_SECONDS", 0.01)
         await box.files.write("/f", b"go")
         running = await second
         await awake.end()

@@ -38,7 +38,7 @@ def record_with(**changes):
 
 def test_stored_records_keys_and_ids_keep_their_format():
     record, address = Record.decode(FIRST_FORMAT), Address("ada", new_id("ada", "keep", "s"))
-    assert vars(record).items() >= json.loads(FIRST_FORMAT).items()
+    assert json.loads(record.encode()).items() >= json.loads(FIRST_FORMAT).items()
     assert [address.record, address.state, address.holder] == [
         f"kept/{kind}/ada/20a08c5f219d6d2690c0" for kind in ("record", "state", "holder")
     ]

@@ -17,12 +17,13 @@ from wetware.admin.health import ClusterHealth
 from wetware.capnp.client import hook_of, release
 from wetware.cli.cluster.checks import CLUSTER_CHECKS
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
-from wetware.kept.node import awake, held_session
+from wetware.kept.node import held_session
 from wetware.kv import named_blobs
 from wetware.kv.backup.client import open_backup, restore_backup, take_backup
 from wetware.kv.bucket import blobs as bucket_blobs
 from wetware.kv.bucket import objects
 from wetware.kv.metrics import store_metrics
+from wetware.sandbox.core import lifecycle
 from wetware.schema.backup_capnp import Backups
 
 URL = "s3://blobs/ww"
@@ -486,7 +487,7 @@ async def test_stop_during_an_outage_saves_to_the_voters_which_upload_later(s3, 
         await bucket_of(cluster).catalog.folder()
         if hangs:  # since before the stop, which must wait for the save that is in progress
             monkeypatch.setattr(bucket_blobs, "SILENCE_AT_STOP_SECONDS", 0)
-            monkeypatch.setattr(awake, "CHECKPOINT_SECONDS", 0.05)
+            monkeypatch.setattr(lifecycle, "CHECKPOINT_SECONDS", 0.05)
             s3.responding.clear()
             await box.run("n = 0")
             await until(lambda: s3.waiting)
@@ -509,7 +510,7 @@ async def test_awake_sandbox_goes_on_while_the_bucket_hangs_or_fails(s3, tmp_pat
         box = await new_sandbox((await cluster.login("ada")).node.sandboxes, "n = 0")
         await box.save()
         (running,) = cluster.nodes[0].guests.features.kept.keeper().awake.values()
-        monkeypatch.setattr(awake, "CHECKPOINT_SECONDS", 0.2)
+        monkeypatch.setattr(lifecycle, "CHECKPOINT_SECONDS", 0.2)
         s3.responding.clear()
         await box.run("n += 1")
         await until(lambda: s3.waiting)
@@ -575,7 +576,7 @@ async def test_named_session_that_ends_while_the_bucket_is_down_is_saved_later(
 @pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 async def test_busy_sandbox_is_saved_although_its_account_has_no_free_slot(s3, tmp_path, monkeypatch):
-    monkeypatch.setattr(awake, "CHECKPOINT_SECONDS", 0.1)
+    monkeypatch.setattr(lifecycle, "CHECKPOINT_SECONDS", 0.1)
     async with sandbox_cluster(tmp_path, URL) as cluster:
         ada, ledger = await cluster.login("ada"), cluster.nodes[0].guests.features.kept.keeper().ledger
         slots = ledger.upload_slots(ada.id)

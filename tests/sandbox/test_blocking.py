@@ -85,21 +85,21 @@ def test_node_whose_start_fails_or_is_interrupted_is_stopped_and_replaced(fault,
     source = f"""
 caught, threads = threading.Event(), []
 
-def faulty_node():
+def faulty_loop():
     threads.append(threading.current_thread())
     while sys._current_frames()[threading.main_thread().ident].f_globals is vars(threading):
         time.sleep(0.001)  # the caller is still inside `Thread.start`
     {fault}
     caught.wait()
-    return wetware.Node()
+    return working_loop()
 
-wetware.blocking.Node = faulty_node
+working_loop, wetware.blocking._BackgroundLoop = wetware.blocking._BackgroundLoop, faulty_loop
 try:
     run_on_background_node(forever)
 except {error}:
     caught.set()
 threads[0].join()
-wetware.blocking.Node = wetware.Node
+wetware.blocking._BackgroundLoop = working_loop
 print(run_on_background_node(count_running))
 """
     assert output_of(source) == "0\n"

@@ -212,7 +212,7 @@ async def test_job_outlives_its_command_and_is_not_blocked_by_its_output(session
 async def test_session_is_not_idle_while_a_command_runs(node):
     async with node.interpreter(idle=1000) as session:
         command = await session.commands.start(["python", "-c", "input()"])
-        session._idle = 0
+        session.life.idle = 0
         session._check_idle()
         await command.write("\n")
         assert await command.wait() == 0
@@ -223,7 +223,7 @@ async def test_named_session_keeps_a_file_that_is_written_while_it_is_suspended(
     async with Node(blob_dir=tmp_path) as node:
         async with node.interpreter(keep="a") as session:
             await session.files.write("early", "1")
-            session._last_used = -1e9
+            session.life.last_used = -1e9
             await asyncio.gather(session._on_idle_timeout(), session.files.write("late", "2"))
             await session.commands.start(["python", "-c", "input()"])  # it must not prevent saving
         async with node.interpreter(keep="a") as session:
@@ -412,7 +412,7 @@ async def test_command_that_is_cancelled_while_it_starts_is_killed(node):
             await asyncio.wait([running])
         await session.commands.run(["sleep", "0"])
         await until(lambda: len(node.ps()) == 1 and not local(session._connection.sandbox)._commands)
-        assert not session._uses
+        assert not session.life.uses
 
 
 @needs_bash

@@ -7,16 +7,14 @@ Invariants:
 3. Each loss of the session's state is reported in exactly one step.
 4. A failed step names the calls of tools that it has made, even if its interpreter has ended.
 """
-# ruff: noqa: SLF001 - passing files between interpreters is not part of their public interface
 
 from __future__ import annotations
 
 import asyncio
 import logging
-import math
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Final, Self, TypedDict, TypeVar, Unpack
+from typing import TYPE_CHECKING, Final, Self, TypedDict, TypeVar, Unpack, cast
 
 from wetware.agents.answers import describe_failure, encodable, truncate_middle
 from wetware.agents.options import (
@@ -29,13 +27,12 @@ from wetware.agents.options import (
     with_defaults,
 )
 from wetware.agents.tools import Tools
-from wetware.base.keyword_arguments import to_seconds
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import ClosedError, LocalError, WetwareError
-from wetware.process.reasons import RESTART
+from wetware.errors import ClosedError, LocalError
 from wetware.sandbox.agent_limits import with_agent_defaults
-from wetware.sandbox.interpreter import check_session_arguments
-from wetware.sandbox.named_interpreter import ENDED_NOTICE, kept_state
+from wetware.sandbox.core.lifecycle import State
+from wetware.sandbox.core.losses import Kept, Loss, LossKind
+from wetware.sandbox.interpreter_spec import check_session_arguments
 from wetware.sandbox.old_guests import install_ahead_source
 from wetware.sandbox.replies import Snippet
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
@@ -49,9 +46,8 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.commands import CommandInput
     from wetware.sandbox.files import Files
-    from wetware.sandbox.interpreter import Interpreter
+    from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
     from wetware.sandbox.result import Result
-    from wetware.sandbox.snapshots.saved import SavedSession
 
 __all__ = ["DEFAULT_IDLE_SECONDS", "AsyncSession", "Step", "StepInput", "installer_source", "run_single_step"]
 
@@ -67,7 +63,8 @@ class StepInput(TypedDict, total=False):
     stdin: str | bytes
     values: Mapping[str, object] | None
     files: Mapping[str, bytes | str] | None
-    timeout: float | str
+    timeout: float | str | None
+    on_output: Callable[[str], object] | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +83,12 @@ class Step:
 
     def result_with_notice(self) -> Result:
         """Return the result, with the notice at the end of its standard error."""
-        return _with_last_line(self.result, self.notice and f"{self.notice}\n")
+        return with_notice(self.result, self.notice)
+
+
+def with_notice(result: Result, notice: str) -> Result:
+    """Return a result with a notice at the end of its standard error."""
+    return _with_last_line(result, notice and f"{notice}\n")
 
 
 def _with_last_line(result: Result, line: str) -> Result:
@@ -116,25 +118,20 @@ class AsyncSession:
         check_session_arguments(spec, SessionSpec, "a session")
         spec = with_default_isolation(spec)
         self._spec = with_defaults(spec, node)
-        self._is_kept = keep is not None
         self._tools = Tools(reported_errors=spec.pop("reported_errors", ()), call_in=spec.get("call_in"))
-        create: Callable[..., Interpreter] = node.interpreter
-        if keep is not None:
-            create = partial(create, keep=keep)
         spec["step_limits"] = step_limits_of(spec)
         spec["capabilities"] = {**(spec.get("capabilities") or {}), **self._tools.capabilities}
-        self._create_interpreter = partial(create, idle=idle, **spec)
-        self._python: Interpreter | None = None
+        self._python = node.interpreter(idle=idle, keep=keep, **cast("InterpreterSpec", spec))
+        self._python.modes = {"inline_figures": True}
+        self._python.supervise()
         self._setup: dict[str, dict[str, object]] = {}
+        self._setup_restarts = 0  # how often the interpreter had restarted when the setup last ran
         self._turn = asyncio.Lock()
         self._start_lock = asyncio.Lock()  # or `close` would miss an interpreter that is starting
         self._tasks: set[asyncio.Task[object]] = set()
-        self._loss = self._setup_failure = ""
+        self._setup_failure = ""
         self._closed = False
-        self._files: SavedSession | None = None  # those of an ended interpreter, until the next has started
-        self._files_timer: asyncio.TimerHandle | None = None
-        self._idle = idle
-        self._has_files = self._has_variables = False  # whether they have survived the latest loss
+        self._kept = Kept.NOTHING if keep is None else Kept.LAST_SAVE  # by the last reported loss
 
     async def __aenter__(self) -> Self:
         try:
@@ -160,11 +157,15 @@ class AsyncSession:
     @property
     def unreported_loss(self) -> str:
         """Why the session has lost its state since the last step, or empty text."""
-        return f"it {self._python.ended}" if self._python and not self._python.alive else self._loss
+        if (python := self._python).life.state is State.AWAKE and python.ended is not None:
+            return f"it {python.ended}"
+        return next((_cause_of(each) for each in python.losses if not each.is_warning), "")
 
     def report_loss(self, why: str) -> None:
         """Make the next step say that the state of an earlier session is lost, and why."""
-        self._loss = why
+        found = [each for each in self._python.losses if not each.is_warning]
+        self._python.life.acknowledge(found)
+        self._python.life.report(Loss(LossKind.RESTART, found[-1].kept if found else self._kept, why))
 
     async def define(self, tools: Mapping[str, object]) -> None:
         """Let the code call these sync or async functions, or tools of a framework."""
@@ -240,97 +241,41 @@ class AsyncSession:
 
     async def _run(self, step: Callable[[Interpreter], Awaitable[Result]]) -> Step:
         python = await self._interpreter()
+        before = python.life.losses.last
         result, calls = await self._tools.step(step(python))
         if not result.ok:
             result = _with_last_line(result, calls.report())
         is_killed = not python.alive and result.exit_code is None and result.error is None
         if is_killed and (granted := ", ".join(self._spec.get("capabilities") or ())):  # their log is lost
             result = _with_last_line(result, f"note: calls of these may have already run: {granted}\n")
-        notices = (
-            [f"Before this call, the session was restarted {self._state}: {self._loss}."]
-            if self._loss
-            else []
+        ended = await python.recover()
+        losses = sorted(
+            python.losses, key=lambda each: (not each.is_warning and each.number > before, each.is_warning)
         )
-        if python.notice:  # the work that a save has ended
-            notices.append(python.notice)
+        notices = [_told(each, is_earlier=each.number <= before) for each in losses]
         if self._setup_failure:
             notices.append(f"Tools or variables may be missing, because setup failed: {self._setup_failure}.")
-        ended = None if python.alive or self._closed else python.ended
-        if ended is not None:
-            await uninterrupted(self._retire(python))
-            notices.append(f"The session ended with this call, and is restarted {self._state}: it {ended}.")
-        self._loss = self._setup_failure = python.notice = ""  # only now: a cancelled call reports nothing
+        self._kept = next((each.kept for each in reversed(losses) if not each.is_warning), self._kept)
+        self._setup_failure = ""
+        python.life.acknowledge(losses)  # only now: a cancelled call reports nothing
         return Step(result, ended, encodable(" ".join(notices)))
 
-    @property
-    def _state(self) -> str:
-        if self._has_files:
-            return kept_state(variables=self._has_variables)
-        return "from its last saved state" if self._is_kept else "without its variables, imports and files"
-
-    async def _retire(self, python: Interpreter) -> None:
-        """Close an interpreter that has ended, and hold its files for the next one."""
-        self._python, self._has_files = None, False
-        self._has_variables = self._is_kept and not python._is_new and python.ended != RESTART
-        try:
-            try:
-                if await python._restart_if_unsaved() and not self._closed:
-                    await self._set_up_again(python)
-                    self._python, self._has_files = python, True
-                    return
-            finally:
-                if self._python is None or self._closed:
-                    await python.close()
-            self._hold_files(await python._last_files())
-            self._has_files = python._has_saved_files or self._files is not None
-        except WetwareError as error:  # the notice says so too
-            _log.warning("a session has lost its latest files: %s", error)
-
-    def _hold_files(self, files: SavedSession | None) -> None:
-        def expire() -> None:
-            self._files, self._has_files, self._loss = None, False, "it was idle for too long"
-
-        if self._files_timer is not None:
-            self._files_timer.cancel()
-        self._files = None if self._closed else files
-        if self._files is not None:
-            seconds = to_seconds("idle", self._idle, maximum=math.inf)
-            self._files_timer = asyncio.get_running_loop().call_later(seconds, expire)
-
     async def _interpreter(self) -> Interpreter:
+        python = self._python
         async with self._start_lock:
             if self._closed:
                 raise ClosedError("this session has ended because it was closed; create a new one")
-            if self._python is not None and self._python.alive:
-                return self._python
-            return await uninterrupted(self._start())  # or an interpreter could be left without its tools
-
-    async def _start(self) -> Interpreter:
-        if self._python is not None:
-            self._loss = self.unreported_loss
-            await self._retire(self._python)
-        if self._python is not None:
-            return self._python
-        python = self._create_interpreter()
-        python.modes = {"inline_figures": True}
-        python._has_agent_defaults = True
-        python._continue_with(self._files)
-        self._python = await python.__aenter__()
-        self._hold_files(None)
-        if python.notice.startswith(ENDED_NOTICE):
-            if not self._has_files:  # otherwise this session has seen it end
-                self._has_variables = not python._is_new
-                self._has_files, self._loss = True, self._loss or "its previous interpreter has ended"
-        elif python.notice:
-            self._has_files = False
-            self._loss = self._loss or "its node or its previous client was lost"
-        await self._set_up_again(python)
+            if python.ended is not None or not python.alive or self._setup_restarts != python.life.restarts:
+                await uninterrupted(self._start())  # or an interpreter could be left without its tools
         return python
 
-    async def _set_up_again(self, python: Interpreter) -> None:
-        self._setup_failure = python.notice = ""  # this session reports a loss in its own words
-        for source, values in self._setup.items():
-            await self._run_setup(python, source, values)
+    async def _start(self) -> None:
+        python = self._python
+        await (python.__aenter__() if python.life.state is State.NEW else python.recover(wake=True))
+        if self._setup_restarts != python.life.restarts:
+            self._setup_restarts, self._setup_failure = python.life.restarts, ""
+            for source, values in self._setup.items():
+                await self._run_setup(python, source, values)
 
     async def _run_setup(self, python: Interpreter, source: str, values: Mapping[str, object] | None) -> None:
         # A step's deadline may be too short for the start of the interpreter.
@@ -352,12 +297,21 @@ class AsyncSession:
 
     async def _close(self) -> None:
         async with self._start_lock:
-            python, self._python = self._python, None
-            self._hold_files(None)
-            if python is not None:
-                await python.close()
+            await self._python.close()
         if not self._tools.is_calling:  # the step may be waiting for that tool
             await self.wait_until_idle()
+
+
+def _cause_of(loss: Loss) -> str:
+    return "its previous interpreter has ended" if loss.kind is LossKind.CRASH else loss.detail or str(loss)
+
+
+def _told(loss: Loss, *, is_earlier: bool) -> str:
+    """Return the sentence for a model, which must know whether its own call is affected."""
+    if loss.kind not in (LossKind.RESTART, LossKind.CRASH):
+        return str(loss)
+    when = "Before this call, the session was" if is_earlier else "The session ended with this call, and is"
+    return f"{when} restarted {loss.state}: {_cause_of(loss)}."
 
 
 def installer_source(spec: SessionSpec, command: str, cwd: str) -> str:

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import os
-from contextvars import copy_context
 from typing import TYPE_CHECKING, Self, TypeVar, Unpack
 
 from wetware.agents.answers import MAX_PROMPT_CHARACTERS, describe_failure, format_result, truncate_middle
 from wetware.agents.async_session import DEFAULT_IDLE_SECONDS, AsyncSession
 from wetware.agents.call_order import CallOrder
-from wetware.blocking import run_on_background_node
+from wetware.blocking import call_on, run_on_background_node
 from wetware.errors import LocalError
-from wetware.sandbox.call_places import WAITER
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
@@ -108,8 +106,7 @@ class Session:
 
     async def _call_async(self, work: Callable[[], Coroutine[object, None, _T]]) -> _T:
         self._check_process()
-        (context := copy_context()).run(WAITER.set, asyncio.get_running_loop())
-        return await asyncio.wrap_future(context.run(asyncio.run_coroutine_threadsafe, work(), self._loop))
+        return await call_on(self._loop, work())
 
     def _check_process(self) -> None:
         if os.getpid() != self._pid:

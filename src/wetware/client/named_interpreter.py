@@ -8,10 +8,11 @@ import logging
 from typing import TYPE_CHECKING, cast
 
 from wetware.capnp.client import release
-from wetware.errors import BrokenError, WetwareError
+from wetware.errors import BrokenError, RemoteError, WetwareError
 from wetware.kept.client import wire_timeout
 from wetware.kept.records import check_key
 from wetware.process.reasons import Exited, Killed, Limit
+from wetware.sandbox.core.losses import Losses, notice_of
 from wetware.sandbox.named_interpreter import NamedInterpreter
 
 if TYPE_CHECKING:
@@ -40,9 +41,10 @@ class RemoteNamedInterpreter(NamedInterpreter):
             check_key("keep", self._name)
             self._timeout = wire_timeout(self._expires)
             reply = await self._node.await_slow_request(self._node.sandboxes.capability.hold(name=self._name))
-            self._held, self._cid, self.notice = reply.session, reply.cid, reply.notice
-            if self.notice:
-                _log.warning("session %r: %s", self._name, self.notice)
+            self._held, self._cid = reply.session, reply.cid
+            if found := Losses.decode(bytes(reply.losses)).pending_or_text(reply.notice):
+                _log.warning("session %r: %s", self._name, notice_of(found))
+                self._found = found
         return self._cid or None
 
     async def _confirm(self) -> None:
@@ -101,6 +103,11 @@ class RemoteNamedInterpreter(NamedInterpreter):
         state = cast("RemoteSession", taken).state
         saving = self._held.save(state=state, timeout=self._timeout, last=self._is_closing)
         self._cid = (await self._node.await_slow_request(saving)).cid
+
+    async def _delete_under_name(self) -> None:
+        assert self._held is not None, "it has taken the name"
+        if not (await self._node.ask(self._held.end(delete=True))).deleted:
+            raise RemoteError(f"the node is too old to delete session {self._name!r}: use `ww sandbox rm`")
 
     async def _release_name(self) -> None:
         held, self._held = self._held, None

@@ -16,6 +16,7 @@ from wetware.agents.options import describe_sandbox
 from wetware.errors import WetwareError
 from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import check_key
+from wetware.sandbox.core.losses import Receipt
 from wetware.sandbox.result import Result
 from wetware.schema.process_capnp import ExitReason
 from wetware.spawn.process_info import reason_of
@@ -139,8 +140,10 @@ class AccountWorkspace:
         installer, refusals = installer_source(self._spec(for_shell=True), command, cwd or "/"), b""
         if installer or info.notice:  # only a snippet gets a notice without failing
             refusals = (await box.run(installer or "None")).stderr_bytes
-        # An older node has removed the notice, and would refuse the argument.
-        known = {"known": box.notice} if box.notice and (await box.info()).notice else {}
+        text, numbers = Receipt.of(box.losses)
+        # A node of 0.2.0 has none of these numbers, and would refuse the argument.
+        has_numbers = numbers and any(each.number for each in (await box.info()).losses)
+        known = {"known_losses": numbers} if has_numbers else {}
         answer = await self._client.call(
             "run_command",
             sandbox=box.id,
@@ -148,6 +151,7 @@ class AccountWorkspace:
             stdin=stdin,
             cwd=cwd,
             seconds=self._step_seconds,
+            known=text,
             **known,
         )
         outcome = cast("CommandOutcome", answer)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import inspect
 import json
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Literal, Protocol, TypeAlias, TypeVar
 
@@ -32,6 +32,7 @@ from wetware.kept.records import (
 )
 from wetware.process.reasons import Exited
 from wetware.sandbox import old_guests
+from wetware.sandbox.core.losses import Kept, Loss, Losses, LossKind, Receipt, notice_of
 from wetware.sandbox.replies import result_fields
 from wetware.sandbox.result import ExceptionInfo, Result
 from wetware.sandbox.run import as_bytes, files_as_bytes
@@ -168,39 +169,65 @@ class KeptSandbox:
 
     Attributes:
         id: The sandbox's id.
-        notice: After `run`, says that unsaved state was lost, and why; usually empty.
+        losses: After `run`, the `losses` of its result; usually empty.
     """
 
     _is_quiet = False
 
     def __init__(self, sandboxes: wire.Sandboxes, sandbox: str, call: Wait) -> None:
-        self.id, self.notice = sandbox, ""
-        self._sandboxes, self._wait = sandboxes, call
-        self._known = self._undelivered = ""
+        self.id, self._sandboxes, self._wait = sandbox, sandboxes, call
+        self.losses: Sequence[Loss] = ()
+        self._undelivered: Sequence[Loss] = ()
+        self._known = Receipt()
+
+    @property
+    def notice(self) -> str:
+        """The text of `losses`."""
+        return notice_of(self.losses)
+
+    @notice.setter
+    def notice(self, text: str) -> None:
+        self.losses = Losses().pending_or_text(text)
 
     async def _call(self, call: Awaitable[_T], /) -> _T:
         try:
             return await self._wait(call)
-        except StateLostError as loss:
-            await self._received(loss.notice)
-            raise
+        except StateLostError as error:
+            losses = await self._losses_behind(error)
+        await self._received(losses)
+        raise StateLostError.of_losses(losses)
 
-    async def _received(self, notice: str) -> None:
-        """Confirm a notice. If the caller is cancelled meanwhile, the next `run` repeats it."""
-        if notice:
-            earlier, self._undelivered = self._undelivered, notice
-            await self._confirm(notice)
+    async def _losses_behind(self, error: StateLostError) -> Sequence[Loss]:
+        """Ask for the losses of which an error has only the text."""
+        with contextlib.suppress(WetwareError):
+            info = SandboxInfo.decode((await self._wait(self._client.info())).info)
+            if found := [each for each in info.losses if each.number and not each.is_warning]:
+                return found
+        # The node is older, or another client has acknowledged them.
+        return [Loss(LossKind.TEXT, Kept.LAST_SAVE, error.notice)]
+
+    async def _received(self, losses: Sequence[Loss]) -> None:
+        """Confirm losses. If the caller is cancelled meanwhile, the next `run` repeats them."""
+        if losses:
+            earlier, self._undelivered = self._undelivered, losses
+            await self._confirm(losses)
             self._undelivered = earlier
 
-    async def _confirm(self, notice: str) -> None:
-        with contextlib.suppress(WetwareError):  # it is then reported again
-            await self._wait(self._sandboxes.open(id=self.id, reported=notice))
+    async def _confirm(self, losses: Sequence[Loss]) -> None:
+        text, numbers = Receipt.of(losses)
+        with contextlib.suppress(WetwareError):  # they are then reported again
+            await self._wait(self._sandboxes.open(id=self.id, reported=text, reported_losses=numbers))
+
+    def _open(self, known: Receipt) -> wire.KeptSandbox:
+        return self._sandboxes.open(
+            id=self.id, confirms=True, known=known.text, known_losses=known.numbers
+        ).sandbox
 
     @cached_property
     def _client(self) -> wire.KeptSandbox:
         if len(self.id) != ID_LENGTH or not self.id.isalnum():  # a message could not carry every text
             raise NoSandboxError.of(self.id)
-        return self._sandboxes.open(id=self.id, confirms=True, known=self._known).sandbox
+        return self._open(self._known)
 
     async def info(self) -> SandboxInfo:
         """Describe it, without waking it."""
@@ -285,7 +312,7 @@ class KeptSandbox:
         finally:
             if sink is not None:  # or the traceback of an interrupted snippet would arrive after this call
                 sink.is_open = False
-        self.notice = outcome.notice
+        self.losses = losses = Losses.decode(bytes(outcome.losses)).pending_or_text(outcome.notice)
         changed = {str(each.name, errors="surrogatepass"): bytes(each.content) for each in outcome.files}
         reason, shown = reason_of(outcome.reason, ""), plain_data.decode(bytes(outcome.shown))
         if reason != Exited(0):  # an older node does not say whether there was an exception
@@ -301,10 +328,12 @@ class KeptSandbox:
         )
         if sink is not None:
             await sink.finish(result)
-        await self._received(outcome.notice)
-        missed = "" if self._undelivered in outcome.notice else self._undelivered
-        self.notice, self._undelivered = f"{missed} {outcome.notice}".strip(), ""
-        return result, reply.used_env
+        await self._received(losses)
+        self.losses, self._undelivered = (
+            (*(each for each in self._undelivered if each not in losses), *losses),
+            (),
+        )
+        return replace(result, losses=self.losses) if self.losses else result, reply.used_env
 
     @cached_property
     def _connection(self) -> KeptConnection:
@@ -335,25 +364,24 @@ class KeptSandbox:
 class RelayedSandbox(KeptSandbox):
     """A handle for a server that passes requests on. A loss stays unreported until `confirm`.
 
-    Files and commands fail once for a loss, and never for the notice `known`. With `quiet`, `run` omits a
+    Files and commands fail once for a loss, and never for those in `known`. With `quiet`, `run` omits a
     traceback from stderr if the result has it as its `error`.
     """
 
-    def __init__(self, sandbox: KeptSandbox, known: str = "", *, quiet: bool = False) -> None:
+    def __init__(self, sandbox: KeptSandbox, known: Receipt | None = None, *, quiet: bool = False) -> None:
         super().__init__(sandbox._sandboxes, sandbox.id, sandbox._wait)  # noqa: SLF001 - of this class
-        self.notice = self._known = known
+        self._known = known or Receipt()
         self._is_quiet = quiet
 
     async def _call(self, call: Awaitable[_T], /) -> _T:
         try:
             return await super()._call(call)
-        except StateLostError as loss:  # the node still has the notice, and would fail each further call
-            opened = self._sandboxes.open(id=self.id, confirms=True, known=loss.notice)
-            self._connection.sandbox = opened.sandbox
+        except StateLostError as loss:  # the node still has the loss, and would fail each further call
+            self._connection.sandbox = self._open(Receipt.of(loss.losses))
             raise
 
-    async def _received(self, notice: str) -> None:
-        self.notice = notice
+    async def _received(self, losses: Sequence[Loss]) -> None:
+        self.losses = losses
 
     async def run_with_env(self, source: str, env: Mapping[str, str], on_output: OnOutput) -> Result:
         """Run a snippet with environment variables that end with it."""
@@ -367,9 +395,9 @@ class RelayedSandbox(KeptSandbox):
         result, used_env = await self._run(prepare, b"", None, None, NO_TIMEOUT, on_output, **given)
         if used_env or not result.ok:
             return result
-        notice, old = self.notice, old_guests.translate({"source": source, "step_environment": dict(env)})
+        losses, old = self.losses, old_guests.translate({"source": source, "step_environment": dict(env)})
         result = await self.run(old["source"], values=old["values"], on_output=on_output)
-        self.notice = self.notice or notice  # a node before 0.2.0 sends it only once
+        self.losses = self.losses or losses  # a node before 0.2.0 sends it only once
         return result
 
     async def start_command(
@@ -379,9 +407,9 @@ class RelayedSandbox(KeptSandbox):
         return await self.commands._start(argv, seconds or 0.0, cwd=cwd, env=env)  # noqa: SLF001 - not public
 
     async def confirm(self) -> None:
-        """Record that the server's own client has `notice`."""
-        if self.notice:
-            await self._confirm(self.notice)
+        """Record that the server's own client has `losses`."""
+        if self.losses:
+            await self._confirm(self.losses)
 
 
 class _OutputSink(wire.OutputSink_Server):

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from wetware.kept.node.ledger import Address
     from wetware.kv.client import Store
     from wetware.kv.extension import KvExtension
+    from wetware.sandbox.core.losses import Receipt
     from wetware.sandbox.extension import SandboxExtension
     from wetware.schema.kept_capnp import KeptSandbox
     from wetware.work.extension import WorkExtension
@@ -138,7 +139,7 @@ class KeptExtension(Extension):
             )
         return self._keeper
 
-    async def _reach(self, node: str, address: Address, known: str) -> KeptSandbox:
+    async def _reach(self, node: str, address: Address, known: Receipt) -> KeptSandbox:
         from wetware.cluster.keys.identity import PeerId
 
         if (peers := self._cluster.peers()) is None:
@@ -147,7 +148,8 @@ class KeptExtension(Extension):
         peering = await peers.peering(peer)
         sandboxes = peering.sandboxes(account=PeerId.parse(address.account).binary).sandboxes
         # Awaited, so that a request is sent only to a node that has just answered.
-        return (await sandboxes.open(id=address.id, confirms=True, known=known)).sandbox
+        opening = sandboxes.open(id=address.id, confirms=True, known=known.text, known_losses=known.numbers)
+        return (await opening).sandbox
 
     @contextlib.asynccontextmanager
     async def joined(self) -> AsyncIterator[None]:

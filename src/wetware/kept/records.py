@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self
 
 from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import BrokenError, LocalError, RemoteError
+from wetware.sandbox.core.losses import Loss, Losses, notice_of
 from wetware.spawn.arguments import check_values, is_text
 
 if TYPE_CHECKING:
@@ -40,6 +41,7 @@ NO_INTERNET_MARK: Final = " (without internet, which needs a newer node)"
 """Follows the name of a template in requests and records. An older node would ignore a field of its own, but
 it finds no template with such a name, so it can neither create, wake nor fork the sandbox."""
 MAX_OPTIONS_BYTES: Final = 16 << 10
+MAX_STEP_ENV_BYTES: Final = 2 << 20
 MAX_KEY_LENGTH: Final = 256
 
 
@@ -63,10 +65,22 @@ class SandboxBusyError(RemoteError):
 
 
 class StateLostError(BrokenError):
-    """The sandbox has lost its unsaved state. The request had no effect, and can be repeated."""
+    """The sandbox has lost its unsaved state. The request had no effect, and can be repeated.
+
+    Attributes:
+        losses: What has happened, and what was kept.
+    """
 
     error_code = "state-lost"
     PREFIX: Final = "changes were lost before this request. "
+    losses: Sequence[Loss] = ()
+
+    @classmethod
+    def of_losses(cls, losses: Sequence[Loss]) -> Self:
+        """Return the error for some losses."""
+        error = cls.of(notice_of(losses))
+        error.losses = losses
+        return error
 
     @classmethod
     def of(cls, notice: str) -> Self:
@@ -139,6 +153,13 @@ class SandboxOptions(JsonRecord):
         _check_size(len(content))
         return cls.decode(content).checked()
 
+    @classmethod
+    def variables_from_client(cls, content: memoryview) -> Mapping[str, str]:
+        """Parse and check the variables of one snippet. They are not stored, so they may be larger."""
+        _check_size(len(content), MAX_STEP_ENV_BYTES)
+        (options := cls.decode(content))._check_values()  # noqa: SLF001 - of this class
+        return options.env
+
     def checked(self) -> Self:
         """Return the options. Raises `LocalError` if one is invalid."""
         timeout, idle = checked_seconds("timeout", self.timeout), checked_seconds("idle", self.idle)
@@ -178,7 +199,7 @@ class SandboxInfo(JsonRecord):
         paused: Whether it was paused, and has not been used since.
         awake: Whether it has a process.
         memory: Its memory limit in bytes, as of its creation.
-        notice: Describes a loss of unsaved state that no request has reported yet; usually empty.
+        losses, notice: The losses of state that no request has reported yet, and their text; usually empty.
         unsaved_since: When its oldest unsaved change was made, or 0. It appears within a few seconds.
         save_error: Why its last save failed, until one succeeds; usually empty.
         seconds_left: The rest of its timeout, if it has one and the node reports it.
@@ -198,8 +219,19 @@ class SandboxInfo(JsonRecord):
     notice: str
     unsaved_since: float = 0.0
     save_error: str = ""
+    losses: Sequence[Loss] = ()
     seconds_left: float | None = field(default=None, compare=False)
     internet: bool = True
+
+    def encode(self) -> bytes:
+        """Return the JSON."""
+        content = {**vars(self), "losses": Losses(tuple(self.losses)).to_json()}
+        return json.dumps(content, separators=(",", ":")).encode()
+
+    @classmethod
+    def _from_fields(cls, found: Mapping[str, object]) -> Self:
+        losses = Losses.from_json(found.get("losses")).pending_or_text(str(found.get("notice") or ""))
+        return super()._from_fields({**found, "losses": losses})
 
     def expires_within(self, seconds: float) -> bool:
         """Return whether its timeout can end within this time, even if a wall clock is wrong."""
@@ -244,9 +276,9 @@ def timeout_from_wire(seconds: float) -> float | None:
     return None if seconds < 0 else checked_seconds("timeout", seconds)
 
 
-def _check_size(size: int) -> None:
-    if size > MAX_OPTIONS_BYTES:
+def _check_size(size: int, allowed: int = MAX_OPTIONS_BYTES) -> None:
+    if size > allowed:
         raise LocalError(
-            f"a sandbox's env and metadata have {size} bytes, but at most {MAX_OPTIONS_BYTES} are allowed: "
+            f"a sandbox's env and metadata have {size} bytes, but at most {allowed} are allowed: "
             "put large values into files"
         )

@@ -9,17 +9,19 @@ Invariants:
 1. Snippets run one at a time: concurrent calls of `run` are queued.
 2. The interpreter ends when its block exits, or after `idle` seconds without a snippet.
 3. Commands and file operations do not wait for snippets. For 2, they count as snippets.
+4. After `supervise`, an ended process is replaced by one with its files, and each end gives one loss.
 
-`step_runner.py` runs each snippet within its limits.
+`step_runner.py` runs each snippet within its limits, and `core/lifecycle.py` decides when to sleep or end.
 """
 
 from __future__ import annotations
 
 import asyncio
+import logging
 import math
 import time
 from collections.abc import Collection
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Self, cast
@@ -32,9 +34,18 @@ from wetware.base.steps import QUEUES
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
 from wetware.process.reasons import Killed, Limit
-from wetware.sandbox import background_work, old_guests
+from wetware.sandbox import old_guests
 from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.call_places import CallPlace
+from wetware.sandbox.core.lifecycle import END_SECONDS, Action, Activity, Lifecycle, Rescue, Saving, State
+from wetware.sandbox.core.losses import Loss, Losses, LossKind, notice_of
+from wetware.sandbox.interpreter_spec import (
+    CREATION_ONLY_ARGUMENTS,
+    NEW_SESSION_ARGUMENTS,
+    InterpreterSpec,
+    check_session_arguments,
+    expiry_time,
+)
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
     Snippet,
@@ -46,7 +57,6 @@ from wetware.sandbox.replies import (
 )
 from wetware.sandbox.run import (
     DEFAULT_DEADLINE_SECONDS,
-    SandboxSpec,
     as_bytes,
     export_capabilities,
     files_as_bytes,
@@ -62,14 +72,13 @@ from wetware.sandbox.step_limits import (
 )
 from wetware.sandbox.step_runner import StepRunner
 from wetware.sandbox.tracing import trace_calls, traced_snippet
-from wetware.spawn.arguments import check_arguments
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Mapping, Sequence
+    from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 
-    from wetware.base.limit_table import LimitSpec
     from wetware.base.snippet_request import Request
+    from wetware.process.reasons import ExitReason
     from wetware.sandbox.commands import Commands
     from wetware.sandbox.connection import Connection
     from wetware.sandbox.files import Files
@@ -79,57 +88,18 @@ if TYPE_CHECKING:
     from wetware.sandbox.spawner import Spawner
     from wetware.sandbox.traced_calls import TracedCalls
 
-__all__ = [
-    "NEW_SESSION_ARGUMENTS",
-    "Interpreter",
-    "InterpreterSpec",
-    "check_session_arguments",
-    "expiry_time",
-]
+__all__ = ["Interpreter", "InterpreterSpec"]
 
-SINGLE_RUN_ARGUMENTS: Final = {
-    "stdin": "each snippet has its own stdin, so pass it to `run`",
-    "on_output": "read the output from each result",
-    **dict.fromkeys(("shell", "cwd"), "use its `commands.run`"),
-}
-_CREATION_ONLY_ARGUMENTS: Final = ("packages", "imports")
-NEW_SESSION_ARGUMENTS: Final = ("values", "files", "packages", "imports", "env", "pool_processes")
-"""The arguments that apply only to a new session. A forked or resumed session keeps the originals, except
-for variables to which its caller gives new values."""
+_log = logging.getLogger(__name__)
+
 _KEPT_VARIABLES_NOTICE: Final = (
     "These variables differ from `env`, and keep their values because a snippet may have set them; "
     "if not, set them in `os.environ`"
 )
 
 
-def expiry_time(after: float | str | None) -> float:
-    """Return the Unix time at which a session expires, or 0 for never. Raises `LocalError`."""
-    return 0.0 if after is None else time.time() + to_seconds("expires", after, maximum=math.inf)
-
-
-def check_session_arguments(spec: Mapping[str, object], declared: type, function: str) -> None:
-    """Like `check_arguments`, but raise `LocalError` with a remedy for an option of a single run."""
-    for name in SINGLE_RUN_ARGUMENTS.keys() & spec.keys():
-        raise LocalError(f"an interpreter does not support {name}: {SINGLE_RUN_ARGUMENTS[name]}")
-    check_arguments(spec, declared, function)
-
-
 def _snippet_request(source: str, name: str) -> bytes:
     return with_length_prefix(snippet_request.encode_persistent_request(source, name))
-
-
-class InterpreterSpec(SandboxSpec, total=False):
-    """The inputs, grants and limits of an interpreter: those of `SandboxSpec`, and the following.
-
-    Attributes:
-        step_limits: The `deadline`, `cpu` and `output` of each snippet. A snippet that exceeds one is
-            interrupted. By default, a resumed session has those that it was saved with.
-        installable: The packages that snippets and commands may add with `pip install`, with their
-            dependencies: requirements such as "jinja2>=3", or "*" for any. By default, none.
-    """
-
-    step_limits: Limits | LimitSpec | None
-    installable: Sequence[str]
 
 
 class Interpreter(StepRunner):
@@ -144,23 +114,23 @@ class Interpreter(StepRunner):
         renewed: Whether to reseed the random number generators when resuming.
 
     Attributes:
-        notice: With `keep`, says if the name's previous interpreter was lost.
-            Also names the threads and subprocesses that a save has ended, and variables that ignore `env`.
+        life: Its state machine, through which its owner acknowledges `losses`.
     """
 
-    notice = ""
+    _saving, _name = Saving.NEVER, ""
     has_versioned_guest = False  # internal: its process has stated a version, and needs no `old_guests.py`
     _start_request: Request  # the action that precedes a process's first snippet
     _old_start_source = ""
     _secret_names: Collection[str] = ()  # the variables that hold secrets
     _has_agent_defaults = False  # see `agent_limits.py`
     _keeps_files = False  # its files outlive its process
-    _has_saved_files = False  # under its name, after its process has ended
     _resumed: SavedSession | None = None  # what its process has started from, until `_keep_files`
     _keeping: asyncio.Task[None] | None = None
     _current_files: CurrentFiles | None = None
-    _suspended = False  # its process was ended on purpose, and the next use starts another
-    _has_supervisor = False  # another object replaces this one once its process has ended
+    _found: Sequence[Loss] = ()  # those that the state of its next process shows
+    _before_request: Callable[[], None] | None = None
+    _restarts = False  # it replaces its own process once that has ended
+    _has_supervisor = False  # it, or another object, does so
     _is_old_guest = False  # it lacks `guest/background_work.py`
 
     def __init__(
@@ -173,7 +143,7 @@ class Interpreter(StepRunner):
         renewed: bool = False,
     ) -> None:
         check_session_arguments(spec, InterpreterSpec, "interpreter")
-        self._idle = to_seconds("idle", idle, maximum=math.inf)
+        self.life = Lifecycle(self._saving, to_seconds("idle", idle, maximum=math.inf), 0.0, State.NEW)
         self._node = node
         self._spec = spec
         options: dict[str, object] = {**spec}
@@ -187,9 +157,9 @@ class Interpreter(StepRunner):
         # Internal: before the start, its owner may set `survive_exit` and `keep_modules`, and for a new
         # interpreter `inline_figures` and `directory`.
         self.modes: Request = {}
-        self._start, self._renewed = start, renewed
+        self._start, self._renewed, self._is_start_given = start, renewed, start is not None
         if start is not None and getattr(start, "has_memory", True):
-            for name in _CREATION_ONLY_ARGUMENTS:
+            for name in CREATION_ONLY_ARGUMENTS:
                 if spec.get(name):
                     raise LocalError(
                         f"cannot change the option `{name}` when resuming a saved session: pass it when you "
@@ -210,7 +180,6 @@ class Interpreter(StepRunner):
         self._connection: Connection | None = None
         self._lock = asyncio.Lock()
         self._count = 0
-        self._last_used = 0.0
         self._timer: asyncio.TimerHandle | None = None
         self._entered = False
         self._idle_task: asyncio.Task[Any] | None = None
@@ -224,6 +193,30 @@ class Interpreter(StepRunner):
         return self
 
     @property
+    def losses(self) -> Sequence[Loss]:
+        """What it has lost: its name's previous interpreter, variables, or work that a save has ended."""
+        return self.life.losses.pending
+
+    @property
+    def notice(self) -> str:
+        """The text of `losses`; usually empty."""
+        return notice_of(self.losses)
+
+    @notice.setter
+    def notice(self, text: str) -> None:
+        self.life.acknowledge(self.losses)
+        self.life.report(*Losses().pending_or_text(text))
+
+    def supervise(self, *, restarts: bool = True, before_request: Callable[[], None] | None = None) -> None:
+        """Internal: give it the default limits of an agent's session, and replace its process if that ends.
+
+        `before_request` can refuse a command or a file operation by raising.
+        """
+        self._has_agent_defaults, self._before_request = True, before_request
+        if restarts:
+            self._keeps_files = self._has_supervisor = self._restarts = True
+
+    @property
     def _saved_limits(self) -> SessionLimits:
         return SessionLimits(self._limits, step_values(self._step_limits))
 
@@ -234,6 +227,8 @@ class Interpreter(StepRunner):
             if self.ended is not None:
                 await self._close_process()
                 await self._spawn_process(with_modules=False)
+        self.life.woke(time.monotonic(), self._found)
+        self._found, self._is_start_given = (), False
 
     async def _spawn_process(self, *, with_modules: bool) -> bool:
         """Start the process. Return whether it may have the native modules that are among its files."""
@@ -256,10 +251,8 @@ class Interpreter(StepRunner):
         if start is not None:
             if self._is_new:
                 options.pop("files", None)  # the saved ones replace them
-                if self._suspended and self._command_env:  # a fork's are not in its `_spec`
-                    options.setdefault("env", self._command_env)
             else:
-                for name in NEW_SESSION_ARGUMENTS if self._suspended else ():
+                for name in () if self._is_start_given else NEW_SESSION_ARGUMENTS:
                     options.pop(name, None)
                 program: Any = await self._node.sessions.program(start, self._limits)
         self._resumed = start if self._keeps_files or self._is_new else None
@@ -313,7 +306,7 @@ class Interpreter(StepRunner):
             # Send this now, so that the interpreter is ready when the first snippet arrives.
             await self._streams.send(await encode_inputs(first, served_account(self._node)))
         except BaseException:
-            await (self._close_process() if self._suspended else self.close())
+            await (self.close() if self.life.state is State.NEW else self._close_process())
             raise
         self._start_idle_timer()
         return has_modules
@@ -326,8 +319,12 @@ class Interpreter(StepRunner):
 
     async def close(self) -> None:
         """End the interpreter. Leaving its `async with` block does the same."""
-        self._suspended = False
+        self.life.close()
         await self._close_process()
+
+    async def delete(self) -> None:
+        """End the interpreter without saving it, and delete what is saved under its name."""
+        await self.close()
 
     async def _close_process(self) -> None:
         if self._timer is not None:
@@ -376,16 +373,20 @@ class Interpreter(StepRunner):
         if self.needs_new_worker and not self._lock.locked():  # a snippet may be waiting for this call
             async with self._lock:
                 await self._move_to_new_worker()
-        self._uses += 1
+        if self._must_recover and not self._lock.locked():  # as above
+            self._ready.clear()
+        self.life.begin_use(time.monotonic())
         try:
             while not self._ready.is_set():
                 await self._wait_until_ready()
-            await self._check_alive()
+            self._raise_if_ended()
+            if self._before_request is not None:
+                self._before_request()
             self._stop_idle_watch()
             self._connection = self._connection or Connection(self._process, self._wait_for_exit)
             yield self._connection
         finally:
-            self._uses -= 1
+            self.life.end_use(time.monotonic())
             self._cpu_used = None  # the next snippet must not be charged for a command
             if self._ready.is_set() and self.alive and not self._lock.locked():
                 self._start_idle_timer()
@@ -419,6 +420,7 @@ class Interpreter(StepRunner):
         values: Mapping[str, object] | None = None,
         files: Mapping[str, bytes | str] | None = None,
         timeout: float | str | None = None,  # noqa: ASYNC109 - it interrupts the snippet; the state stays
+        on_output: Callable[[str], object] | None = None,
     ) -> Result:
         """Run a snippet and return its result.
 
@@ -431,6 +433,7 @@ class Interpreter(StepRunner):
             files: Files to create in the current directory, by name. They remain for later snippets.
             timeout: The time after which the snippet is interrupted: seconds, or text such as "5s". By
                 default, the deadline of `step_limits`, or else 30 seconds plus their CPU time.
+            on_output: Called with text from stdout and stderr as it is printed.
 
         Raises:
             ClosedError: The interpreter has ended; the message says why.
@@ -451,7 +454,7 @@ class Interpreter(StepRunner):
                 self._count += 1
                 request["name"] = f"<snippet {self._count}>"
                 with traced_snippet(self._node, self._calls) as traced:
-                    running = self._run_and_deliver(request, seconds)
+                    running = self._run_and_deliver(request, seconds, on_output)
                     result = await (self._place.step(running) if self._place else running)
                     if traced is not None:
                         traced.ended(result.reason, ok=result.ok)
@@ -468,16 +471,20 @@ class Interpreter(StepRunner):
             return _snippet_request(request["source"], request["name"])
         return await encode_inputs({"values": {}, "files": {}, **request}, served_account(self._node))
 
-    async def _run_and_deliver(self, request: Request, seconds: float) -> Result:
+    async def _run_and_deliver(
+        self, request: Request, seconds: float, on_output: Callable[[str], object] | None
+    ) -> Result:
         if self._is_starting:
-            result = await self._run_first_snippet(request, seconds, self._step_limits.cpu)
+            result = await self._run_first_snippet(request, seconds, on_output)
         else:
-            result = await self._run(await self._encode(request), seconds, self._step_limits.cpu)
+            result = await self._run_snippet(await self._encode(request), seconds, on_output)
         if QUEUES and result.ok and self._spec.get("capabilities"):
             await wait_for_delivery(self._process, min(seconds, DEFAULT_DEADLINE_SECONDS))
         return result
 
-    async def _run_first_snippet(self, request: Request, seconds: float, max_cpu: float | None) -> Result:
+    async def _run_first_snippet(
+        self, request: Request, seconds: float, on_output: Callable[[str], object] | None
+    ) -> Result:
         """Run a process's first snippet.
 
         An action runs beforehand, so that the snippet is not charged for the startup of the process.
@@ -486,9 +493,11 @@ class Interpreter(StepRunner):
         startup = await self._start_up(allowed)
         message = await self._encode(request)
         self._is_starting = False  # only now, because a cancelled start must be repeated
+        if on_output is not None and (text := startup.stdout + startup.stderr):
+            on_output(text)
         if not self.alive or (isinstance(startup.reason, Limit) and startup.reason.which == "deadline"):
             return startup
-        result = await self._run(message, seconds, max_cpu)
+        result = await self._run_snippet(message, seconds, on_output)
         # Output from startup, such as a warning about a preloaded module, is printed only once.
         return replace(
             result,
@@ -525,24 +534,6 @@ class Interpreter(StepRunner):
         else:
             self._current_files, self._resumed = files if self._keeps_files else None, None
 
-    def _continue_with(self, files: SavedSession | None) -> None:
-        """Before the start, make the files outlive the process, and take over another's `_last_files`."""
-        self._keeps_files, self._has_supervisor, self._start = True, True, files
-
-    async def _restart_if_unsaved(self) -> bool:
-        """Restart an ended named session whose files cannot be stored. Return whether it runs again."""
-        return False
-
-    async def _last_files(self) -> SavedSession | None:
-        """Hand over the files of the ended process, with its last saved variables; None if none were kept."""
-        files, self._current_files = self._current_files, None
-        if files is not None:
-            return await files.snapshot()
-        # It has ended before it got its files. If it has refused them, so would every later process.
-        keeping = self._keeping
-        has_refused = keeping and keeping.done() and not keeping.cancelled() and keeping.exception()
-        return self._resumed if self._is_new and not has_refused else None
-
     async def _run_own(self, action: Request, seconds: float, old_source: str = "") -> tuple[Result, bool]:
         """Run an action; an old guest also runs `old_source`. Return whether it reports on ended work."""
         message = await self._encode({"source": "", "name": "<start>", **action}, old_source)
@@ -552,48 +543,133 @@ class Interpreter(StepRunner):
         else:
             result, reply = old_guests.split_reply(result)
         if ended := reported_text(reply, "ended"):
-            self._note_ended_work(background_work.notice_of(ended))
-        kept = (names := reported_text(reply, "kept_variables")) and f"{_KEPT_VARIABLES_NOTICE}: {names}."
-        if kept not in self.notice:
-            self.notice = f"{self.notice} {kept}".lstrip()
+            self.life.report(Loss(LossKind.ENDED_WORK, detail=ended))
+        if names := reported_text(reply, "kept_variables"):
+            self.life.report(Loss(LossKind.ENVIRONMENT, detail=f"{_KEPT_VARIABLES_NOTICE}: {names}."))
         return result, "ended" in reply
 
-    def _note_ended_work(self, notice: str) -> None:
-        if notice not in self.notice:
-            self.notice = f"{self.notice} {notice}".lstrip()
-
     async def _check_alive(self) -> None:
-        """Restart the interpreter's process if it is suspended, and raise `ClosedError` if it has ended.
+        """Start a process if one is due, or raise `ClosedError`. The caller must hold the lock."""
+        if self._must_recover:
+            await uninterrupted(self._recover(f"it {self.ended}"))
+        if self.life.state is State.ASLEEP:
+            await uninterrupted(self._wake())
+        self._raise_if_ended()
 
-        The caller must hold the lock, unless `_ready` is set.
-        """
-        await self._wake()
+    def _raise_if_ended(self) -> None:
+        if self._must_recover:
+            raise BrokenError(f"the interpreter ended before this request ({self.ended}): send it again")
         if not self.alive:
             raise ClosedError(f"this interpreter has ended ({self.ended}); create a new one")
 
     @property
     def alive(self) -> bool:
         """Whether the session can accept another snippet."""
-        return self._suspended or super().alive
+        return self.life.state is State.ASLEEP or super().alive
 
     async def _wake(self) -> None:
-        """Start a new process if the last one has ended on purpose. After a failure, it can be repeated."""
+        """Start the next process. After a failure, this can be repeated."""
+        if self._current_files is not None:
+            self._start = await self._current_files.snapshot()
+        await self._start_process()
+        self._start = None
+        if not self._is_new:  # as if it had never been saved: a crash must not bring back these variables
+            self._resumed = None
+        if self.life.state is State.CLOSED:  # meanwhile
+            await self._close_process()
 
-        async def start() -> None:
-            if self._current_files is not None:
-                self._start = await self._current_files.snapshot()
-            await self._start_process()
-            self._suspended, self._start = False, None
-            if not self._is_new:  # as if it had never been saved: a crash must not bring back these variables
-                self._resumed = None
+    @property
+    def _must_recover(self) -> bool:
+        return self._restarts and self.life.state is State.AWAKE and self.ended is not None
 
-        if self._suspended:
-            await uninterrupted(start())
+    async def recover(self, *, wake: bool = False) -> ExitReason | None:
+        """Internal: keep the files of a supervised process that has ended, and return why it has.
 
-    async def _suspend(self) -> None:
-        """End the process. The next use starts another."""
-        self._suspended = True
+        With `wake`, also start the next process.
+        """
+        reason = self.ended if self._must_recover else None
+        if reason is not None or wake:
+            async with self._lock:
+                if wake:
+                    await self._check_alive()
+                elif self._must_recover:
+                    await uninterrupted(self._recover(f"it {self.ended}"))
+        return reason
+
+    async def _recover(self, cause: str) -> None:
         self._ready.clear()
+        with suppress(WetwareError):  # its node is lost
+            await self._close_process()
+        files, has_variables = await self._rescue_files()
+        loss, restarts_now = self.life.recovery(files, cause, has_saved_variables=has_variables)
+        self.life.recovered(loss)
+        try:
+            if restarts_now:
+                await self._wake()
+        except WetwareError as error:
+            _log.warning("a session has lost its latest files: %s", error)
+            await self._drop_files()
+            self.life.lost_files(cause)
+        self._start_idle_timer()
+
+    async def _rescue_files(self) -> tuple[Rescue, bool]:
+        """Keep the files of an ended process for the next one. Also return if they come with variables."""
+        files, keeping, self._current_files = self._current_files, self._keeping, None
+        # It may have ended before it got its files. If it has refused them, so would every later process.
+        has_refused = keeping and keeping.done() and not keeping.cancelled() and keeping.exception()
+        found = self._resumed if self._is_new and not has_refused else None
+        try:
+            found = found if files is None else await files.snapshot()
+        except WetwareError as error:
+            _log.warning("a session has lost its latest files: %s", error)
+        self._start = found
+        return (Rescue.LOST, False) if found is None else (Rescue.KEPT, found.has_memory)
+
+    async def _drop_files(self) -> None:
+        """Forget the state that only this program, or its connection, has kept for the next process."""
+        self._start = self._resumed = self._current_files = None
+
+    async def move_to(self, node: Spawner) -> None:
+        """Internal: continue on another node, because the client has lost this one."""
+
+        async def move() -> None:
+            if (is_awake := self.life.state is State.AWAKE) and self._name and self.ended is None:
+                with suppress(WetwareError):  # the next node says what is lost
+                    await self._sleep(force=True)
+            self._ready.clear()
+            with suppress(WetwareError):
+                await self._close_process()
+            if not self._name and (is_awake or self._start is not None):
+                self.life.lost_files("its node was lost")
+            elif is_awake:
+                self.life.fell_asleep()
+            await self._drop_files()
+            self._node = node
+
+        async with self._lock:
+            await uninterrupted(move())
+
+    async def pause(self, *, force: bool = False) -> None:
+        """Save the session, and end its process. Its next use continues from there. See `save` for errors."""
+        async with self._lock:
+            if self.life.state is not State.ASLEEP:
+                await self._check_alive()
+                if self.life.uses and not force:
+                    raise LocalError("cannot pause a session while a command runs: end it, or pass `force`")
+                await uninterrupted(self._sleep(force=force))
+
+    async def _sleep(self, *, force: bool = False) -> None:
+        """Save the session, and end its process; or raise, and keep it running. The caller holds the lock."""
+        was_ready = self._ready.is_set()
+        self._ready.clear()  # or a file that is written after the snapshot would be lost
+        try:
+            await self._save_for_next_process(force=force)
+        except WetwareError:
+            if was_ready:
+                self._ready.set()
+            self._start_idle_timer()
+            raise
+        self.life.fell_asleep()
         await self._close_process()
 
     async def _end_for_restart(self, packages: object) -> str:
@@ -610,10 +686,8 @@ class Interpreter(StepRunner):
         self._ready.clear()
         await super()._end_for_restart(packages)
         if not self._has_supervisor:
-            self.notice = (
-                "The interpreter was restarted with its files, but without its variables and imports."
-            )
-            await self._suspend()
+            self.life.recovered(self.life.recovery(Rescue.KEPT, "", has_saved_variables=False).loss)
+            await self._close_process()
         return ""
 
     def _can_grant(self, packages: object) -> bool:
@@ -630,24 +704,17 @@ class Interpreter(StepRunner):
 
     async def _move_to_new_worker(self) -> None:
         """Suspend the session, unless something runs in it. The caller must hold the lock."""
-        if self._uses or not self._ready.is_set() or self.ended is not None or not self.needs_new_worker:
+        if self.life.uses or not self._ready.is_set() or self.ended is not None or not self.needs_new_worker:
             return
-        if self._limits.deadline is None:  # which a new process would reset
-            await uninterrupted(self._suspend_if_saved())
-
-    async def _suspend_if_saved(self) -> None:
-        self._ready.clear()  # or a file that is written after the snapshot would be lost
         try:
-            await self._save_for_next_process()
+            if self._limits.deadline is None:  # which a new process would reset
+                await uninterrupted(self._sleep())
         except WetwareError as error:  # it keeps running, and an import says why it fails
-            self._ready.set()
             if error.error_code != "sandbox-busy" and self._installer is not None:
                 self._installer.has_sent_native = False  # or each request would try a whole save
-        else:
-            await self._suspend()
 
-    async def _save_for_next_process(self) -> None:
-        capture = await self._capture_process()
+    async def _save_for_next_process(self, *, force: bool) -> None:
+        capture = await self._capture_process(force=force)
         self._start = await self._node.sessions.snapshot_from_capture(capture, self._saved_limits)
         self._current_files = None
 
@@ -710,17 +777,18 @@ class Interpreter(StepRunner):
         source = old_guests.background_work_source() if self._is_old_guest else ""
         self._is_old_guest = False
         if force:
-            await self._run_own({"action": "end_all"}, background_work.END_SECONDS, source)
+            await self._run_own({"action": "end_all"}, END_SECONDS, source)
         else:
             await self._run_own({"action": "prepare"}, DEFAULT_DEADLINE_SECONDS, source)
         if self.ended is not None:
             raise ClosedError(f"the interpreter has ended while its threads were stopped ({self.ended})")
-        if force and self._uses:  # a guest of format 5 or earlier cannot kill them
+        if force and self.life.uses:  # a guest of format 5 or earlier cannot kill them
             await asyncio.gather(*(each.kill() for each in self.commands.running))
 
     async def _capture_if_idle(self) -> object:
         self._cpu_used = None  # the next snippet must not be charged for the snapshot
-        self._watch_cpu_between_steps(DEFAULT_DEADLINE_SECONDS)
+        if not self.life.uses:
+            self._watch_cpu_between_steps(DEFAULT_DEADLINE_SECONDS)
         prepare = self._streams.send(encode_request({"rest": True}))
         return await self._node.sessions.capture_when_idle(self._process, prepare, self._saved_limits)
 
@@ -743,13 +811,12 @@ class Interpreter(StepRunner):
         if count < 1:
             raise LocalError(f"count must be at least 1, not {count}")
         saved = await self._capture_state(force=force)
-        spec: Any = {name: given for name, given in self._spec.items() if name not in NEW_SESSION_ARGUMENTS}
         forks = [
-            Interpreter(self._node, self._idle, spec, saved, renewed=not same_random) for _ in range(count)
+            Interpreter(self._node, self.life.idle, self._spec, renewed=not same_random) for _ in range(count)
         ]
         try:
             for fork in forks:
-                fork._command_env, fork.modes = self._command_env, self.modes  # noqa: SLF001 - of this class
+                fork._start, fork.modes = saved, self.modes  # noqa: SLF001 - of this class
                 await fork._start_process()  # noqa: SLF001 - of this class
         except BaseException:
             started_forks = [fork for fork in forks if fork._process is not None]  # noqa: SLF001 - as above
@@ -759,23 +826,36 @@ class Interpreter(StepRunner):
 
     def _start_idle_timer(self) -> None:
         """Start the timer that calls `_on_idle_timeout` after `idle` seconds without a snippet."""
-        self._last_used = time.monotonic()
+        self.life.last_used = time.monotonic()
         if self._timer is None:  # a running timer is left alone, which is faster than replacing it
-            self._timer = asyncio.get_running_loop().call_later(self._idle, self._check_idle)
-        self._watch_cpu_between_steps(
-            DEFAULT_DEADLINE_SECONDS if self._is_starting and self._startup is None else MIN_CPU_BETWEEN_STEPS
-        )
+            self._timer = asyncio.get_running_loop().call_later(self.life.idle, self._check_idle)
+        if not self.life.uses:
+            is_starting = self._is_starting and self._startup is None
+            self._watch_cpu_between_steps(DEFAULT_DEADLINE_SECONDS if is_starting else MIN_CPU_BETWEEN_STEPS)
 
     def _check_idle(self) -> None:
         self._timer = None
-        if self._lock.locked() or self._uses:  # its user starts the timer again, or closes the interpreter
-            return
-        if (left := self._last_used + self._idle - time.monotonic()) > 0:
-            self._timer = asyncio.get_running_loop().call_later(left, self._check_idle)
-        else:
+        # Without a deadline, its user starts the timer again, or closes the interpreter.
+        left = self.life.next_deadline(Activity(snippets=self._lock.locked())) - time.monotonic()
+        if left <= 0:
             self._idle_task = asyncio.ensure_future(self._on_idle_timeout())
+        elif left < math.inf:
+            self._timer = asyncio.get_running_loop().call_later(left, self._check_idle)
 
     async def _on_idle_timeout(self) -> None:
-        self._start = self._resumed = self._current_files = None
-        self._suspended = False
-        await self._kill(Limit("idle", self._idle, self._idle))
+        async with self._lock:
+            action = self.life.next_action(time.monotonic(), Activity())
+            if action is Action.EXPIRE:
+                await self._drop_files()
+                if self.life.state is State.AWAKE:
+                    await self._kill(Limit("idle", self.life.idle, self.life.idle))
+                elif self._restarts:
+                    self.life.lost_files("it was idle for too long")
+                else:
+                    self.life.close()
+            elif action is Action.SLEEP and self.ended is None:
+                try:
+                    await self._sleep()
+                except WetwareError as error:
+                    _log.warning("cannot save session %s, so it keeps running: %s", self._name, error)
+                    self.life.failed(action, time.monotonic())

@@ -17,12 +17,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-import time
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING
 
 from wetware.base.limit_table import resolve
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
-from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, expiry_time
+from wetware.sandbox.core.lifecycle import Rescue, Saving, State
+from wetware.sandbox.core.losses import Kept, Loss, LossKind
+from wetware.sandbox.interpreter import Interpreter
+from wetware.sandbox.interpreter_spec import expiry_time
 from wetware.sandbox.snapshots.session_index import NoSessionError
 from wetware.wasm.limits import Limits
 
@@ -33,19 +35,9 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.session_index import SessionLock
     from wetware.sandbox.snapshots.session_store import SessionStore
 
-__all__ = ["ENDED_NOTICE", "NamedInterpreter", "interpreter", "kept_state"]
+__all__ = ["NamedInterpreter", "interpreter"]
 
 _log = logging.getLogger(__name__)
-
-ENDED_NOTICE: Final = "The session's previous interpreter has ended unexpectedly"
-
-
-def kept_state(*, variables: bool) -> str:
-    """Say what is left of a session whose interpreter has ended, given whether it has saved variables."""
-    rest = (
-        "and the variables of its last saved state" if variables else "but without its variables and imports"
-    )
-    return f"with its files, {rest}"
 
 
 class NamedInterpreter(Interpreter):
@@ -58,9 +50,10 @@ class NamedInterpreter(Interpreter):
         expires: How long an unused session is retained: seconds, text, or None for forever.
     """
 
-    _keeps_files = True
+    _keeps_files, _saving = True, Saving.WHEN_IDLE
     _is_closing = False  # the process runs no more code after this save
     _unsaved: SavedSession | None = None  # the files of an ended process, until they are stored
+    _rescued = Rescue.LOST, False  # the result of `_rescue_files`, so far
 
     def __init__(
         self,
@@ -74,7 +67,6 @@ class NamedInterpreter(Interpreter):
         self._name = name
         expiry_time(expires)  # an error that waited for the first save would lose the session
         self._expires = expires
-        self._full_spec = spec
         self._session_lock: SessionLock | None = None
 
     @property
@@ -98,6 +90,10 @@ class NamedInterpreter(Interpreter):
     async def _store_under_name(self, taken: SavedSession) -> None:
         await self._session_store.keep(taken, self._name, expires=expiry_time(self._expires))
 
+    async def _delete_under_name(self) -> None:
+        with contextlib.suppress(NoSessionError):  # it was never saved
+            await self._session_store.remove(self._name)
+
     async def _release_name(self) -> None:
         if self._session_lock is not None:
             self._session_lock.release()
@@ -109,29 +105,22 @@ class NamedInterpreter(Interpreter):
             self._start = start = self._unsaved or (
                 None if cid is None else await self._node.sessions.find(cid)
             )
-            omitted = NEW_SESSION_ARGUMENTS if start is not None and start.has_memory else ()
-            if start is not None and start.files_are_newer and not self.notice:
-                self.notice = f"{ENDED_NOTICE}, so it was restarted {kept_state(variables=start.has_memory)}."
-            given: Any = {name: what for name, what in self._full_spec.items() if name not in omitted}
-            self._spec = given
+            if start is not None and start.files_are_newer and not self._found:
+                kept = Kept.FILES_AND_SAVED_VARIABLES if start.has_memory else Kept.FILES
+                self._found = [Loss(LossKind.CRASH, kept)]
             await super()._start_process()
-            self._start = cid  # or a suspended session would stay in memory
+            self._start, self._rescued = cid, (Rescue.LOST, False)  # or it would stay in memory while asleep
             self._streams.exit.add_done_callback(self._on_exit)
         except BaseException:
             await self._release_name()
             raise
-        self._suspended = False
 
     async def _wake(self) -> None:
-        if self._suspended:
-            await self._start_process()
-
-    async def _save_for_next_process(self) -> None:
-        await self._save_under_name()
+        await self._start_process()
 
     async def _end_for_restart(self, packages: object) -> str:
         problem = await super()._end_for_restart(packages)
-        if self._suspended:
+        if self.life.state is State.ASLEEP:
             with contextlib.suppress(WetwareError):  # the next process starts from `_unsaved`
                 await self._save_files()
         return problem
@@ -143,37 +132,19 @@ class NamedInterpreter(Interpreter):
         given = Limits.of(limits).given
         return Limits.of(resolve(given, start.limits.given if given else {}, {}))
 
-    async def _on_idle_timeout(self) -> None:
-        async with self._lock:
-            # while waiting for the lock
-            is_used = time.monotonic() < self._last_used + self._idle / 2
-            if is_used or self._uses or self._suspended or not self.alive:
-                return
-            was_ready = self._ready.is_set()
-            try:
-                await self._save_under_name()
-            except WetwareError as error:
-                _log.warning("cannot save session %s, so it keeps running: %s", self._name, error)
-                if was_ready:
-                    self._ready.set()
-                self._start_idle_timer()
-                return
-            await self._suspend()
-
-    async def _save_under_name(self, *, force: bool = False) -> None:
-        """Save the session. The caller must hold the lock."""
-        self._ready.clear()  # or a file that is written after the snapshot would be lost
-        sessions = self._node.sessions
+    async def _save_for_next_process(self, *, force: bool) -> None:
         capture = await self._capture_process(force=force)
-        taken = await sessions.snapshot_from_capture(capture, self._saved_limits)
-        await self._store_under_name(taken)
+        await self._store_under_name(
+            await self._node.sessions.snapshot_from_capture(capture, self._saved_limits)
+        )
         self._current_files = self._resumed = self._unsaved = None  # its process is ended next
 
-    def _on_exit(self, _exit: object) -> None:
+    def _on_exit(self, ended: object) -> None:
         async def save() -> None:
             async with self._lock:
                 try:
-                    await self._save_files()
+                    if self._streams.exit is ended:  # or these would be the files of the next process
+                        await self._save_files()
                 except WetwareError as error:  # `close` tries again
                     _log.warning("cannot save the files of session %s: %s", self._name, error)
 
@@ -187,40 +158,59 @@ class NamedInterpreter(Interpreter):
                 self._unsaved, self._current_files = await self._current_files.snapshot(), None
             except (BrokenError, ClosedError):  # its node is lost, as the name's next interpreter is told
                 return
-        if self._unsaved is not None:
-            await self._store_under_name(self._unsaved)
-            self._unsaved, self._has_saved_files = None, True
+        if (files := self._unsaved) is not None:
+            await self._store_under_name(files)
+            self._unsaved, self._rescued = None, (Rescue.KEPT, files.has_memory)
 
-    async def _restart_if_unsaved(self) -> bool:
+    async def _rescue_files(self) -> tuple[Rescue, bool]:
+        try:
+            await self._save_files()
+        except WetwareError as error:
+            if self._unsaved is not None:
+                return Rescue.UNSTORED, self._unsaved.has_memory
+            _log.warning("session %s has lost its latest files: %s", self._name, error)
+        if self._rescued[0] is Rescue.LOST:  # its lease may be gone too
+            await self._drop_files()
+        return self._rescued
+
+    async def _drop_files(self) -> None:
+        await super()._drop_files()
+        self._unsaved = None
+        await self._release_name()
+
+    async def pause(self, *, force: bool = False) -> None:
+        """Save the session, end its process, and let others use its name until its next use."""
+        await super().pause(force=force)
         async with self._lock:
-            try:
-                await self._save_files()
-            except WetwareError:
-                if self._unsaved is not None:  # closing would lose them, while code can make them fit
-                    await super().close()
-                    self._ready.clear()
-                    self._kill_reason = None
-                    await self._start_process()
-            return self.alive
+            if self.life.state is State.ASLEEP:
+                await self._save_files()  # those that a restart could not store
+                await self._release_name()
 
     async def close(self) -> None:
         """Save the session, and end its process."""
         try:
             async with self._lock:
-                if not self._suspended:
-                    self._is_closing = True
-                    try:
-                        if super().alive:
-                            await self._save_under_name(force=True)
-                    finally:
-                        await super().close()
-                        await self._save_files()
-                else:
-                    await self._save_files()  # those that a restart could not store
+                self._is_closing = True
+                try:
+                    if self.life.state is State.AWAKE and self.ended is None:
+                        self._ready.clear()  # or a file that is written after the snapshot would be lost
+                        await self._save_for_next_process(force=True)
+                finally:
+                    await super().close()
+                    await self._save_files()
         finally:
-            self._current_files = self._unsaved = None
             self._is_closing = False
-            await self._release_name()
+            await self._drop_files()
+
+    async def delete(self) -> None:
+        async with self._lock:
+            try:
+                await self._take_name()  # a paused session may be in another program's use
+                await self._delete_under_name()
+            finally:
+                self._current_files = self._unsaved = None
+                await super().close()
+                await self._release_name()
 
 
 def interpreter(

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from wetware.process.reasons import ExitReason
+    from wetware.sandbox.core.losses import Loss
 
 __all__ = ["ExceptionInfo", "Result"]
 
@@ -52,6 +53,7 @@ class Result:
         memory: The memory in bytes, as the node reports it (`ProcessInfo.memory`).
         seconds: The elapsed time from the call to the result.
         item: The input item, for runs started by `Pool.map`; otherwise None.
+        losses: For a `Sandbox` or a kept sandbox, the state that it has lost before or during this snippet.
     """
 
     stdout_bytes: bytes
@@ -66,6 +68,7 @@ class Result:
     memory: int = 0
     seconds: float = 0.0
     item: Any = None
+    losses: Sequence[Loss] = ()
 
     @property
     def stdout(self) -> str:

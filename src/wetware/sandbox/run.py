@@ -12,11 +12,13 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 from functools import lru_cache
+from math import inf
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Any, Final, Unpack, cast
 
 from wetware.base import snippet_request
 from wetware.base.data_file_names import DATA_FILE_PREFIX
+from wetware.base.keyword_arguments import to_seconds
 from wetware.base.snippet_request import FILES_VARIABLE, MAX_FILE_BYTES, top_entry
 from wetware.base.steps import QUEUES, Steps, finish, in_steps
 from wetware.capnp.client import Client
@@ -116,6 +118,8 @@ class RunSpec(SandboxSpec, total=False):
 
     Attributes:
         stdin: The standard input, as text or bytes.
+        timeout: When the run is stopped: seconds, or text such as "5s". It sets the limit `deadline`, or
+            lowers one that `limits` has.
         on_output: Called with text from stdout and stderr as it is printed. It also receives the output of a
             run that is stopped, or whose node is lost.
         shell: Whether the source is a command for `bash -c` instead of Python.
@@ -123,6 +127,7 @@ class RunSpec(SandboxSpec, total=False):
     """
 
     stdin: str | bytes
+    timeout: float | str | None
     on_output: Callable[[str], object] | None
     shell: bool
     cwd: str | None
@@ -166,6 +171,12 @@ async def _run(
 ) -> Result:
     started = time.monotonic()
     given = Limits.of(options.get("limits"))
+    if (timeout := options.pop("timeout", None)) is not None:
+        given = Limits.of(
+            {**given.given, "deadline": min(to_seconds("timeout", timeout), given.deadline or inf)}
+        )
+    if callable(source):
+        raise LocalError(f"cannot run {source!r:.80}: pass its source as text, or use `Pool.map`")
     limits = _fill_defaults(given)
     # A node refuses limits above its policy's, so defaults are lowered.
     if given.output is None and (size := node.max_output) and size < DEFAULT_OUTPUT_BYTES:

@@ -35,6 +35,7 @@ from wetware.sandbox.run import (
     apply_output_limit,
     with_default_limits,
 )
+from wetware.sandbox.running import OutputForwarder
 from wetware.sandbox.step_limits import (
     CpuWatch,
     checked_step_limits,
@@ -45,7 +46,7 @@ from wetware.spawn.spec import capability_of
 from wetware.spawn.waiting import timeout_excluding_approval_waits
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
 
     from wetware.base.limit_table import LimitSpec
     from wetware.process.reasons import ExitReason
@@ -76,7 +77,6 @@ class StepRunner:
         self._token = new_token()
         self._process: Any = None
         self._streams: SessionStreams  # set together with `_process`
-        self._uses = 0  # the commands and file operations in progress
         self._cpu_used: float | None = None  # the process's CPU time after the last snippet, if still current
         self._idle_watch: CpuWatch | None = None
         self._kill_reason: ExitReason | None = None
@@ -111,6 +111,33 @@ class StepRunner:
     async def _wait_for_exit(self) -> ExitReason:
         await asyncio.wait([self._streams.exit])
         return self.ended or Killed()
+
+    async def _run_snippet(
+        self, message: bytes, seconds: float, on_output: Callable[[str], object] | None
+    ) -> Result:
+        if on_output is None:
+            return await self._run(message, seconds, self._step_limits.cpu)
+        streams, failures = self._streams, list[Exception]()
+        stdout, stderr = OutputForwarder(on_output, self._token), OutputForwarder(on_output, self._token)
+
+        def forward() -> None:
+            try:
+                stdout.forward_new_text(streams.output)
+                stderr.forward_new_text(streams.errors)
+            except Exception as error:  # noqa: BLE001 - raising now would leave the reply to the next snippet
+                failures.append(error)
+                streams.on_wait = None
+
+        streams.on_wait = forward
+        try:
+            result = await self._run(message, seconds, self._step_limits.cpu)
+        finally:
+            streams.on_wait = None
+        if failures:
+            raise failures[0]
+        stdout.forward_remaining_text(bytearray(result.stdout_bytes))
+        stderr.forward_remaining_text(bytearray(result.stderr_bytes))
+        return result
 
     async def _run(self, message: bytes, seconds: float, max_cpu: float | None) -> Result:
         self._stop_idle_watch()
@@ -243,7 +270,7 @@ class StepRunner:
         if not self._has_step_limits:
             return
         self._stop_idle_watch()
-        if not self._streams.exit.done() and not self._uses:
+        if not self._streams.exit.done():
             cpu = self._step_limits.cpu
             allowed = max(self._step_seconds if cpu is None else cpu, at_least)
             self._idle_watch = CpuWatch(self._cpu_and_memory, self._cpu_used, allowed, self._kill)

@@ -20,12 +20,14 @@ interface Sandboxes {
   # With `byAge`, the order is that of `position_of` in `kept/records.py`, and named sessions are left out.
   # An older node ignores that parameter, and so does not repeat it in the results.
 
-  open @2 (id :Text, confirms :Bool, known :Text, reported :Text) -> (sandbox :KeptSandbox);
+  open @2 (id :Text, confirms :Bool, known :Text, reported :Text, knownLosses :List(UInt32),
+           reportedLosses :List(UInt32)) -> (sandbox :KeptSandbox);
   # If the account has no such sandbox, the calls on the result fail.
-  # With `confirms`, the notice of a loss is repeated until a client passes it as `reported`; without, it is
-  # sent once. Files and commands do not fail for the notice `known`, which the caller has yet to pass on.
+  # With `confirms`, a loss is repeated until a client passes its number in `reportedLosses`; without, it is sent
+  # once. Files and commands do not fail for `knownLosses`, which the caller has yet to pass on. `reported` and
+  # `known` are the text of the same losses, which counts only without numbers, and for a node of 0.2.0.
 
-  hold @3 (name :Text) -> (session :HeldSession, cid :Text, notice :Text);
+  hold @3 (name :Text) -> (session :HeldSession, cid :Text, notice :Text, losses :Data);
   # Take the lease on a named session whose process the caller runs. `cid` is its last save, or empty.
 }
 
@@ -66,7 +68,8 @@ interface HeldSession {
   # Replace the saved state. Fails if the lease has ended. With `last`, the process runs no more code. If such a
   # save fails because of the bucket, the node keeps the state and the name, and saves it when the bucket is back.
 
-  end @1 () -> ();
+  end @1 (delete :Bool) -> (deleted :Bool);
+  # Give up the name. With `delete`, also delete the session; a node of 0.2.0 does not.
 
   confirm @2 (process :Process.Process, files :Core.State, timeout :Float64) -> (frozen :Bool);
   # Fails if the name was taken or deleted. While the node cannot tell, it freezes `process`, and this call waits a
@@ -89,5 +92,7 @@ struct Outcome {
   memory @6 :UInt64;
   seconds @7 :Float64;
   notice @8 :Text;
-  # Says that unsaved state was lost, and why. Usually empty.
+  # The text of `losses`, for a client of 0.2.0.
+  losses @9 :Data;
+  # JSON: the `Losses` of `sandbox/core/losses.py` that no client has acknowledged. Usually empty.
 }

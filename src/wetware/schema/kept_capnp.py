@@ -67,17 +67,22 @@ class Sandboxes_ListResults_Builder(Sandboxes_ListResults, _rt.StructBuilder):
     init_infos: _rt.InitList[memoryview] = _rt.init("infos")
 class Sandboxes_ListResults_Promise(_rt.PendingCall[Sandboxes_ListResults]): __slots__ = ()
 
-class Sandboxes_OpenParams(_rt.StructReader, size=(1, 3), id=0x9aa4cd7b43fcc73d):
+class Sandboxes_OpenParams(_rt.StructReader, size=(1, 5), id=0x9aa4cd7b43fcc73d):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Sandboxes_OpenParams_Builder"
     id: _rt.Text = _rt.at(0)
     confirms: _rt.Bool = _rt.at(0)
     known: _rt.Text = _rt.at(1)
     reported: _rt.Text = _rt.at(2)
+    known_losses: _rt.UInt32List = _rt.at(3)
+    reported_losses: _rt.UInt32List = _rt.at(4)
     @staticmethod
     def new(**fields: _rt.Unpack[Sandboxes_OpenParams_Fields]) -> Sandboxes_OpenParams_Builder:
         return _rt.new_message(Sandboxes_OpenParams_Builder, fields)
-class Sandboxes_OpenParams_Builder(Sandboxes_OpenParams, _rt.StructBuilder): __slots__ = ()
+class Sandboxes_OpenParams_Builder(Sandboxes_OpenParams, _rt.StructBuilder):
+    __slots__ = ()
+    init_known_losses: _rt.InitList[int] = _rt.init("known_losses")
+    init_reported_losses: _rt.InitList[int] = _rt.init("reported_losses")
 
 class Sandboxes_OpenResults(_rt.StructReader, size=(0, 1), id=0xa20db21eaba374e6):
     __slots__ = ()
@@ -101,12 +106,13 @@ class Sandboxes_HoldParams(_rt.StructReader, size=(0, 1), id=0xe87de85276cc26be)
         return _rt.new_message(Sandboxes_HoldParams_Builder, fields)
 class Sandboxes_HoldParams_Builder(Sandboxes_HoldParams, _rt.StructBuilder): __slots__ = ()
 
-class Sandboxes_HoldResults(_rt.StructReader, size=(0, 3), id=0xd55ff38f39ecd391):
+class Sandboxes_HoldResults(_rt.StructReader, size=(0, 4), id=0xd55ff38f39ecd391):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Sandboxes_HoldResults_Builder"
     session: _rt.Interface[HeldSession, HeldSession_Server] = _rt.at(0)
     cid: _rt.Text = _rt.at(1)
     notice: _rt.Text = _rt.at(2)
+    losses: _rt.Data = _rt.at(3)
     @staticmethod
     def new(**fields: _rt.Unpack[Sandboxes_HoldResults_Fields]) -> Sandboxes_HoldResults_Builder:
         return _rt.new_message(Sandboxes_HoldResults_Builder, fields)
@@ -142,8 +148,9 @@ class Sandboxes(_rt.Client, id=0x97fcad31f2855335):
     @_rt.method(2)
     def open(self, **params: _rt.Unpack[Sandboxes_OpenParams_Fields]) -> Sandboxes_OpenResults_Promise:
         """If the account has no such sandbox, the calls on the result fail.
-        With `confirms`, the notice of a loss is repeated until a client passes it as `reported`; without, it is
-        sent once. Files and commands do not fail for the notice `known`, which the caller has yet to pass on.
+        With `confirms`, a loss is repeated until a client passes its number in `reportedLosses`; without, it is sent
+        once. Files and commands do not fail for `knownLosses`, which the caller has yet to pass on. `reported` and
+        `known` are the text of the same losses, which counts only without numbers, and for a node of 0.2.0.
         """
         ...
     @_rt.method(3)
@@ -162,7 +169,8 @@ class Sandboxes_Server(_rt.Server, client=Sandboxes):
     ) -> _rt.Returns[Sandboxes_ListResults, Sandboxes_ListResults_Fields]: ...
     @_rt.abstractmethod
     async def open(
-        self, *, id: str, confirms: bool, known: str, reported: str, context: _rt.CallContext,
+        self, *, id: str, confirms: bool, known: str, reported: str, known_losses: _rt.ListReader[int],
+        reported_losses: _rt.ListReader[int], context: _rt.CallContext,
     ) -> _rt.Returns[Sandboxes_OpenResults, Sandboxes_OpenResults_Fields]: ...
     @_rt.abstractmethod
     async def hold(
@@ -443,6 +451,25 @@ class HeldSession_SaveResults(_rt.StructReader, size=(0, 1), id=0xde3149f66fda01
 class HeldSession_SaveResults_Builder(HeldSession_SaveResults, _rt.StructBuilder): __slots__ = ()
 class HeldSession_SaveResults_Promise(_rt.PendingCall[HeldSession_SaveResults]): __slots__ = ()
 
+class HeldSession_EndParams(_rt.StructReader, size=(1, 0), id=0x8833ebc02d7ef617):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "HeldSession_EndParams_Builder"
+    delete: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[HeldSession_EndParams_Fields]) -> HeldSession_EndParams_Builder:
+        return _rt.new_message(HeldSession_EndParams_Builder, fields)
+class HeldSession_EndParams_Builder(HeldSession_EndParams, _rt.StructBuilder): __slots__ = ()
+
+class HeldSession_EndResults(_rt.StructReader, size=(1, 0), id=0x8aac598fa1c3873d):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "HeldSession_EndResults_Builder"
+    deleted: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[HeldSession_EndResults_Fields]) -> HeldSession_EndResults_Builder:
+        return _rt.new_message(HeldSession_EndResults_Builder, fields)
+class HeldSession_EndResults_Builder(HeldSession_EndResults, _rt.StructBuilder): __slots__ = ()
+class HeldSession_EndResults_Promise(_rt.PendingCall[HeldSession_EndResults]): __slots__ = ()
+
 class HeldSession_ConfirmParams(_rt.StructReader, size=(1, 2), id=0xf120b93685e43fd2):
     __slots__ = ()
     Builder: _rt.TypeAlias = "HeldSession_ConfirmParams_Builder"
@@ -469,8 +496,8 @@ class HeldSession(_rt.Client, id=0xdbe1a27afe3bb4ab):
     __slots__ = ()
     SaveParams: _rt.TypeAlias = "HeldSession_SaveParams"
     SaveResults: _rt.TypeAlias = "HeldSession_SaveResults"
-    EndParams: _rt.TypeAlias = "_rt.Empty"
-    EndResults: _rt.TypeAlias = "_rt.Empty"
+    EndParams: _rt.TypeAlias = "HeldSession_EndParams"
+    EndResults: _rt.TypeAlias = "HeldSession_EndResults"
     ConfirmParams: _rt.TypeAlias = "HeldSession_ConfirmParams"
     ConfirmResults: _rt.TypeAlias = "HeldSession_ConfirmResults"
     Server: _rt.TypeAlias = "HeldSession_Server"
@@ -481,7 +508,9 @@ class HeldSession(_rt.Client, id=0xdbe1a27afe3bb4ab):
         """
         ...
     @_rt.method(1)
-    def end(self) -> _rt.Empty_Promise: ...
+    def end(self, **params: _rt.Unpack[HeldSession_EndParams_Fields]) -> HeldSession_EndResults_Promise:
+        """Give up the name. With `delete`, also delete the session; a node of 0.2.0 does not."""
+        ...
     @_rt.method(2)
     def confirm(self, **params: _rt.Unpack[HeldSession_ConfirmParams_Fields]) -> HeldSession_ConfirmResults_Promise:
         """Fails if the name was taken or deleted. While the node cannot tell, it freezes `process`, and this call waits a
@@ -495,7 +524,9 @@ class HeldSession_Server(_rt.Server, client=HeldSession):
         self, *, state: core_capnp.State, timeout: float, last: bool, context: _rt.CallContext,
     ) -> _rt.Returns[HeldSession_SaveResults, HeldSession_SaveResults_Fields]: ...
     @_rt.abstractmethod
-    async def end(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    async def end(
+        self, *, delete: bool, context: _rt.CallContext,
+    ) -> _rt.Returns[HeldSession_EndResults, HeldSession_EndResults_Fields]: ...
     @_rt.abstractmethod
     async def confirm(
         self, *, process: process_capnp.Process, files: core_capnp.State, timeout: float,
@@ -513,7 +544,7 @@ class File(_rt.StructReader, size=(0, 2), id=0x8a6549e581bed3e1):
 class File_Builder(File, _rt.StructBuilder): __slots__ = ()
 class File_Promise(_rt.PendingCall[File]): __slots__ = ()
 
-class Outcome(_rt.StructReader, size=(3, 6), id=0x9e8f0379a5aa896e):
+class Outcome(_rt.StructReader, size=(3, 7), id=0x9e8f0379a5aa896e):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Outcome_Builder"
     stdout: _rt.Data = _rt.at(0)
@@ -525,7 +556,8 @@ class Outcome(_rt.StructReader, size=(3, 6), id=0x9e8f0379a5aa896e):
     cpu: _rt.Float64 = _rt.at(0)
     memory: _rt.UInt64 = _rt.at(1)
     seconds: _rt.Float64 = _rt.at(2)
-    notice: _rt.Text = _rt.at(5, doc="""Says that unsaved state was lost, and why. Usually empty.""")
+    notice: _rt.Text = _rt.at(5, doc="""The text of `losses`, for a client of 0.2.0.""")
+    losses: _rt.Data = _rt.at(6, doc="""JSON: the `Losses` of `sandbox/core/losses.py` that no client has acknowledged. Usually empty.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Outcome_Fields]) -> Outcome_Builder:
         return _rt.new_message(Outcome_Builder, fields)
@@ -559,6 +591,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Sandboxes_OpenParams_Fields = _rt.TypedDict("Sandboxes_OpenParams_Fields", {
         "id": "str | None", "confirms": "bool", "known": "str | None", "reported": "str | None",
+        "known_losses": "_rt.Iterable[int] | None", "reported_losses": "_rt.Iterable[int] | None",
     }, total=False)
     Sandboxes_OpenResults_Fields = _rt.TypedDict("Sandboxes_OpenResults_Fields", {
         "sandbox": "KeptSandbox | KeptSandbox_Server | None",
@@ -568,6 +601,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Sandboxes_HoldResults_Fields = _rt.TypedDict("Sandboxes_HoldResults_Fields", {
         "session": "HeldSession | HeldSession_Server | None", "cid": "str", "notice": "str",
+        "losses": "_rt.Bytes",
     }, total=False)
     KeptSandbox_InfoResults_Fields = _rt.TypedDict("KeptSandbox_InfoResults_Fields", {
         "info": "_rt.Bytes",
@@ -617,6 +651,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     HeldSession_SaveResults_Fields = _rt.TypedDict("HeldSession_SaveResults_Fields", {
         "cid": "str",
     }, total=False)
+    HeldSession_EndParams_Fields = _rt.TypedDict("HeldSession_EndParams_Fields", {
+        "delete": "bool",
+    }, total=False)
+    HeldSession_EndResults_Fields = _rt.TypedDict("HeldSession_EndResults_Fields", {
+        "deleted": "bool",
+    }, total=False)
     HeldSession_ConfirmParams_Fields = _rt.TypedDict("HeldSession_ConfirmParams_Fields", {
         "process": "process_capnp.Process | process_capnp.Process_Server | None",
         "files": "core_capnp.State | core_capnp.State_Server | None", "timeout": "float",
@@ -629,5 +669,5 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "stdout": "_rt.Bytes", "stderr": "_rt.Bytes",
         "reason": "process_capnp.ExitReason | process_capnp.ExitReason_Fields", "shown": "_rt.Bytes",
         "files": "_rt.Iterable[File | File_Fields]", "cpu": "float", "memory": "int", "seconds": "float",
-        "notice": "str",
+        "notice": "str", "losses": "_rt.Bytes",
     }, total=False)

@@ -128,6 +128,7 @@ OPTIONS: Final[Mapping[str, Option]] = {
     "stdout": _OUTPUT,
     "stderr": _OUTPUT,
     "on_output": _CALLBACK,
+    "timeout": _object_or("a duration", str, int, float),
     "values": Option("a mapping of names to plain data", _is_named),
     "files": Option("a mapping of names to text or bytes", _is_named),
     "packages": Option("a list of requirements", lambda given: _is_list(given, (str, Path))),

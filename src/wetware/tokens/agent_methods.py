@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, TypedDict, cast
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.errors import LocalError
 from wetware.kept.client import KeptSandboxes, RelayedSandbox
+from wetware.sandbox.core.losses import Receipt
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.access import Principal
 from wetware.services.blobs.rights import BlobRights
@@ -95,10 +96,17 @@ class AgentMethods:
         }
 
     async def run_command(
-        self, sandbox: str, command: str, stdin: str, cwd: str, seconds: float, known: str = ""
+        self,
+        sandbox: str,
+        command: str,
+        stdin: str,
+        cwd: str,
+        seconds: float,
+        known: str = "",
+        known_losses: list[int] | None = None,
     ) -> CommandOutcome:
         """Run a command in a kept sandbox. Cancelling the call kills the command."""
-        box = RelayedSandbox(self._sandboxes[sandbox], known)
+        box = RelayedSandbox(self._sandboxes[sandbox], Receipt.bounded(known, known_losses or ()))
         result = await box.commands.run(command, stdin=stdin, cwd=cwd, timeout=seconds)
         return {
             "stdout": result.stdout_bytes,

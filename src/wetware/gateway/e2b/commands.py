@@ -91,12 +91,12 @@ async def _start(sandbox: KeptSandbox, given: _Start, stream: Stream, seconds: f
             command = await relayed.start_command(argv, directory, env, seconds)
         except WetwareError:  # the loss may be the cause
             await relayed.confirm()
-            raise StateLostError.of(relayed.notice) from None
+            raise StateLostError.of_losses(relayed.losses) from None
     try:
         if not given.stdin:
             await command.close_stdin()
         with contextlib.suppress(WetwareError):  # the next command tries again
-            relayed.notice = (await sandbox.info()).notice or relayed.notice  # this includes warnings
+            relayed.losses = (await sandbox.info()).losses or relayed.losses  # with the warnings
         await _follow(command, stream, seconds, relayed)
     except BaseException:
         is_late = seconds and now() - began >= seconds - min(seconds / 2, _MAX_CLIENT_LEAD_SECONDS)

@@ -115,10 +115,10 @@ async def reporting_losses(request: Request, stream: Stream | None = None) -> As
         try:
             yield relayed
         except WetwareError:
-            if not relayed.notice or (stream is not None and stream.has_begun):
+            if not relayed.losses or (stream is not None and stream.has_begun):
                 raise
             await relayed.confirm()
-            raise StateLostError.of(relayed.notice) from None
+            raise StateLostError.of_losses(relayed.losses) from None
 
 
 def _user(request: Request) -> str:

@@ -1,12 +1,11 @@
-"""A sandbox that is awake on this node: when it is saved, and how it ends.
+"""A sandbox that is awake on this node: carries out the saves, and the end, that its `Lifecycle` decides.
 
 Invariants:
 
 1. Requests begin under `lock`, and a save holds it, so nothing changes between the last save and the end.
 2. The claim is checked after each request, so a node that has lost its lease gives no answer.
-3. A sandbox that cannot be saved stays awake, and is tried again at growing intervals.
-4. Its files are saved on time, whatever runs. A due save of its variables takes the next snippet's turn.
-5. With a bucket, a save on a timer releases `lock` while it uploads, so a slow bucket delays no request. Such
+3. A sandbox that cannot be saved stays awake.
+4. With a bucket, a save on a timer releases `lock` while it uploads, so a slow bucket delays no request. Such
    a save never ends the process, and other saves wait for it.
 """
 
@@ -23,10 +22,10 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
 from wetware.kept.node.ledger import FencedError
-from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
+from wetware.kept.records import NoSandboxError, SandboxBusyError
 from wetware.process.reasons import Killed
-from wetware.sandbox.background_work import notice_of
-from wetware.sandbox.named_interpreter import kept_state
+from wetware.sandbox.core.lifecycle import Action, Activity, Rescue, State
+from wetware.sandbox.core.losses import Loss, LossKind
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
@@ -34,14 +33,12 @@ if TYPE_CHECKING:
     from wetware.kept.node.commands import SharedCommand
     from wetware.kept.node.interpreter import KeptInterpreter
     from wetware.kept.node.ledger import Claim, Ledger, Record
+    from wetware.sandbox.core.lifecycle import Lifecycle
+    from wetware.sandbox.core.losses import Losses, Receipt
     from wetware.sandbox.snapshots.saved import SavedSession
 
 __all__ = ["AwakeSandbox"]
 
-CHECKPOINT_SECONDS: Final = 45.0
-"""How long changes stay unsaved in a sandbox that does not sleep. The rest of a minute is for saving."""
-PUBLISH_SECONDS: Final = 5.0
-"""How long changes stay unsaved before the record says so, which costs a write."""
 BUSY_WAIT_SECONDS: Final = 2.0
 """How long a requested save waits for the requests in progress."""
 MAX_WAITING_SNIPPETS: Final = 32
@@ -59,18 +56,15 @@ class AwakeSandbox:
     """A claimed sandbox and its process.
 
     Args:
-        ledger, claim, python: The records, the claim, and the process.
+        ledger, claim, python, life: The records, the claim, the process, and its state machine.
         lock: The node's lock for this sandbox.
         background: Starts a task.
         on_end: Called once it no longer takes requests.
-        restart: Replaces it with a new process that starts from a snapshot, given why.
+        restart: Replaces it with a new process that starts from a snapshot, given the loss.
 
     Attributes:
         commands: Its running commands, by pid.
-        uses: The number of requests and commands in progress.
-        last_used: When the last of them ended, by the monotonic clock.
-        has_notice: Whether its record may have a loss that is not yet reported.
-        save_error: Why its saves fail; usually empty.
+        may_have_losses: Whether its record may have a loss of state that is not yet reported.
     """
 
     def __init__(
@@ -78,53 +72,49 @@ class AwakeSandbox:
         ledger: Ledger,
         claim: Claim,
         python: KeptInterpreter,
+        life: Lifecycle,
         lock: asyncio.Lock,
         background: Callable[[Coroutine[object, None, None]], object],
         on_end: Callable[[], object],
-        restart: Callable[[SavedSession, str], Awaitable[None]],
+        restart: Callable[[SavedSession, Loss], Awaitable[None]],
     ) -> None:
-        self.claim, self.python, self.lock, self.background = claim, python, lock, background
-        self._ledger, self._on_end, self._restart = ledger, on_end, restart
+        self.claim, self.python, self.life, self.lock = claim, python, life, lock
+        self.background, self._ledger, self._on_end, self._restart = background, ledger, on_end, restart
         self.commands: dict[int, SharedCommand] = {}
-        self.uses = self._snippets = 0
-        self.has_ended = self.has_notice = False
-        self.last_used = time.monotonic()
-        self._changed_at: float | None = None
-        self._retry_seconds = self._retry_at = 0.0
+        self._snippets = 0
+        self.may_have_losses = False
         self._unused, self._turn = asyncio.Event(), asyncio.Lock()
         self._unused.set()
-        self._stopping = self._unsaved = self.save_error = ""
-        self._files_due, self._publish_at = self.last_used + CHECKPOINT_SECONDS, math.inf
-        self._has_captured = self._has_warned = self._overtakes_requests = False
+        self._stopping = self._unsaved = ""
+        self._has_captured = self._overtakes_requests = False
         self._interruption: asyncio.Timeout | None = None
         self._running: asyncio.Task[object] | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._waits_for_slot, self._uploading = False, asyncio.Lock()
         self._unlock: Callable[[], None] | None = None  # set during a save that may release `lock`
-        self._set_timer()
+        self.set_timer()
         python.on_exit(lambda: self.has_ended or background(self._on_exit()))
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether it takes no more requests."""
+        return self.life.state is State.CLOSED
 
     # --- requests
     def begin_use(self) -> None:
         """Keep it awake until `end_use`. The caller holds `lock`, or has another use in progress."""
-        self.uses += 1
+        was_saved = self.life.changed_at is None
+        self.life.begin_use(time.monotonic())
         self._unused.clear()
-        self._note_change()
-
-    def _note_change(self) -> None:
-        if self._changed_at is None:
-            self._changed_at = now = time.monotonic()
-            self._files_due = min(self._files_due, now + CHECKPOINT_SECONDS)
-            self._publish_at = now + PUBLISH_SECONDS
-            self._set_timer()
+        if was_saved:
+            self.set_timer()
 
     def end_use(self) -> None:
         """See `begin_use`."""
-        self.uses -= 1
-        if not self.uses:
-            self.last_used = time.monotonic()
+        self.life.end_use(time.monotonic())
+        if not self.life.uses:
             self._unused.set()
-            self._set_timer()
+            self.set_timer()
 
     @contextlib.asynccontextmanager
     async def turn(self) -> AsyncIterator[None]:
@@ -138,7 +128,7 @@ class AwakeSandbox:
         self._snippets += 1
         try:
             async with self._turn:
-                if not self._stopping and self._is_due(self._variables_due()):
+                if not self._stopping and self.life.is_save_due(time.monotonic(), self._activity()):
                     await uninterrupted(self._save_if_due(has_turn=True))
                 if self.has_ended or self._stopping or not self.python.alive:
                     await self._ledger.get(self.claim.address)
@@ -174,38 +164,36 @@ class AwakeSandbox:
             await self.end()
             raise
 
-    async def notice_after_snippet(self) -> str:
-        """Check the claim, and return any loss that is not yet reported. The caller has the turn."""
+    async def losses_after_snippet(self) -> Losses:
+        """Check the claim, and return the losses that are not yet reported. The caller has the turn."""
         record = await self.check()
         if not self.python.alive:
             async with self.lock:
                 await uninterrupted(self._pass_on_files())
-            if (notice := (await self._ledger.get(self.claim.address)).record.notice) != record.notice:
-                return notice
-            return record.after_loss(self._why_ended()).notice  # the store has refused it
-        return (await self.record_warnings() or record).report
+            if (
+                losses := (await self._ledger.get(self.claim.address)).record.losses
+            ).last != record.losses.last:
+                return losses
+            return record.back_at_last_save(self._why_ended()).losses  # the store has refused it
+        return (await self.record_warnings() or record).losses
 
     async def record_warnings(self) -> Record | None:
         """Add ended work and a failure of saves to the record. Return that, if there was any to add."""
-        ended, failure = self.python.notice, ""
-        if self.save_error and not self._has_warned:
-            failure = f"The sandbox cannot be saved, so a crash would lose its changes: {self.save_error}"
-
-        def change(record: Record) -> Record:
-            return record.with_warning(ended).with_warning(failure)
-
+        ended, failure = self.python.losses, self.life.losses.pending
         if ended or failure:
             with contextlib.suppress(WetwareError):  # the request has run, and the next one tries again
-                former = await self._ledger.update_claimed(self.claim, change)
-                self.python.notice = self.python.notice.removeprefix(ended).lstrip()
-                self._has_warned |= bool(failure)
-                return change(former.record)
+                former = await self._ledger.update_claimed(
+                    self.claim, lambda each: each.with_losses(*ended, *failure)
+                )
+                self.python.life.acknowledge(ended)
+                self.life.acknowledge(failure)
+                return former.record.with_losses(*ended, *failure)
         return None
 
-    async def report_loss(self, known: str = "") -> None:
-        """Raise `StateLostError` for a loss that is not yet reported, unless its notice is `known`."""
-        if self.has_notice and not known.startswith(notice := (await self.check()).notice):
-            raise StateLostError.of(notice)
+    async def report_loss(self, known: Receipt) -> None:
+        """Raise `StateLostError` for a loss that is not yet reported, unless it is `known`."""
+        if self.may_have_losses:
+            (await self.check()).check_losses(known)
 
     # --- saving; the callers of these methods hold `lock`
     async def snapshot(self) -> SavedSession:
@@ -259,67 +247,62 @@ class AwakeSandbox:
 
     async def sleep_if_unused(self) -> None:
         """Put it to sleep, so that it wakes in a new process, unless that would end or delay anything."""
-        if not self.uses and not self.python.has_connections and self._is_due(self._retry_at):
+        if self.life.may_sleep(time.monotonic(), self._activity()):
             try:
                 await self.save(sleep=True)
             except WetwareError:
-                self._retry_at = self._next_attempt()
+                self.life.failed(Action.SLEEP, time.monotonic())
+                self.set_timer()
 
     async def save_without_waiting(self) -> bool:
         """Take `lock`, and save it, or only its files if it is busy. Return whether nothing is left out."""
         if (bucket := self._ledger.sessions.bucket) and bucket.problem:  # an upload would stall its requests
-            return self._changed_at is None
+            return self.life.changed_at is None
         async with self.lock:
             await self._wait_for_upload()
             if self.has_ended:
                 return not self._unsaved
-            if self._changed_at is not None and not self.uses:
+            if self.life.changed_at is not None and not self.life.uses:
                 with contextlib.suppress(SandboxBusyError):
                     await self._save_all()
                     return True
             await self._save_files()
-            return self._changed_at is None
+            return self.life.changed_at is None
 
     async def _end_requests(self) -> None:
         if self._interruption is not None and not self._interruption.expired():
             self._interruption.reschedule(0)
         for command in list(self.commands.values()):
-            self.python.notice = notice_of("all subprocesses")
+            self.python.life.report(Loss(LossKind.ENDED_WORK, detail="all subprocesses"))
             with contextlib.suppress(WetwareError):  # it may just have ended
                 await command.kill()
         with contextlib.suppress(SandboxBusyError):  # a request may wait for its client, or for `lock`
             await self._wait_until_unused()
 
     async def _save_all(self, *, sleep: bool = False, pause: bool = False) -> None:
-        begun, uses, snippets = time.monotonic(), self.uses, self.python.snippets
-
-        def changed_at() -> float | None:
-            # A request that is in progress, or starts during an upload, makes changes after the snapshot.
-            return begun if (uses or self.uses or self.last_used > begun) and not sleep else None
+        life, snippets = self.life, self.python.snippets
+        save = life.begin_save(time.monotonic())
 
         def change(record: Record) -> Record:
             record = replace(
                 record,
                 running=not sleep,
                 snippets=snippets if self._unlock else self.python.snippets,
-                unsaved_since=_unix_time(changed_at()),
+                unsaved_since=_unix_time(None if sleep else life.changed_after(save)),
                 save_error="",
-            ).with_warning(notice)
+            ).with_losses(*ended)
             return record.as_paused() if pause else record
 
         async with self._saving():
             self._has_captured = False
-            if self._changed_at is None and await self.python.snapshot_files() is not None:
-                self._note_change()  # tasks and threads also write between requests
+            if life.changed_at is None and await self.python.snapshot_files() is not None:
+                life.note_change(save.begun)  # tasks and threads also write between requests
             force = bool(self._stopping)
-            snapshot = None if self._changed_at is None else await self.python.snapshot(force=force)
-            self._has_captured, notice = True, self.python.notice
+            snapshot = None if life.changed_at is None else await self.python.snapshot(force=force)
+            self._has_captured, ended = True, self.python.losses
             await self._store(snapshot, change, release=sleep)
-        self._changed_at, self._retry_seconds, self._retry_at, self.save_error = changed_at(), 0.0, 0.0, ""
-        self._files_due, self._publish_at = begun + CHECKPOINT_SECONDS, math.inf
-        if self._changed_at is not None and not uses:  # the record may be from before those changes
-            self._publish_at = time.monotonic() + PUBLISH_SECONDS
-        self._has_warned, self.python.notice = False, self.python.notice.removeprefix(notice).lstrip()
+            life.saved(save, time.monotonic(), is_last=sleep)
+        self.python.life.acknowledge(ended)
         if sleep:
             await self.end()
 
@@ -328,16 +311,29 @@ class AwakeSandbox:
         begun = time.monotonic()
         async with self._saving():
             if (snapshot := await self.python.snapshot_files()) is not None:
-                self._note_change()
+                self.life.note_change(begun)
                 await self._store(snapshot, lambda each: replace(each, files_saved=each.saved))
-        self._files_due = begun + CHECKPOINT_SECONDS
+        self.life.files_saved(begun)
 
     async def _end_with_files(self, why: str, *, pause: bool = False) -> None:
-        """Save its files, and end it with a notice. If that fails, raise, and leave it awake."""
+        """Save its files, and end it with a loss. If that fails, raise, and leave it awake."""
         await self._save_files()
+        await self._recover(why, None, pause=pause)
+
+    async def _recover(self, why: str, unstored: SavedSession | None, *, pause: bool = False) -> None:
+        """Give its files to the next process. They are in the last save, or else `unstored`."""
+        loss, restarts_now = self.life.recovery(
+            Rescue.KEPT if unstored is None else Rescue.UNSTORED,
+            why,
+            has_saved_variables=self.python.has_saved_variables if unstored is None else unstored.has_memory,
+        )
+        if restarts_now and unstored is not None:
+            await self._restart(unstored, loss)
+            return
         self._unsaved = f"only its files were saved: {why}"
-        state = kept_state(variables=self.python.has_saved_variables)
-        await self._release(lambda each: (each.as_paused() if pause else each).after_loss(why, state))
+        await self._release(
+            lambda each: replace(each.as_paused() if pause else each, running=False).with_losses(loss)
+        )
 
     async def _store(
         self, snapshot: SavedSession | None, change: Callable[[Record], Record], *, release: bool = False
@@ -362,18 +358,14 @@ class AwakeSandbox:
             raise
         except WetwareError as error:
             if not isinstance(error, SandboxBusyError | ClosedError):
-                if not self.save_error:
+                if not self.life.save_error:
                     _log.warning(
                         "cannot save sandbox %s of %s: %r", *reversed(self.claim.address), str(error)
                     )
-                self._set_save_error(str(error)[:_MAX_ERROR_LENGTH])
+                self.life.set_save_error(str(error)[:_MAX_ERROR_LENGTH])
             raise
-
-    def _set_save_error(self, text: str) -> None:
-        if text != self.save_error:
-            self.save_error, self._publish_at = text, 0.0
-            self._has_warned &= bool(text)
-            self._set_timer()
+        finally:
+            self.set_timer()
 
     async def force_sleep(self, why: str) -> str:
         """End its process in any case, and return what could not be saved."""
@@ -383,7 +375,7 @@ class AwakeSandbox:
             pass
         except WetwareError as error:
             await self._give_up(f"{why}, and the save failed ({error})")
-        return "" if self._changed_at is None else self._unsaved
+        return "" if self.life.changed_at is None else self._unsaved
 
     async def _give_up(self, why: str) -> None:
         self._unsaved = why
@@ -391,21 +383,24 @@ class AwakeSandbox:
             try:
                 await self._end_with_files(why)  # they may fit where its memory did not
             except WetwareError:
-                await self._release(lambda each: each.after_loss(why))
+                await self._release(lambda each: each.back_at_last_save(why))
 
     # --- saving on time
-    def _variables_due(self) -> float:
-        """Return when it should next be saved whole, once no snippet runs."""
-        due = math.inf if self.uses else self.last_used + self.python.sleeps_after
-        if self._changed_at is not None and not self.commands:
-            due = min(due, self._changed_at + CHECKPOINT_SECONDS)
-        return max(due, self._retry_at)
+    def _activity(self, *, has_turn: bool = False) -> Activity:
+        self.life.idle = self.python.sleeps_after  # a lack of memory shortens it
+        return Activity(
+            snippets=bool(self._snippets) and not has_turn,
+            commands=bool(self.commands),
+            connections=self.python.has_connections,
+            overlaps=self._unlock is not None,
+        )
 
-    def _set_timer(self) -> None:
+    def set_timer(self) -> None:
+        """Plan the next round of saves, after an event of its `life`."""
         if self._timer is not None:
             self._timer.cancel()
-        due = min(self._files_due, self._publish_at, math.inf if self._snippets else self._variables_due())
-        if not (self.has_ended or self._waits_for_slot or self._unlock) and due < math.inf:
+        due = self.life.next_deadline(self._activity())
+        if not (self._waits_for_slot or self._unlock) and due < math.inf:
             self._timer = asyncio.get_running_loop().call_later(
                 due - time.monotonic(), lambda: self.background(self._save_if_due())
             )
@@ -422,7 +417,9 @@ class AwakeSandbox:
                 self._waits_for_slot = False
                 await self._upload_due_saves(None, captured, has_turn=False)
         # A snippet waits for no slot. If none is free for long, it goes ahead, or it would never be saved.
-        elif has_turn and (not slots.locked() or self._is_due(self._variables_due() + CHECKPOINT_SECONDS)):
+        elif has_turn and (
+            not slots.locked() or self.life.is_save_due(time.monotonic(), self._activity(), overdue=True)
+        ):
             self.background(self._upload_due_saves(slots, captured, has_turn=True))
             await captured.wait()
 
@@ -443,53 +440,28 @@ class AwakeSandbox:
                         await self._make_due_saves(has_turn=has_turn)
                 finally:
                     self._unlock = None
-                    self._set_timer()
+                    self.set_timer()
 
     async def _make_due_saves(self, *, has_turn: bool) -> None:
-        has_failed = False
-        if self._is_due(self._variables_due()) and (has_turn or not self._snippets):
+        life, action = self.life, None
+        while action := life.next_action(time.monotonic(), self._activity(has_turn=has_turn), action):
             try:
-                await self._save_or_sleep()
+                if action is Action.PUBLISH:
+                    await self._publish()
+                elif action is Action.SAVE_FILES:
+                    await self._save_files()
+                else:
+                    await self._save_all(sleep=action is Action.SLEEP)
             except WetwareError as error:
-                has_failed = not isinstance(error, SandboxBusyError)
-                self._retry_at, self._files_due = self._next_attempt(), 0.0
-        if self._is_due(self._files_due):
-            try:
-                await self._save_files()
-            except WetwareError:
-                self._files_due = self._retry_at = self._retry_at if has_failed else self._next_attempt()
+                life.failed(action, time.monotonic(), is_busy=isinstance(error, SandboxBusyError))
             else:
-                if not has_failed:
-                    self._set_save_error("")
-        if self._is_due(self._publish_at):
-            await self._publish()
-        self._set_timer()
-
-    def _is_due(self, when: float) -> bool:
-        return not self.has_ended and time.monotonic() >= when
-
-    def _next_attempt(self) -> float:
-        self._retry_seconds = min(2 * self._retry_seconds or 1.0, CHECKPOINT_SECONDS)
-        return time.monotonic() + self._retry_seconds
-
-    async def _save_or_sleep(self) -> None:
-        is_idle = not self.uses and self._is_due(self.last_used + self.python.sleeps_after)
-        if self._unlock and self._changed_at is not None:
-            await self._save_all()  # if it is still idle afterwards, it sleeps without another upload
-            return
-        if (sleep := is_idle and not self.python.has_connections) or self._changed_at is not None:
-            await self._save_all(sleep=sleep)
-        if is_idle:  # look at its connections again later
-            self._retry_at = time.monotonic() + min(max(self.python.sleeps_after, 1.0), CHECKPOINT_SECONDS)
+                life.succeeded(action)
+        self.set_timer()
 
     async def _publish(self) -> None:
         """Show clients and operators what is unsaved, and why."""
-        since, error = _unix_time(self._changed_at), self.save_error
-        try:
-            await self._store(None, lambda each: replace(each, unsaved_since=since, save_error=error))
-            self._publish_at = math.inf
-        except WetwareError:
-            self._publish_at = time.monotonic() + PUBLISH_SECONDS
+        since, error = _unix_time(self.life.changed_at), self.life.save_error
+        await self._store(None, lambda each: replace(each, unsaved_since=since, save_error=error))
 
     # --- ending
     async def report_exit(self) -> None:
@@ -507,14 +479,15 @@ class AwakeSandbox:
 
     async def _pass_on_files(self) -> None:
         """Give the files of a process that has ended to the next one. Raises `WetwareError`."""
-        why = self._why_ended()
+        why, unstored = self._why_ended(), None
         await self._wait_for_upload(to_the_end=True)
+        try:
+            if not self.has_ended:
+                await self._save_files()
+        except WetwareError:
+            unstored = None if self.has_ended else await self.python.snapshot_files()
         if not self.has_ended:
-            with contextlib.suppress(WetwareError):
-                await self._end_with_files(why)
-        # Only a running sandbox could remove the files that do not fit into the store.
-        if not self.has_ended and (snapshot := await self.python.snapshot_files()) is not None:
-            await self._restart(snapshot, why)
+            await self._recover(why, unstored)
 
     async def _release(self, change: Callable[[Record], Record]) -> None:
         try:
@@ -526,7 +499,7 @@ class AwakeSandbox:
     async def end(self) -> None:
         """End its process, without saving."""
         if not self.has_ended:
-            self.has_ended = True
-            self._set_timer()
+            self.life.close()
+            self.set_timer()
             self._on_end()
             await self.python.stop()

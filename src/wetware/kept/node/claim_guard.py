@@ -17,7 +17,8 @@ from wetware.kept.records import NoSandboxError
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from wetware.kept.node.ledger import Claim, Ledger
+    from wetware.kept.node.ledger import Claim, Ledger, Record
+    from wetware.sandbox.core.lifecycle import Lifecycle
     from wetware.work.node.node_lease import NodeLease
 
 __all__ = ["ClaimGuard"]
@@ -28,7 +29,7 @@ _RETRY_SECONDS: Final = 0.5
 class ClaimGuard:
     """Lets a process run only while its claim is certain.
 
-    `on_lost` must end the process. `on_paused` is called if the sandbox was paused while it had no holder.
+    `on_lost` must end the process. `on_confirmed` gets the record after each check that the claim has passed.
 
     Attributes:
         claim: The claim.
@@ -41,20 +42,21 @@ class ClaimGuard:
         ledger: Ledger,
         lease: NodeLease,
         claim: Claim,
+        life: Lifecycle,
         process: Callable[[], Process | None],
         on_lost: Callable[[], Awaitable[object]],
-        on_paused: Callable[[], object],
+        on_confirmed: Callable[[Record], object],
     ) -> None:
         self.claim, self.process, self.thawed = claim, process, asyncio.Event()
         self.thawed.set()
-        self._ledger, self._lease, self._on_lost, self._on_paused = ledger, lease, on_lost, on_paused
+        self._ledger, self._lease, self._life = ledger, lease, life
+        self._on_lost, self._on_confirmed = on_lost, on_confirmed
         self._frozen: list[Process] = []
         self._checking: asyncio.Task[None] | None = None
-        self._must_check = self._is_closed = False
 
     def freeze(self) -> None:
         """Suspend the process and its descendants until the store has confirmed the claim."""
-        if not self._is_closed:
+        if self._life.freeze():
             self.thawed.clear()
             self._suspend()
             self.check()
@@ -70,13 +72,13 @@ class ClaimGuard:
 
     def check(self) -> None:
         """Check the claim in the background, until the store responds."""
-        self._must_check = True
+        self._life.doubt()
         if self._checking is None or self._checking.done():
             self._checking = asyncio.create_task(self._check(), name="kept sandboxes")
 
     async def _check(self) -> None:
-        while not self._is_closed:
-            self._must_check = False
+        while self._life.has_claim:
+            check = self._life.begin_check()
             with contextlib.suppress(WetwareError):
                 try:
                     await self._lease.take()
@@ -85,18 +87,18 @@ class ClaimGuard:
                     self.close()  # `on_lost` may wait for a save, which would wait for the frozen process
                     await self._on_lost()
                     return
-                if self._lease.is_confirmed and not self._must_check:
+                if self._life.confirm(check, has_lease=self._lease.is_confirmed):
                     while self._frozen:
                         self._frozen.pop().resume()
                     self.thawed.set()
-                    if entry.record.paused:
-                        self._on_paused()
+                    self._on_confirmed(entry.record)
                     return
-            await asyncio.sleep(0 if self._must_check else _RETRY_SECONDS)
+            await asyncio.sleep(_RETRY_SECONDS if self._life.begin_check() == check else 0)
 
     def close(self) -> None:
         """Stop guarding, because the process is being ended. What is frozen never continues."""
-        self._is_closed, self.claim.new_lease = True, None
+        self._life.lose_claim()
+        self.claim.new_lease = None
         while self._frozen:
             self._frozen.pop().kill()
         self.thawed.set()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import math
 import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
@@ -19,7 +20,8 @@ from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record
 from wetware.kept.records import NoSandboxError, new_id, timeout_from_wire
 from wetware.kv.client import HeldLease
 from wetware.kv.named_blobs import NOT_REPLICATED
-from wetware.sandbox.named_interpreter import ENDED_NOTICE, kept_state
+from wetware.sandbox.core.lifecycle import Lifecycle, Saving
+from wetware.sandbox.core.losses import Kept, Loss, LossKind, Receipt
 from wetware.schema import kept_capnp as wire
 from wetware.work.node.node_lease import LEASE_SECONDS
 
@@ -71,7 +73,8 @@ async def hold_session(access: Access, name: str) -> wire.Sandboxes_HoldResults_
             "lost or its last save waits for a bucket, try again later"
         )
     session = _HeldSession(access, entry, lease)
-    return {"session": session, "cid": entry.cid, "notice": entry.record.notice}
+    losses = entry.record.losses
+    return {"session": session, "cid": entry.cid, "notice": losses.old_report, "losses": losses.encode()}
 
 
 async def _lease_of(access: Access) -> HeldLease:
@@ -100,7 +103,11 @@ class _HeldSession(wire.HeldSession_Server):
         self._postponed: SavedSession | None = None  # a last save that waits for the bucket
         self._timeout = entry.record.timeout
         self._is_confirmed, self._stopping = False, asyncio.Event()
-        self._guard = self._keeper.guard(self._claim, lambda: self._process, self._on_lost, self._on_stop)
+        self._receipt = Receipt.of(entry.record.losses.pending)  # its client has them from `hold`
+        life = Lifecycle(Saving.NEVER, math.inf, time.monotonic())  # its client decides all but the freezing
+        self._guard = self._keeper.guard(
+            self._claim, life, lambda: self._process, self._on_lost, self._on_stop
+        )
 
     @property
     def _is_stopping(self) -> bool:
@@ -122,8 +129,8 @@ class _HeldSession(wire.HeldSession_Server):
             async with self._saving:
                 if self._files is not None and not self._is_stopping:
                     files = await asyncio.wait_for(self._files(), _LAST_SAVE_WAIT_SECONDS)
-                    notice = f"{ENDED_NOTICE}, so it was restarted {kept_state(variables=files.has_memory)}."
-                    await self._save_and_release(files, notice)
+                    kept = Kept.FILES_AND_SAVED_VARIABLES if files.has_memory else Kept.FILES
+                    await self._save_and_release(files, Loss(LossKind.CRASH, kept))
                     self._files = None
         except (WetwareError, TimeoutError) as error:  # the record stays `running`, which reports the loss
             _log.warning("cannot save session %s of %s: %r", *reversed(self._claim.address), error)
@@ -138,7 +145,7 @@ class _HeldSession(wire.HeldSession_Server):
             try:
                 async with self._saving:
                     if self._postponed is not None:
-                        await self._save_and_release(self._postponed, "")
+                        await self._save_and_release(self._postponed)
             except FencedError:
                 raise
             except BrokenError:  # also of the store, which the same outage may have cut off
@@ -202,11 +209,16 @@ class _HeldSession(wire.HeldSession_Server):
             self._process = self._files = self._postponed = None  # a client saves a process only to end it
             return {"cid": cid}
 
-    async def end(self, *, context: object) -> None:
-        self._access.keeper()
+    async def end(self, *, delete: bool = False, context: object) -> wire.HeldSession_EndResults_Fields:
+        ledger = self._access.keeper().ledger
         async with self._saving:
-            if self._postponed is None:
+            if delete:
+                while not await ledger.delete(await ledger.check(self._claim)):
+                    pass
+                self._keeper.unguard(self._guard)
+            elif self._postponed is None:
                 await self._release()
+        return {"deleted": delete}
 
     async def _release(self) -> None:
         ledger = self._keeper.ledger
@@ -214,11 +226,15 @@ class _HeldSession(wire.HeldSession_Server):
         if self._files is not None:  # its client could not save them, and the next one must learn that
             why = "its last save failed"
             await ledger.update_claimed(
-                self._claim, lambda each: each.with_timeout(self._timeout).after_loss(why), release=True
+                self._claim,
+                lambda each: each.with_timeout(self._timeout).back_at_last_save(why),
+                release=True,
             )
         elif entry.cid:
             await ledger.update_claimed(
-                self._claim, lambda record: replace(record, running=False, notice=""), release=True
+                self._claim,
+                lambda record: replace(record.acknowledged(self._receipt), running=False),
+                release=True,
             )
         else:
             await ledger.delete(entry)
@@ -237,7 +253,7 @@ class _HeldSession(wire.HeldSession_Server):
     async def _save_for_stop(self) -> str:
         ledger, process, files = self._keeper.ledger, self._process, self._files
         if self._postponed is not None:
-            await self._save_and_release(self._postponed, "")
+            await self._save_and_release(self._postponed)
             return ""
         # Until its files are kept, a process has run no code, and may still lack the saved files.
         if process is None or files is None:
@@ -249,12 +265,13 @@ class _HeldSession(wire.HeldSession_Server):
             with contextlib.suppress(WetwareError):  # the process lacks the limits that its client enforces
                 last = await files()
                 snapshot.limits, snapshot.step_limits = last.limits, last.step_limits
-        await self._save_and_release(snapshot or await files(), "")
+        await self._save_and_release(snapshot or await files())
         return "its code did not stop, so only its files were saved" if was_live and snapshot is None else ""
 
-    async def _save_and_release(self, snapshot: SavedSession, notice: str) -> None:
+    async def _save_and_release(self, snapshot: SavedSession, *losses: Loss) -> None:
         def change(record: Record) -> Record:
-            return replace(record.with_timeout(self._timeout), running=False, notice=notice)
+            record = record.with_timeout(self._timeout).acknowledged(self._receipt)
+            return replace(record.with_losses(*losses), running=False)
 
         self._last_cid = await self._keeper.ledger.save(self._claim, snapshot, change, release=True)
         if snapshot is self._postponed:

@@ -13,7 +13,9 @@ from wetware.errors import BrokenError, LocalError
 from wetware.kept.node.ledger import saving
 from wetware.kept.node.steps import Steps
 from wetware.kept.records import SandboxBusyError
-from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, InterpreterSpec
+from wetware.sandbox.core.losses import Loss, LossKind
+from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
+from wetware.sandbox.interpreter_spec import NEW_SESSION_ARGUMENTS
 from wetware.sandbox.snapshots.save_charge import SaveCharge
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.resumed import ResumedProgram
@@ -23,7 +25,7 @@ from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS
 from wetware.work.node.names import resolve_spec
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
     from contextlib import AbstractAsyncContextManager
 
     from wetware.host.executor import Executor
@@ -98,10 +100,10 @@ class KeptInterpreter(Interpreter):
         steps: Its running snippets and commands.
         thawed: Set unless its process is frozen.
         has_unsaved_start: Whether the files with which it started have yet to be saved.
-        warning: Names the requested variables that it did not get; usually empty.
+        warnings: Name the requested variables that it did not get; usually empty.
     """
 
-    warning = ""
+    warnings: Sequence[Loss] = ()
     has_unsaved_start = False
     _keeps_files = _has_supervisor = True
     _current_files: LocalFiles | None
@@ -335,11 +337,9 @@ class Launcher:
             renewed=renewed,
             has_deadline=has_deadline,
         )
-        if ignored := sorted(record.overrides.keys() & secrets.keys()):
-            python.warning = (
-                f"The template's secrets take precedence over these variables: {', '.join(ignored)}."
-            )
-        if asks_for_hash_seed(spawner.env):
-            python.warning = f"{python.warning} {SEED_WARNING}".lstrip()
+        problems = [SEED_WARNING] if asks_for_hash_seed(spawner.env) else []
+        if ignored := ", ".join(sorted(record.overrides.keys() & secrets.keys())):
+            problems.insert(0, f"The template's secrets take precedence over these variables: {ignored}.")
+        python.warnings = [Loss(LossKind.ENVIRONMENT, detail=each) for each in problems]
         await python.start(record.snippets)
         return python

@@ -26,7 +26,8 @@ from wetware.kept.node.index import RETRY_SECONDS, SandboxIndex
 from wetware.kept.node.joint_stop import SHUTDOWN_SECONDS
 from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record, saving
 from wetware.kept.records import NoSandboxError
-from wetware.sandbox.named_interpreter import kept_state
+from wetware.sandbox.core.lifecycle import Lifecycle, Saving
+from wetware.sandbox.core.losses import Receipt
 from wetware.services.blobs.store import NoBlobError
 
 if TYPE_CHECKING:
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.kept.node.interpreter import KeptInterpreter, Launcher
     from wetware.kept.node.ledger import Ledger
+    from wetware.sandbox.core.losses import Loss
     from wetware.sandbox.snapshots.saved import SavedSession, Start
     from wetware.schema.kept_capnp import KeptSandbox
     from wetware.work.node.node_lease import NodeLease
@@ -49,6 +51,7 @@ _POLL_SECONDS: Final = 0.2
 _EXPIRY_TASKS: Final = 4
 _BACKUP_TASKS_PER_ACCOUNT: Final = 4
 _MAX_SLEEPS_FOR_ROOM: Final = 3
+_NO_RECEIPT: Final = Receipt()
 
 _log = logging.getLogger("wetware.kept")
 
@@ -61,7 +64,7 @@ class Keeper:
         ledger: Ledger,
         launcher: Launcher,
         lease: NodeLease,
-        reach: Callable[[str, Address, str], Awaitable[KeptSandbox]],
+        reach: Callable[[str, Address, Receipt], Awaitable[KeptSandbox]],
     ) -> None:
         self.ledger, self.launcher, self._reach = ledger, launcher, reach
         self.awake: dict[Address, AwakeSandbox] = {}
@@ -94,7 +97,7 @@ class Keeper:
     # --- finding
     @contextlib.asynccontextmanager
     async def locate(
-        self, address: Address, *, wake: bool, known: str = ""
+        self, address: Address, *, wake: bool, known: Receipt = _NO_RECEIPT
     ) -> AsyncIterator[AwakeSandbox | KeptSandbox | Entry]:
         """Yield a sandbox that is awake here, its capability at its holder, or its entry if it stays asleep.
 
@@ -168,7 +171,7 @@ class Keeper:
                 with saving():
                     cid = str(await self.ledger.sessions.store_provisionally(snapshot, address.account))
             else:
-                record = record.with_warning(python.warning)
+                record = record.with_losses(*python.warnings)
             record = replace(record, memory=python.memory_limit, saved=time.time() if cid else 0.0)
             entry = await self._claim(Entry(address, record.with_timeout(record.timeout), cid=cid))
         finally:
@@ -216,11 +219,11 @@ class Keeper:
                 unused = [
                     box
                     for address, box in self.awake.items()
-                    if address.account == account and not (box.uses or box.lock.locked() or box in tried)
+                    if address.account == account and not (box.life.uses or box.lock.locked() or box in tried)
                 ]
                 if not unused or len(tried) == _MAX_SLEEPS_FOR_ROOM:
                     raise
-            tried.append(box := min(unused, key=lambda each: each.last_used))
+            tried.append(box := min(unused, key=lambda each: each.life.last_used))
             async with box.lock:
                 with contextlib.suppress(WetwareError):  # another one is tried
                     await box.save(sleep=True)
@@ -241,30 +244,28 @@ class Keeper:
             async with box.lock:
                 return "" if box.has_ended else await box.force_sleep("its node was stopped")
 
-        async def restart(unsaved: SavedSession, why: str) -> None:
-            state = kept_state(variables=unsaved.has_memory)
+        async def restart(unsaved: SavedSession, loss: Loss) -> None:
             new = await self._launch(address.account, await box.check(), unsaved, renewed=False)
             try:
-                current = await self.ledger.update_claimed(
-                    claim, lambda each: replace(each.after_loss(why, state), running=True)
-                )
+                current = await self.ledger.update_claimed(claim, lambda each: each.with_losses(loss))
             except BaseException:
                 await new.stop()
                 raise
             await box.end()
             successor = self._register(current, new)
-            successor.has_notice = new.has_unsaved_start = True
+            successor.may_have_losses = new.has_unsaved_start = True
             successor.begin_use()  # it has changes to save
             successor.end_use()
 
-        guard = self.guard(claim, python.process, on_lost, on_stop)
+        life = Lifecycle(Saving.CHECKPOINTS, python.sleeps_after, time.monotonic())
+        guard = self.guard(claim, life, python.process, on_lost, on_stop, lambda: box.set_timer())  # noqa: PLW0108 - no box yet
         python.thawed = guard.thawed
         if not (is_certain and self.lease.is_confirmed):
             guard.freeze()
         box = AwakeSandbox(
-            self.ledger, claim, python, self.lock_of(address), self._background, on_end, restart
+            self.ledger, claim, python, life, self.lock_of(address), self._background, on_end, restart
         )
-        self.awake[address], box.has_notice = box, bool(entry.record.notice)
+        self.awake[address], box.may_have_losses = box, bool(entry.record.losses.pending)
         return box
 
     # --- the lease
@@ -281,13 +282,20 @@ class Keeper:
     def guard(
         self,
         claim: Claim,
+        life: Lifecycle,
         process: Callable[[], Process | None],
         on_lost: Callable[[], Awaitable[None]],
         on_stop: Callable[[], Awaitable[str]],
+        on_thawed: Callable[[], None] = lambda: None,
     ) -> ClaimGuard:
         """Guard a claim until `unguard`. `on_stop` saves its process, and returns the problem if it fails."""
-        on_paused = partial(self.index.due.put_nowait, claim.address)
-        guard = ClaimGuard(self.ledger, self.lease, claim, process, on_lost, on_paused)
+
+        def on_confirmed(record: Record) -> None:
+            on_thawed()
+            if record.paused:  # while it had no holder
+                self.index.due.put_nowait(claim.address)
+
+        guard = ClaimGuard(self.ledger, self.lease, claim, life, process, on_lost, on_confirmed)
         self._guards[guard] = on_stop
         return guard
 

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import WetwareError
 from wetware.kept.records import SandboxBusyError
-from wetware.sandbox import background_work, old_guests
+from wetware.sandbox import old_guests
+from wetware.sandbox.core.lifecycle import END_SECONDS
 from wetware.sandbox.replies import encode_request
 from wetware.sandbox.snapshots.saved import SessionLimits
 
@@ -27,7 +28,7 @@ async def last_snapshot(process: Process, sessions: SessionStore) -> LoadedSessi
     end_all: Request = {"action": "end_all", "name": "<stop>", "values": {}, "files": {}}
     end_all = old_guests.translate(end_all, old_guests.background_work_source())
     try:
-        for seconds in (0.0, 0.5, background_work.END_SECONDS):
+        for seconds in (0.0, 0.5, END_SECONDS):
             if stdin is None or not process.entry.live:
                 break
             try:

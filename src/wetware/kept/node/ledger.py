@@ -24,7 +24,6 @@ import contextlib
 import json
 import logging
 import math
-import re
 import time
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final, NamedTuple, Self
@@ -33,9 +32,10 @@ from weakref import WeakValueDictionary
 from wetware.base.versions import TooNewError, Version, readable_fields, with_version
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
 from wetware.kept.node.timeouts import Timeouts
-from wetware.kept.records import NoSandboxError, SandboxInfo, SandboxOptions
+from wetware.kept.records import NoSandboxError, SandboxInfo, SandboxOptions, StateLostError
 from wetware.kv.core.transaction import Space
 from wetware.kv.named_blobs import NOT_REPLICATED
+from wetware.sandbox.core.losses import Kept, Loss, Losses, LossKind, Receipt, notice_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
@@ -49,7 +49,6 @@ if TYPE_CHECKING:
 __all__ = [
     "KEPT_PREFIX",
     "KEY_PREFIXES",
-    "MAX_NOTICE_LENGTH",
     "RECORD_PREFIX",
     "STATE_PREFIX",
     "Address",
@@ -66,9 +65,8 @@ RECORD_PREFIX: Final = "kept/record/"
 STATE_PREFIX: Final = "kept/state/"
 _HOLDER_PREFIX: Final = "kept/holder/"
 KEY_PREFIXES: Final = (RECORD_PREFIX, _HOLDER_PREFIX, STATE_PREFIX)
-MAX_NOTICE_LENGTH: Final = 900
-"""An error must carry a notice whole, or its client could not confirm it."""
-_SENTENCE_GAP: Final = re.compile(r"(?<=\.) ")
+_OLD_TEXTS: Final = {"notice": False, "warning": True}
+"""The fields of release 0.2.0, and whether each has the warnings."""
 _RETRY_SECONDS: Final = 1.0
 _CONCURRENT_UPDATES: Final = 32
 _CONCURRENT_SAVES: Final = 4
@@ -90,12 +88,6 @@ def saving() -> Iterator[None]:
         if not isinstance(cause := error.__cause__ if isinstance(error, LocalError) else error, OSError):
             raise
         raise BrokenError(f"cannot save the sandbox: {cause.strerror}; check the node's disk") from error
-
-
-def _appended(earlier: str, sentence: str) -> str:
-    """Add a sentence, parts of which a guest can choose. The earlier ones are cut to make room."""
-    new = sentence[: 2 * MAX_NOTICE_LENGTH // 3].encode(errors="replace").decode().replace("\0", "?")
-    return f"{earlier[: MAX_NOTICE_LENGTH - len(new) - 2]} {new.removesuffix('.')}.".lstrip()
 
 
 class Address(NamedTuple):
@@ -141,7 +133,7 @@ class Claim:
 class Record(SandboxOptions):
     """The stored description of a sandbox. See `SandboxInfo`; `snippets` counts those that were saved.
 
-    Files and commands fail for an unreported `notice`, but not for a `warning`.
+    Release 0.2.0 preserves `losses`, but reads and changes only the texts `notice` and `warning` beside them.
     `files_saved` equals `saved` if the last save renewed only the files.
     """
 
@@ -153,10 +145,9 @@ class Record(SandboxOptions):
     running: bool = False
     memory: int = 0
     snippets: int = 0
-    notice: str = ""
+    losses: Losses = field(default_factory=Losses)
     unsaved_since: float = 0.0
     save_error: str = ""
-    warning: str = ""
     files_saved: float = 0.0
     claim: str = ""
     expires_at_uptime: float = 0.0
@@ -170,13 +161,21 @@ class Record(SandboxOptions):
     def encode(self) -> bytes:
         content = {**self.later_fields, **vars(self)}
         del content["later_fields"]
+        content["losses"] = self.losses.to_json()
+        for name, warnings in _OLD_TEXTS.items():
+            content[name] = notice_of(self.losses.for_old_peers(warnings=warnings))
         return json.dumps(with_version(content, self.needs), separators=(",", ":")).encode()
 
     @classmethod
     def _from_fields(cls, found: Mapping[str, object]) -> Self:
-        found = readable_fields(found)
+        found = dict(readable_fields(found))
+        losses = Losses.from_json(found.get("losses"))
+        for name, warnings in _OLD_TEXTS.items():
+            if not isinstance(text := found.pop(name, ""), str):
+                raise LocalError("a field has an invalid value")
+            losses = losses.with_old_text(text, warnings=warnings)
         later = {name: value for name, value in found.items() if name not in cls.__dataclass_fields__}
-        record = super()._from_fields({**found, "later_fields": later})
+        record = super()._from_fields({**found, "losses": losses, "later_fields": later})
         record._check_values()  # noqa: SLF001 - of this class
         return record
 
@@ -186,7 +185,7 @@ class Record(SandboxOptions):
         if not (
             all(0 <= each <= _MAX_UNIX_TIME for each in times)
             and all(isinstance(each, int) for each in (self.paused, self.running, self.memory, self.snippets))
-            and all(isinstance(each, str) for each in (self.name, self.notice, self.save_error, self.warning))
+            and all(isinstance(each, str) for each in (self.name, self.save_error))
         ):
             raise LocalError("a field has an invalid value")
 
@@ -205,40 +204,31 @@ class Record(SandboxOptions):
         is_paused = self.paused or (self.on_timeout == "pause" and 0 < self.expires <= time.time())
         return replace(self, paused=False).with_timeout(self.timeout) if is_paused else self
 
-    def after_loss(self, why: str, state: str = "") -> Self:
-        """Return the record of a sandbox whose process has ended. `state` says what is left of it."""
-        when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(self.saved))
-        if not self.saved:
-            state = state or "without its variables and files"
-        older = " (its variables are older, or missing)" if self.files_saved == self.saved else ""
-        state = state or f"from its last saved state, of {when}{older}"
-        return replace(self, running=False).with_notice(f"The sandbox was restarted {state}: {why[:300]}.")
+    def back_at_last_save(self, cause: str) -> Self:
+        """Return the record of a sandbox whose process has ended, and left nothing."""
+        kept = Kept.LAST_SAVE_OF_FILES if self.files_saved == self.saved else Kept.LAST_SAVE
+        loss = Loss(LossKind.RESTART, kept if self.saved else Kept.NOTHING, cause, float(self.saved))
+        return replace(self, running=False).with_losses(loss)
 
-    def with_notice(self, sentence: str) -> Self:
-        """Return the record with the report of a further loss."""
-        return replace(self, notice=_appended(self.notice, sentence))
+    def with_losses(self, *losses: Loss) -> Self:
+        """Return the record with further losses to report."""
+        return replace(self, losses=self.losses.add(*losses))
 
-    def with_warning(self, sentence: str) -> Self:
-        """Return the record with a further warning, unless that is empty or still unreported."""
-        return self if sentence in self.warning else replace(self, warning=_appended(self.warning, sentence))
+    def acknowledged(self, receipt: Receipt) -> Self:
+        """Return the record without the losses that a client has received."""
+        return replace(self, losses=self.losses.without(receipt))
 
-    @property
-    def report(self) -> str:
-        """Everything that its client has yet to be told."""
-        return f"{self.notice} {self.warning}".strip()
-
-    def without_report(self, report: str) -> Self:
-        """Return the record without the sentences of an earlier `report`, but with those added since."""
-        notice, warning = _SENTENCE_GAP.split(self.notice), _SENTENCE_GAP.split(self.warning)
-        for sentence in _SENTENCE_GAP.split(report[: 2 * MAX_NOTICE_LENGTH + 1]):
-            with contextlib.suppress(ValueError):
-                (notice if sentence in notice else warning).remove(sentence)
-        return replace(self, notice=" ".join(notice), warning=" ".join(warning))
+    def check_losses(self, known: Receipt) -> None:
+        """Raise `StateLostError` if it has lost state, unless that is `known`. Warnings fail no request."""
+        if any(not each.is_warning for each in self.losses.without(known).pending):
+            raise StateLostError.of(notice_of(self.losses.for_old_peers(warnings=False)))
 
     def without_holder(self) -> Self:
         """Return the record as it is once the sandbox has no holder."""
         lost = "its node or its client was lost" if self.name else "its node was lost"
-        return replace(self.after_loss(lost) if self.running else self, unsaved_since=0.0, save_error="")
+        return replace(
+            self.back_at_last_save(lost) if self.running else self, unsaved_since=0.0, save_error=""
+        )
 
 
 class Entry(NamedTuple):
@@ -262,7 +252,7 @@ class Entry(NamedTuple):
             problem = f"cannot use sandbox {address.id} through this node: {error}"
         except LocalError as error:
             problem = f"the record of sandbox {address.id} is damaged ({error}): kill the sandbox"
-        return cls(address, Record(created=0.0, notice=problem), is_damaged=True)
+        return cls(address, Record(created=0.0, losses=Losses((Loss.of_text(problem),))), is_damaged=True)
 
     @property
     def has_expired(self) -> bool:
@@ -276,7 +266,8 @@ class Entry(NamedTuple):
         record = self.record if self.holder else self.record.without_holder()
         shared = {name: value for name, value in vars(record).items() if name in SandboxInfo.__annotations__}
         left = self.seconds_left if math.isfinite(self.seconds_left) else None
-        shared |= {"notice": record.report, "template": record.template_name, "internet": record.internet}
+        shared |= {"notice": record.losses.old_report, "losses": record.losses.pending}
+        shared |= {"template": record.template_name, "internet": record.internet}
         return SandboxInfo(id=self.address.id, awake=bool(self.holder), seconds_left=left, **shared)
 
 
@@ -310,7 +301,7 @@ class Ledger:
         node, token = (holder.value.decode(errors="replace"), holder.version) if holder else ("", 0)
         cid = state.value.decode(errors="replace") if state else ""
         if (entry := Entry.decode(address, record.value)).is_damaged and not even_damaged:
-            raise LocalError(entry.record.notice)
+            raise LocalError(notice_of(entry.record.losses.pending))
         return self._timed(entry._replace(version=record.version, holder=node, token=token, cid=cid))
 
     def _timed(self, entry: Entry) -> Entry:
@@ -482,13 +473,12 @@ class Ledger:
 
     async def report_restore(self) -> list[str]:
         """Give each sandbox the notice that it comes from a backup. Return the warnings for the operator."""
-        notice = "The sandbox was restored from a backup: any later changes are lost."
         keys = [item.key async for item in self.store.items(RECORD_PREFIX)]
         remaining = iter(keys)
 
         def change(record: Record) -> Record:
             # Nothing may be lost, so no request must fail. A named session's notice never has that effect.
-            return record.with_notice(notice) if record.name else record.with_warning(notice)
+            return record.with_losses(Loss(LossKind.BACKUP, Kept.LAST_SAVE if record.name else Kept.BACKUP))
 
         async def add_notices() -> None:
             for key in remaining:  # the tasks share this iterator

@@ -25,8 +25,9 @@ from wetware.kept.node.commands import (
     check_unread_output,
     describe_command,
 )
-from wetware.kept.node.ledger import MAX_NOTICE_LENGTH, Address, Entry, Record
+from wetware.kept.node.ledger import Address, Entry, Record
 from wetware.kept.records import NoSandboxError, SandboxOptions, StateLostError, new_id, timeout_from_wire
+from wetware.sandbox.core.losses import Losses, Receipt
 from wetware.sandbox.replies import Snippet
 from wetware.schema import kept_capnp as wire
 from wetware.spawn.process_info import exit_reason_fields
@@ -53,22 +54,22 @@ _NOTHING: Final = memoryview(b"")
 class KeptSandboxServer(wire.KeptSandbox_Server):
     """One sandbox of an account, which need not exist. For the keywords, see `Sandboxes.open`."""
 
-    def __init__(self, access: Access, sandbox: str, *, confirms: bool, known: str) -> None:
+    def __init__(self, access: Access, sandbox: str, *, confirms: bool, known: Receipt) -> None:
         access.keeper()
         if not access.reaches(sandbox):
             raise NoSandboxError.of(sandbox)
         self._access, self._address = access, Address(access.account, sandbox)
-        self._confirms, self._known = confirms, known[:MAX_NOTICE_LENGTH]
+        self._confirms, self._known = confirms, known
 
-    async def mark_reported(self, notice: str) -> None:
-        """Remove a notice from the record, but not the reports that were added after it."""
-        if notice:
-            await self._access.keeper().ledger.update(self._address, lambda each: each.without_report(notice))
+    async def mark_reported(self, receipt: Receipt) -> None:
+        """Remove losses from the record, but not those that were added after them."""
+        if any(receipt):
+            await self._access.keeper().ledger.update(self._address, lambda each: each.acknowledged(receipt))
 
     async def _sending(self, notice: str) -> None:
         if not self._confirms:  # an older client, which would get the notice for ever
             with contextlib.suppress(WetwareError):  # it is then sent again
-                await self.mark_reported(notice)
+                await self.mark_reported(Receipt(notice))
 
     @contextlib.asynccontextmanager
     async def _sending_errors(self) -> AsyncIterator[None]:
@@ -147,16 +148,18 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
             self._access.keeper(manage=True).locate(self._address, wake=False) as found,
         ):
             if isinstance(found, AwakeSandbox):
-                await found.report_loss()  # or the caller would believe that its earlier changes are safe
+                await found.report_loss(
+                    Receipt()
+                )  # or the caller would believe that its earlier changes are safe
                 await uninterrupted(found.save(force="it was saved" if force else ""))
                 if found.has_ended:  # only its files were saved
-                    entry = await self._access.keeper().ledger.get(self._address)
-                    raise StateLostError.of(entry.record.notice)
+                    record = (await self._access.keeper().ledger.get(self._address)).record
+                    record.without_holder().check_losses(Receipt())
             elif not isinstance(found, Entry):
                 await found.save(force=force)
-            elif (record := found.record.without_holder()).notice:
+            elif (record := found.record.without_holder()).losses.pending:
                 await self._access.keeper().ledger.write(found, record, release=True)
-                raise StateLostError.of(record.notice)
+                record.check_losses(Receipt())
 
     async def fork(
         self, *, key: str, force: bool = False, context: object
@@ -206,7 +209,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         (given,) = _bounded("stdin", [stdin], MAX_FILE_BYTES)
         async with self._in_order():
             contents = dict(await read_for(context, zip(parts, parts, strict=True), len(files)))
-        step = SandboxOptions.from_client(env).env if env else {}
+        step = SandboxOptions.variables_from_client(env) if env else {}
         relay, seconds = _OutputRelay(output), timeout_from_wire(timeout)
         with contextlib.closing(relay):
             async with self._use() as box:
@@ -247,10 +250,10 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                         raise LocalError("invalid request: send UTF-8, and `values` as plain data") from None
                     with box.python.steps.running():
                         result = await (box.python.streaming(running, relay.add) if output else running)
-                    notice = await box.notice_after_snippet()
+                    losses = await box.losses_after_snippet()
             await relay.finish()
-        fields = await _outcome_fields(result, notice, self._access.account)
-        await self._sending(notice)
+        fields = await _outcome_fields(result, losses, self._access.account)
+        await self._sending(losses.old_report)
         return {"outcome": fields, "used_env": bool(environment)}
 
     # --- files and commands
@@ -412,7 +415,7 @@ def _bounded(what: str, parts: Iterable[memoryview], allowed: int) -> Iterator[b
         yield bytes(part)
 
 
-async def _outcome_fields(result: Result, notice: str, account: str) -> wire.Outcome_Fields:
+async def _outcome_fields(result: Result, losses: Losses, account: str) -> wire.Outcome_Fields:
     error = result.error and asdict(result.error)
     shown = {"value": result.value, "repr": result.value_repr, "error": error, "display": result.display}
     files: list[wire.File_Fields] = []
@@ -437,5 +440,6 @@ async def _outcome_fields(result: Result, notice: str, account: str) -> wire.Out
         "cpu": result.cpu,
         "memory": result.memory,
         "seconds": result.seconds,
-        "notice": notice,
+        "notice": losses.old_report,
+        "losses": losses.encode(),
     }

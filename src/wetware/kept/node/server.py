@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Final
 from wetware.schema import kept_capnp as wire
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from wetware.kept.node.access import Access
 
 __all__ = ["SandboxesServer"]
@@ -59,12 +61,17 @@ class SandboxesServer(wire.Sandboxes_Server):
         confirms: bool,
         known: str,
         reported: str,
+        known_losses: Sequence[int] = (),
+        reported_losses: Sequence[int] = (),
         context: object,
     ) -> wire.Sandboxes_OpenResults_Fields:
         from wetware.kept.node.sandbox_server import KeptSandboxServer
+        from wetware.sandbox.core.losses import Receipt
 
-        sandbox = KeptSandboxServer(self._access, id, confirms=confirms, known=known)
-        await sandbox.mark_reported(reported)
+        sandbox = KeptSandboxServer(
+            self._access, id, confirms=confirms, known=Receipt.bounded(known, known_losses)
+        )
+        await sandbox.mark_reported(Receipt.bounded(reported, reported_losses))
         return {"sandbox": sandbox}
 
     async def hold(self, *, name: str, context: object) -> wire.Sandboxes_HoldResults_Fields:

@@ -21,7 +21,7 @@ from wetware.base.steps import in_steps
 from wetware.errors import BrokenError, ClosedError, LimitError, NodeLostError, WetwareError
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
-from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS
+from wetware.sandbox.interpreter_spec import NEW_SESSION_ARGUMENTS
 from wetware.wasm.limits import Limits
 from wetware.work.core.function_history import Origin
 from wetware.work.core.functions import (

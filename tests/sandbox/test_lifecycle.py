@@ -1,0 +1,71 @@
+"""The decisions for sessions that a program drives. `tests/kept` simulates those for kept sandboxes."""
+
+import math
+
+import pytest
+
+from wetware.sandbox.core.lifecycle import Action, Activity, Lifecycle, Rescue, Saving, State
+from wetware.sandbox.core.losses import Kept, Loss, LossKind
+
+pytestmark = pytest.mark.one_mode
+QUIET = Activity()
+
+
+def after_crash(saving, files):
+    life = Lifecycle(saving, 10.0, 0.0)
+    life.recovered(life.recovery(files, "it exited", has_saved_variables=False).loss)
+    return life
+
+
+def told(life):
+    return [(each.kind, each.kept, each.detail) for each in life.losses.pending]
+
+
+@pytest.mark.parametrize(
+    ("saving", "action"), [(Saving.NEVER, Action.EXPIRE), (Saving.WHEN_IDLE, Action.SLEEP)]
+)
+def test_session_is_idle_only_after_its_last_request(saving, action):
+    life = Lifecycle(saving, 10.0, 0.0)
+    life.begin_use(1.0)
+    assert (life.next_deadline(QUIET), life.next_action(500.0, QUIET)) == (math.inf, None)
+    life.end_use(500.0)
+    assert life.next_action(510.0, Activity(snippets=True)) is None
+    assert [life.next_action(now, QUIET) for now in (509.0, 510.0)] == [None, action]
+    life.failed(action, 511.0)
+    assert life.next_deadline(QUIET) == 521.0
+
+
+def test_files_of_an_unnamed_session_expire_and_one_loss_says_so():
+    life = after_crash(Saving.NEVER, Rescue.KEPT)
+    assert life.next_action(10.0, QUIET) is Action.EXPIRE
+    life.lost_files("it was idle")
+    assert (told(life), life.next_deadline(QUIET)) == ([("restart", "nothing", "it was idle")], math.inf)
+
+
+@pytest.mark.parametrize("files", Rescue)
+def test_only_files_that_cannot_be_stored_restart_it_at_once(files):
+    recovery = Lifecycle(Saving.WHEN_IDLE, 10.0, 0.0).recovery(files, "it exited", has_saved_variables=True)
+    assert recovery.restarts_now == (files is Rescue.UNSTORED)
+    assert recovery.loss.kept == ("last-save" if files is Rescue.LOST else "files-and-saved-variables")
+
+
+@pytest.mark.parametrize("files", [Rescue.KEPT, Rescue.LOST])
+def test_crash_that_the_saved_state_also_shows_is_one_loss(files):
+    life = after_crash(Saving.WHEN_IDLE, files)
+    life.woke(1.0, [Loss(LossKind.CRASH, Kept.FILES)])
+    assert (life.state, told(life)) == (State.AWAKE, [("restart", "files", "it exited")])
+    life.fell_asleep()
+    life.woke(2.0, [Loss(LossKind.CRASH, Kept.FILES)])  # of another program that has used the name
+    assert len(told(life)) == 2
+
+
+def test_answer_from_before_a_doubt_does_not_thaw_it_and_none_does_after_a_lost_claim():
+    life = Lifecycle(Saving.CHECKPOINTS, 10.0, 0.0)
+    check = life.begin_check()
+    assert life.freeze()
+    assert not life.confirm(check, has_lease=True)
+    assert not life.confirm(life.begin_check(), has_lease=False)
+    assert life.confirm(life.begin_check(), has_lease=True)
+    life.lose_claim()
+    assert (life.freeze(), life.confirm(life.begin_check(), has_lease=True)) == (False, False)
+    assert life.state is State.FENCED
