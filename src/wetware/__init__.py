@@ -14,8 +14,10 @@ from typing import Any
 from wetware._moved import install
 
 __all__ = [
+    "AsyncSandbox",
     "Backoff",
     "Blobs",
+    "BlockingClient",
     "Channel",
     "Child",
     "Cluster",
@@ -46,6 +48,7 @@ __all__ = [
     "RemoteProcess",
     "Result",
     "Roaming",
+    "Sandbox",
     "Serve",
     "Service",
     "SpawnSpec",
@@ -68,7 +71,9 @@ __all__ = [
 __version__ = "0.3.0"
 
 _MODULE_BY_NAME = {
+    "AsyncSandbox": "api.async_sandbox",
     "Backoff": "pool.supervisor",
+    "BlockingClient": "api.blocking_client",
     "Blobs": "services.blobs.client",
     "Channel": "services.channels",
     "Child": "pool.supervisor",
@@ -94,6 +99,7 @@ _MODULE_BY_NAME = {
     "RemoteProcess": "client.remote",
     "Result": "sandbox.result",
     "Roaming": "client.failover",
+    "Sandbox": "api.sandbox",
     "Serve": "serving.settings",
     "Service": "work.services",
     "SpawnSpec": "spawn.spec",

@@ -1,5 +1,8 @@
 # The types of the names that `__init__.py` imports on first use.
 
+from wetware.api.async_sandbox import AsyncSandbox
+from wetware.api.blocking_client import BlockingClient
+from wetware.api.sandbox import Sandbox
 from wetware.base.limit_table import LimitSpec
 from wetware.blocking import run
 from wetware.capnp.rpc.membrane import Membrane
@@ -42,8 +45,10 @@ from wetware.work.jobs import Jobs
 from wetware.work.services import Service
 
 __all__ = [
+    "AsyncSandbox",
     "Backoff",
     "Blobs",
+    "BlockingClient",
     "Channel",
     "Child",
     "Cluster",
@@ -74,6 +79,7 @@ __all__ = [
     "RemoteProcess",
     "Result",
     "Roaming",
+    "Sandbox",
     "Serve",
     "Service",
     "SpawnSpec",

@@ -63,6 +63,7 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import NodeKey
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
+    from wetware.kept.client import KeptSandboxes
     from wetware.kv.client import Store
     from wetware.pool.core.placement import Condition
     from wetware.pool.pool import Pool
@@ -255,6 +256,16 @@ class ClusterClient(RemoteWorkMethods):
         from wetware.client.failover_handles import FailoverBlobs
 
         return FailoverBlobs(self)
+
+    @property
+    def sandboxes(self) -> KeptSandboxes:
+        """The account's kept sandboxes. After a failover, `sandboxes[id]` returns a handle on the new node.
+
+        Raises `LocalError` if they were not granted.
+        """
+        from wetware.client.failover_sandboxes import FailoverSandboxes
+
+        return FailoverSandboxes(lambda: self._remote_node(self.session))
 
     async def process(self, address: str) -> ReconnectingProcess:
         """Return a process by its address, `pid@peer id`. The handle survives a failover of this client.

@@ -1,0 +1,265 @@
+"""`AsyncSandbox`: one interface for a sandbox in this program, in a cluster, or from a template.
+
+Its backend lives on one event loop, usually the background node's. Each method passes its work to that loop.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from functools import partial
+from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
+
+from wetware.agents.async_session import StepInput, with_notice
+from wetware.api.backends import Backend, KeptBackend, SessionBackend
+from wetware.api.handles import AsyncCommands, SandboxFiles, streaming
+from wetware.api.placement import Cluster, Placement
+from wetware.api.shared_client import close_soon
+from wetware.base.keyword_arguments import check_names
+from wetware.base.uninterrupted import uninterrupted
+from wetware.blocking import call_on, close_at_exit
+from wetware.errors import ClosedError, LocalError, RemoteError
+from wetware.kept.records import SandboxBusyError, check_key
+from wetware.sandbox.core.losses import notice_of
+from wetware.sandbox.interpreter_spec import InterpreterSpec, check_session_arguments
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.sandbox.files import Files
+    from wetware.sandbox.result import Result
+
+__all__ = ["AsyncSandbox", "SandboxOptions"]
+
+_T = TypeVar("_T")
+_OWN_OPTIONS: Final = frozenset({"name", "expires", "cluster", "template", "id"})
+_INSTALL_SECONDS: Final = 600.0
+
+
+class SandboxOptions(InterpreterSpec, total=False):
+    """The options of a sandbox: the inputs, grants and limits of `InterpreterSpec`, and the following.
+
+    The defaults are `isolation="auto"`, `call_in="caller"`, and the limits of an agent's session.
+
+    Attributes:
+        name: Closing saves it under this name, and the same name opens it again, also in another program.
+            Pass its grants again then. `files`, `values`, `packages` and `imports` apply only to a new one.
+        expires: How long a named sandbox may stay unused before it is deleted; by default forever.
+        cluster: Where it runs: True for the cluster that `wetware.connect()` finds, a node's address, or a
+            client. By default, in this program.
+        template: Makes it a kept sandbox, whose packages, grants and limits come from this template of the
+            cluster; "" is the default one. The only other options are then `name`, `cluster` and `env`.
+        id: Opens the kept sandbox with this id.
+    """
+
+    expires: float | str | None
+    cluster: Cluster | None
+    template: str | None
+    id: str | None
+
+
+def _spec_of(options: SandboxOptions) -> InterpreterSpec:
+    return cast("InterpreterSpec", {key: value for key, value in options.items() if key not in _OWN_OPTIONS})
+
+
+def _check_options(options: SandboxOptions) -> None:
+    check_session_arguments(_spec_of(options), SandboxOptions, "Sandbox")
+    given = {name for name, value in options.items() if value is not None}
+    for name in {"name", "id", "template"} & given:
+        check_key(name, cast("str", options.get(name)))
+        if name != "template" and not options.get(name):
+            raise LocalError(f"the sandbox's {name} is empty: give it one, or leave the option out")
+    for own, others in ("id", {"cluster"}), ("template", {"cluster", "name", "env"}):
+        if own in given and (refused := ", ".join(sorted(given - others - {own}))):
+            raise LocalError(
+                f"a sandbox with `{own}` cannot take {refused}: a kept sandbox has only what its template "
+                f"gives it, so change the template, or leave out `{own}`"
+            )
+    if "expires" in given and "name" not in given:
+        raise LocalError("`expires` needs `name`: an unnamed sandbox is deleted when it is closed")
+
+
+class _Core:
+    """A sandbox's backend, from its first use to its end. Its methods run on `placement.loop`."""
+
+    def __init__(self, placement: Placement, start: Callable[[], Awaitable[Backend]]) -> None:
+        self.placement, self._start = placement, start
+        self.backend: Backend | None = None
+        self._lock, self._is_closed, self._pid = asyncio.Lock(), False, os.getpid()
+        self._cancel_exit: Callable[[], object] = lambda: None
+
+    @property
+    def is_inherited(self) -> bool:
+        return self._pid != os.getpid()
+
+    async def open(self) -> Backend:
+        if self.backend is None:
+            async with self._lock:
+                if self._is_closed:
+                    raise ClosedError("this sandbox is closed: create a new one, or open it by its name")
+                if self.backend is None:
+                    await uninterrupted(self._open())  # or nothing would end a sandbox that has started
+        return cast("Backend", self.backend)
+
+    async def _open(self) -> None:
+        self.placement.join(self)
+        try:
+            self.backend = await self._start()
+        except BaseException:
+            await self.placement.leave(self)
+            raise
+        self._cancel_exit = close_at_exit(self.close)
+
+    async def close(self, *, delete: bool = False) -> None:
+        if self.backend is not None:
+            self.backend.refuse_own_function()
+        await uninterrupted(self._close(delete=delete))
+
+    async def _close(self, *, delete: bool) -> None:
+        async with self._lock:
+            backend, self.backend, self._is_closed = self.backend, None, True
+            try:
+                if backend is not None:
+                    await backend.close(delete=delete)
+            finally:
+                self._cancel_exit()
+                await self.placement.leave(self)
+
+
+class AsyncSandbox:
+    """A Python interpreter, a shell and files for untrusted code. Use it with `async with`, or `close` it.
+
+    If its interpreter ends, another one continues with its files. The next `run` then has `Result.losses`,
+    or the next use of `files` or `commands` raises `StateLostError` once.
+
+    Args:
+        **options: See `SandboxOptions`.
+
+    Attributes:
+        name: Its name, or None.
+    """
+
+    def __init__(self, **options: Unpack[SandboxOptions]) -> None:
+        _check_options(options)
+        is_kept = options.get("template") is not None or options.get("id") is not None
+        placement = Placement(options.get("cluster"), needs_cluster=is_kept)
+        self.name = options.get("name")
+        self._core = _Core(placement, partial(_start_backend, placement, options))
+
+    @property
+    def id(self) -> str:
+        """The id of a kept sandbox that is open; otherwise empty."""
+        return "" if self._core.backend is None else self._core.backend.id
+
+    @property
+    def files(self) -> Files:
+        """Reads, writes and lists its files."""
+        return SandboxFiles(self._use)
+
+    @property
+    def commands(self) -> AsyncCommands:
+        """Runs shell commands and programs on its files."""
+        return AsyncCommands(self._use)
+
+    async def _use(self, work: Callable[[Backend], Awaitable[_T]]) -> _T:
+        async def on_loop() -> _T:
+            try:
+                return await work(await self._core.open())
+            except LocalError as error:  # a session's class is older than that of a kept sandbox
+                if error.error_code != SandboxBusyError.error_code:
+                    raise
+                raise SandboxBusyError(str(error)) from None
+
+        if self._core.is_inherited:
+            raise LocalError("this sandbox belongs to the parent process: create a new one after a fork")
+        return await call_on(self._core.placement.loop, on_loop())
+
+    async def __aenter__(self) -> Self:
+        try:
+            await self._use(lambda _backend: asyncio.sleep(0))
+        except asyncio.CancelledError:
+            await self.close()
+            raise
+        return self
+
+    async def __aexit__(self, *_error: object) -> None:
+        await self.close()
+
+    async def run(self, source: str, **given: Unpack[StepInput]) -> Result:
+        """Run Python code, which keeps its variables. See `Interpreter.run` for the arguments.
+
+        An exception, a timeout or another limit gives a result that is not `ok`. `stderr` describes any
+        `losses`. Cancelling the call interrupts the code.
+        """
+        check_names(given, StepInput, "run")
+
+        async def run(on_output: Callable[[str], object] | None) -> Result:
+            inputs: StepInput = {**given, "on_output": on_output}
+            result = await self._use(lambda backend: backend.run(source, **inputs))
+            if (notice := notice_of(result.losses)) and on_output is not None:
+                on_output(f"{notice}\n")
+            return with_notice(result, notice)
+
+        return await streaming(run, given.get("on_output"))
+
+    async def install(self, *requirements: str, timeout: float | str = _INSTALL_SECONDS) -> Result:  # noqa: ASYNC109 - it interrupts pip
+        """Install packages with pip, if `installable` or the template allows them. Return pip's output.
+
+        Raises:
+            RemoteError: The installation has failed; the message has pip's explanation.
+        """
+        result = await self.commands.run(["python", "-m", "pip", "install", *requirements], timeout=timeout)
+        return _checked(result, f"cannot install {', '.join(requirements)}")
+
+    async def restart(self) -> Result:
+        """Replace its interpreter. Its files and installed packages stay, but no variable or command does."""
+        return _checked(await self.run("%restart"), "the sandbox was not restarted")
+
+    async def fork(self, *, force: bool = False) -> AsyncSandbox:
+        """Return an independent, unnamed copy with the same variables, files and grants. See `pause`."""
+        copy = AsyncSandbox.__new__(AsyncSandbox)
+
+        async def fork(backend: Backend) -> None:
+            copy.name, copy._core = None, _Core(self._core.placement, partial(backend.fork, force=force))  # noqa: SLF001 - of this class
+            await copy._core.open()  # noqa: SLF001 - of this class
+
+        await self._use(fork)
+        return copy
+
+    async def pause(self, *, force: bool = False) -> None:
+        """Save it, and end its process. Its next use continues from there.
+
+        Raises `SandboxBusyError` if it runs code, a command or a thread. `force` ends them instead.
+        """
+        await self._use(lambda backend: backend.pause(force=force))
+
+    async def close(self) -> None:
+        """Delete it if it is unnamed and this object has created it. Otherwise, save it."""
+        if not self._core.is_inherited:
+            await call_on(self._core.placement.loop, self._core.close())
+
+    async def kill(self) -> None:
+        """End it, and delete its saved state."""
+        await self._use(lambda _backend: self._core.close(delete=True))
+
+    def __del__(self) -> None:
+        core: _Core | None = getattr(self, "_core", None)
+        if core is not None and core.backend is not None and not core.is_inherited:
+            close_soon(core.placement.loop, core.close)
+
+
+async def _start_backend(placement: Placement, options: SandboxOptions) -> Backend:
+    name = options.get("name")
+    if sandbox := options.get("id"):
+        backend = KeptBackend(placement.remote_node, sandbox, is_temporary=False)
+        await (await backend.handle()).info()
+        return backend
+    if (template := options.get("template")) is not None:
+        return await KeptBackend.create(placement.remote_node, template, name, options.get("env"))
+    return await SessionBackend.open(placement.node, name, options.get("expires"), _spec_of(options))
+
+
+def _checked(result: Result, problem: str) -> Result:
+    if not result.ok:
+        raise RemoteError(f"{problem}: {result.stderr.strip()[-2000:] or result.reason}")
+    return result

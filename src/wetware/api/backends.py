@@ -1,0 +1,270 @@
+"""What a `Sandbox` is made of: a session that this program drives, or a sandbox that the cluster keeps.
+
+Both report a loss of state once: in the result of a snippet, or else as a `StateLostError`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import codecs
+import contextlib
+import math
+from contextvars import ContextVar
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, Literal, Protocol, Self, Unpack, cast
+
+from wetware.agents.options import step_limits_of, with_default_isolation
+from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
+from wetware.sandbox.core.losses import Loss, LossKind
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from wetware.agents.async_session import StepInput
+    from wetware.agents.options import SessionSpec
+    from wetware.client.remote import RemoteNode
+    from wetware.kept.client import KeptSandbox
+    from wetware.node import Node
+    from wetware.sandbox.commands import Commands
+    from wetware.sandbox.files import Files
+    from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
+    from wetware.sandbox.result import Result
+
+__all__ = ["Backend", "KeptBackend", "SessionBackend"]
+
+NAMED_IDLE_SECONDS: Final = 600.0
+BUSY_WAIT_SECONDS: Final = 2.0
+_POLL_INTERVAL_SECONDS: Final = 0.01
+ORPHAN_SECONDS: Final = 3600.0
+"""How long the cluster keeps an unnamed sandbox whose program has died."""
+
+_ENCLOSING: Final[ContextVar[frozenset[asyncio.Timeout]]] = ContextVar("snippets", default=frozenset())
+"""The snippets that have called the current host function."""
+
+
+class Backend(Protocol):
+    """See the methods of `AsyncSandbox`. `id` is empty for a session."""
+
+    id: str
+
+    async def run(self, source: str, **given: Unpack[StepInput]) -> Result: ...
+
+    def refuse_own_function(self) -> None:
+        """Raise `LocalError` in a host function for which the sandbox's code waits."""
+
+    async def files(self) -> Files: ...
+
+    async def commands(self) -> Commands: ...
+
+    async def fork(self, *, force: bool) -> Backend: ...
+
+    async def pause(self, *, force: bool) -> None: ...
+
+    async def close(self, *, delete: bool) -> None: ...
+
+
+class SessionBackend:
+    """An interpreter that restarts itself, on the node that `find_node` returns."""
+
+    id = ""
+
+    def __init__(
+        self,
+        find_node: Callable[[], Awaitable[Node | RemoteNode]],
+        node: Node | RemoteNode,
+        python: Interpreter,
+    ) -> None:
+        self._find_node, self._node, self._python = find_node, node, python
+        self._snippets: set[asyncio.Timeout] = set()
+        python.supervise(before_request=self._raise_losses)
+
+    @classmethod
+    async def open(
+        cls,
+        find_node: Callable[[], Awaitable[Node | RemoteNode]],
+        name: str | None,
+        expires: float | str | None,
+        spec: InterpreterSpec,
+    ) -> Self:
+        """Start or resume a session, with the defaults of an agent's."""
+        given = with_default_isolation(cast("SessionSpec", {**spec}))
+        given["step_limits"], given["call_in"] = step_limits_of(given), spec.get("call_in") or "caller"
+        spec = given
+        node, idle = await find_node(), math.inf if name is None else NAMED_IDLE_SECONDS
+        python = node.interpreter(idle=idle, keep=name, expires=expires, **spec)
+        directory = (spec.get("env") or {}).get("PWD", "")
+        python.modes = {"inline_figures": True, "directory": directory, "survive_exit": True}
+        backend = cls(find_node, node, python)
+        await python.__aenter__()
+        return backend
+
+    async def _interpreter(self) -> Interpreter:
+        node = await self._find_node()
+        if getattr(node, "session", None) is not getattr(self._node, "session", None):  # a failover
+            self._node = node
+            await self._python.move_to(node)
+        return self._python
+
+    def _raise_losses(self) -> None:
+        if losses := [each for each in self._python.losses if not each.is_warning]:
+            self._python.life.acknowledge(losses)
+            raise StateLostError.of_losses(losses)
+
+    async def run(self, source: str, **given: Unpack[StepInput]) -> Result:
+        self.refuse_own_function()
+        python, interruption = await self._interpreter(), asyncio.timeout(None)
+        outer = _ENCLOSING.set(_ENCLOSING.get() | {interruption})
+        try:
+            async with interruption:
+                self._snippets.add(interruption)
+                result = await python.run(source, **given)
+        except TimeoutError:
+            if not interruption.expired():
+                raise
+            raise BrokenError(
+                "the sandbox's code was interrupted, because it was paused, forked or closed"
+            ) from None
+        finally:
+            self._snippets.discard(interruption)
+            _ENCLOSING.reset(outer)
+        await python.recover()
+        python.life.acknowledge(losses := python.losses)
+        return replace(result, losses=losses) if losses else result
+
+    async def files(self) -> Files:
+        return (await self._interpreter()).files
+
+    async def commands(self) -> Commands:
+        return (await self._interpreter()).commands
+
+    def refuse_own_function(self) -> None:
+        if self._snippets & _ENCLOSING.get():  # the two would wait for each other
+            raise LocalError(
+                "a host function can use only the files and commands of the sandbox that waits for it: "
+                "use a second sandbox"
+            )
+
+    def _interrupt_snippets(self) -> None:
+        for interruption in self._snippets:
+            if not interruption.expired():
+                interruption.reschedule(0)
+
+    async def _wait_until_unused(self, *, force: bool) -> None:
+        """Wait briefly for its requests; with `force`, end them first. Raises `SandboxBusyError`."""
+        self.refuse_own_function()
+        python = self._python
+        if force:
+            self._interrupt_snippets()
+            for command in python.commands.running:
+                python.life.report(Loss(LossKind.ENDED_WORK, detail="all subprocesses"))
+                await command.kill()
+        try:
+            async with asyncio.timeout(BUSY_WAIT_SECONDS * (5 if force else 1)):
+                while self._snippets or python.life.uses:  # noqa: ASYNC110 - there is no event
+                    await asyncio.sleep(_POLL_INTERVAL_SECONDS)
+        except TimeoutError:
+            raise SandboxBusyError(
+                f"{SandboxBusyError.PREFIX}code or a command is still running; wait for it, or stop it"
+            ) from None
+
+    async def fork(self, *, force: bool) -> SessionBackend:
+        await self._wait_until_unused(force=force)
+        (copy,) = await (await self._interpreter()).fork(force=force)
+        copy.life.idle = math.inf
+        return SessionBackend(self._find_node, self._node, copy)
+
+    async def pause(self, *, force: bool) -> None:
+        await self._wait_until_unused(force=force)
+        await (await self._interpreter()).pause(force=force)
+
+    async def close(self, *, delete: bool) -> None:
+        self._interrupt_snippets()  # a save waits for them
+        await ((await self._interpreter()).delete() if delete else self._python.close())
+
+
+class KeptBackend:
+    """A kept sandbox, through the node that `find_node` returns. If it `is_temporary`, closing deletes it."""
+
+    def __init__(
+        self, find_node: Callable[[], Awaitable[RemoteNode]], sandbox: str, *, is_temporary: bool
+    ) -> None:
+        self._find_node, self.id = find_node, sandbox
+        self._handle: tuple[object, KeptSandbox] | None = None
+        self._renewing = asyncio.create_task(self._renew()) if is_temporary else None
+
+    @classmethod
+    async def create(
+        cls,
+        find_node: Callable[[], Awaitable[RemoteNode]],
+        template: str,
+        name: str | None,
+        env: Mapping[str, str] | None,
+    ) -> Self:
+        """Create a sandbox, unless one has this name."""
+        timeout = ORPHAN_SECONDS if name is None else None
+        info = await (await find_node()).sandboxes.create(template, key=name or "", env=env, timeout=timeout)
+        if info.template != template:
+            raise LocalError(
+                f"the sandbox {name!r} has the template {info.template!r}, not {template!r}: use another name"
+            )
+        return cls(find_node, info.id, is_temporary=name is None)
+
+    async def handle(self) -> KeptSandbox:
+        """Return its handle on the client's current connection."""
+        node = await self._find_node()
+        if self._handle is None or self._handle[0] is not node.session:
+            self._handle = node.session, node.sandboxes[self.id]
+        return self._handle[1]
+
+    def refuse_own_function(self) -> None:
+        """Do nothing: it has no functions of this program."""
+
+    async def _renew(self) -> None:
+        while True:
+            await asyncio.sleep(ORPHAN_SECONDS / 6)
+            with contextlib.suppress(WetwareError):  # its user gets the same error
+                await (await self.handle()).set_timeout(ORPHAN_SECONDS)
+
+    async def run(self, source: str, **given: Unpack[StepInput]) -> Result:
+        decoders = {name: codecs.getincrementaldecoder("utf-8")("replace") for name in ("stdout", "stderr")}
+        on_output = given.get("on_output")
+
+        def pass_on(stream: Literal["stdout", "stderr"], content: bytes) -> None:
+            if on_output is not None and (text := decoders[stream].decode(content)):
+                on_output(text)
+
+        return await (await self.handle()).run(
+            source,
+            stdin=given.get("stdin", b""),
+            values=given.get("values"),
+            files=given.get("files"),
+            timeout=given.get("timeout"),
+            on_output=on_output and pass_on,
+        )
+
+    async def files(self) -> Files:
+        return (await self.handle()).files
+
+    async def commands(self) -> Commands:
+        return (await self.handle()).commands
+
+    async def fork(self, *, force: bool) -> KeptBackend:
+        info = await (await self.handle()).fork(force=force)
+        copy = KeptBackend(self._find_node, info.id, is_temporary=True)
+        await (await copy.handle()).set_timeout(ORPHAN_SECONDS)
+        return copy
+
+    async def pause(self, *, force: bool) -> None:
+        await (await self.handle()).pause(force=force)
+
+    async def close(self, *, delete: bool) -> None:
+        if self._renewing is not None:
+            self._renewing.cancel()
+        box = await self.handle()
+        if delete or self._renewing is not None:
+            with contextlib.suppress(NoSandboxError):
+                await box.kill()
+        else:
+            with contextlib.suppress(SandboxBusyError):  # its commands outlive clients, and its node saves it
+                await box.save()

@@ -1,0 +1,200 @@
+"""The files and commands of an `AsyncSandbox`, which can be used from any event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+from collections import deque
+from typing import TYPE_CHECKING, Final, Protocol, Self, TypeVar, Unpack
+
+from wetware.blocking import call_on
+from wetware.errors import WetwareError
+from wetware.sandbox.commands import Output
+from wetware.sandbox.files import Files
+from wetware.sandbox.run import DEFAULT_OUTPUT_BYTES
+
+if TYPE_CHECKING:
+    import os
+    from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence
+
+    from wetware.api.backends import Backend
+    from wetware.sandbox.commands import Command, CommandInput, CommandOptions
+    from wetware.sandbox.result import Result
+    from wetware.schema.sandbox_capnp import Sandbox_FileResults
+    from wetware.wasm.sandbox_access import FileOperation
+
+__all__ = ["AsyncCommand", "AsyncCommands", "SandboxFiles", "streaming"]
+
+_T = TypeVar("_T")
+
+MAX_UNREAD_BYTES: Final = DEFAULT_OUTPUT_BYTES
+_CHUNK_OVERHEAD_BYTES: Final = 200
+
+
+class Use(Protocol):
+    """Calls `work` with a sandbox's backend, on its event loop. It keeps the sandbox from being collected."""
+
+    async def __call__(self, work: Callable[[Backend], Awaitable[_T]], /) -> _T: ...
+
+
+async def streaming(
+    run: Callable[[Callable[[str], object] | None], Coroutine[object, None, _T]],
+    on_output: Callable[[str], object] | None,
+) -> _T:
+    """Await `run`, and pass its text to a sync or async function in this task. An error cancels `run`."""
+    if on_output is None:
+        return await run(None)
+    loop, texts = asyncio.get_running_loop(), asyncio.Queue[str | None]()
+
+    def put(text: str | None) -> None:
+        with contextlib.suppress(RuntimeError):  # the caller has left, and closed its event loop
+            loop.call_soon_threadsafe(texts.put_nowait, text)
+
+    running = asyncio.create_task(run(put))
+    running.add_done_callback(lambda _: put(None))
+    try:
+        while (text := await texts.get()) is not None:
+            if inspect.isawaitable(passing := on_output(text)):
+                await passing
+        return running.result()
+    finally:
+        if not running.cancel() and not running.cancelled():
+            running.exception()  # the callback's own error is raised
+
+
+class SandboxFiles(Files):
+    """Sends each small step of a file operation to the sandbox's event loop."""
+
+    def __init__(self, use: Use) -> None:
+        self._use = use
+
+    async def _call(
+        self,
+        operation: FileOperation,
+        path: str | os.PathLike[str],
+        offset: int = 0,
+        content: bytes = b"",
+        target: str | os.PathLike[str] = "",
+    ) -> Sandbox_FileResults:
+        async def call(backend: Backend) -> Sandbox_FileResults:
+            return await (await backend.files())._call(operation, path, offset, content, target)  # noqa: SLF001 - of the base class
+
+        return await self._use(call)
+
+
+class AsyncCommand:
+    """A command in the background. `async for` yields its `Output`, and leaving `async with` kills it.
+
+    It never waits for a reader. Beyond 8 MiB, its oldest unread output is dropped, and `stderr` says so.
+
+    Attributes:
+        pid: The number by which the sandbox's programs know it.
+    """
+
+    def __init__(self, command: Command, use: Use) -> None:
+        self.pid, self._command, self._sandbox = command.pid, command, use
+        self._loop = asyncio.get_running_loop()
+        self._output = _UnreadOutput(command)
+
+    async def write(self, content: bytes | str) -> None:
+        """Write to its standard input, waiting for space. Raises `BrokenError` if that is closed."""
+        await call_on(self._loop, self._command.write(content))
+
+    async def close_stdin(self) -> None:
+        """End its standard input, after all earlier writes."""
+        await call_on(self._loop, self._command.close_stdin())
+
+    async def __aiter__(self) -> AsyncIterator[Output]:
+        while output := await call_on(self._loop, self._output.next()):
+            yield output
+
+    async def signal(self, number: int) -> None:
+        """Send a signal to it, and to the processes that it has started."""
+        await call_on(self._loop, self._command.signal(number))
+
+    async def kill(self) -> None:
+        """Send SIGKILL, and wait for the exit."""
+        await call_on(self._loop, self._command.kill())
+
+    async def wait(self) -> int:
+        """Return its exit code, or 128 plus a signal's number. Raises `WetwareError` if its sandbox ends."""
+        return await call_on(self._loop, self._command.wait())
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_error: object) -> None:
+        await self.kill()
+
+
+_collecting: set[asyncio.Task[None]] = set()
+
+
+class _UnreadOutput:
+    """Reads a command's output ahead. Otherwise a server would stop once its log had filled the pipe."""
+
+    def __init__(self, command: Command) -> None:
+        self._chunks, self._changed = deque[Output](), asyncio.Event()
+        self._size = self._dropped = 0
+        self._failure: WetwareError | None = None
+        _collecting.add(task := asyncio.create_task(self._collect(command)))
+        task.add_done_callback(_collecting.discard)
+        task.add_done_callback(lambda _: self._changed.set())
+        self._task = task
+
+    async def _collect(self, command: Command) -> None:
+        try:
+            async for output in command:
+                self._chunks.append(output)
+                self._size += sum(map(len, output)) + _CHUNK_OVERHEAD_BYTES
+                while self._size > MAX_UNREAD_BYTES:
+                    self._dropped += sum(map(len, self._take()))
+                self._changed.set()
+        except WetwareError as error:
+            self._failure = error
+
+    def _take(self) -> Output:
+        self._size -= sum(map(len, self._chunks[0])) + _CHUNK_OVERHEAD_BYTES
+        return self._chunks.popleft()
+
+    async def next(self) -> Output | None:
+        while not self._chunks and not self._task.done():
+            self._changed.clear()
+            await self._changed.wait()
+        if dropped := self._dropped:
+            self._dropped = 0
+            return Output(b"", f"wetware: {dropped} bytes of output were dropped, unread\n".encode())
+        if not self._chunks and self._failure is not None:
+            raise self._failure
+        return self._take() if self._chunks else None
+
+
+class AsyncCommands:
+    """Runs commands in a sandbox, also several at once and during a snippet.
+
+    A command is text for `bash -c`, or a list of a program and its arguments.
+    """
+
+    def __init__(self, use: Use) -> None:
+        self._use = use
+
+    async def run(self, command: str | Sequence[str], **given: Unpack[CommandInput]) -> Result:
+        """Run a command to completion; see `Commands.run`. An exit code other than 0 raises no error."""
+
+        async def run(on_output: Callable[[str], object] | None) -> Result:
+            async def on_loop(backend: Backend) -> Result:
+                inputs: CommandInput = {**given, "on_output": on_output}
+                return await (await backend.commands()).run(command, **inputs)
+
+            return await self._use(on_loop)
+
+        return await streaming(run, given.get("on_output"))
+
+    async def start(self, command: str | Sequence[str], **options: Unpack[CommandOptions]) -> AsyncCommand:
+        """Start a command in the background, without a timeout; see `Commands.start`."""
+
+        async def on_loop(backend: Backend) -> AsyncCommand:
+            return AsyncCommand(await (await backend.commands()).start(command, **options), self._use)
+
+        return await self._use(on_loop)

@@ -1,0 +1,76 @@
+"""Turns the option `cluster` into the node on which a sandbox runs, and the event loop that reaches it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from functools import cached_property, partial
+from typing import Protocol, TypeAlias
+
+from wetware.api.shared_client import SharedClient
+from wetware.blocking import background_loop, background_node
+from wetware.client.remote import RemoteNode
+from wetware.cluster_client import ClusterClient, connect
+from wetware.errors import LocalError
+from wetware.node import Node
+
+__all__ = ["Cluster", "Placement", "is_async_client"]
+
+
+class HasSharedClient(Protocol):
+    """A `BlockingClient`."""
+
+    connection: SharedClient
+
+
+Cluster: TypeAlias = bool | str | Sequence[str] | HasSharedClient | ClusterClient | RemoteNode | Node
+
+
+def is_async_client(cluster: object) -> bool:
+    """Return whether an option `cluster` belongs to its caller's event loop."""
+    return isinstance(cluster, ClusterClient | RemoteNode | Node)
+
+
+class Placement:
+    """Where a sandbox and its forks run. With `needs_cluster`, the default is not this program."""
+
+    def __init__(self, cluster: Cluster | None, *, needs_cluster: bool) -> None:
+        self._given: ClusterClient | RemoteNode | Node | SharedClient | None = None
+        if isinstance(cluster, ClusterClient | RemoteNode | Node):
+            self._given = cluster
+        elif isinstance(shared := getattr(cluster, "connection", None), SharedClient):
+            self._given = shared
+        elif isinstance(cluster, str | Sequence) and cluster:
+            self._given = SharedClient(partial(connect, cluster))
+        elif cluster is True or (cluster is None and needs_cluster):
+            self._given = SharedClient(connect)
+        elif cluster is not None and cluster is not False:
+            raise LocalError(f"invalid cluster {cluster!r:.60}: use True, a node's address, or a client")
+
+    @cached_property
+    def loop(self) -> asyncio.AbstractEventLoop:
+        """The event loop. That of an async client is the one from which this is first read."""
+        return asyncio.get_running_loop() if is_async_client(self._given) else background_loop()
+
+    def join(self, user: object) -> None:
+        """Keep a connection that belongs to sandboxes until `leave`."""
+        if isinstance(self._given, SharedClient):
+            self._given.join(user)
+
+    async def leave(self, user: object) -> None:
+        """See `join`."""
+        if isinstance(self._given, SharedClient):
+            await self._given.leave(user)
+
+    async def node(self) -> Node | RemoteNode:
+        """Return the node. After a client's failover, it is another one."""
+        given = await self._given.client() if isinstance(self._given, SharedClient) else self._given
+        return await given.reached() if isinstance(given, ClusterClient) else given or await background_node()
+
+    async def remote_node(self) -> RemoteNode:
+        """Like `node`, for a kept sandbox."""
+        if not isinstance(node := await self.node(), RemoteNode):
+            raise LocalError(
+                "`template` and `id` need a cluster: pass True, an address or a client as `cluster`"
+            )
+        return node
