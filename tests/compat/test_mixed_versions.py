@@ -8,7 +8,6 @@ from unittest.mock import AsyncMock
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from memory_cluster import SLEEP
-from node_fleet import until
 from versions import (
     LOOPBACK,
     PREVIOUS_RELEASE,
@@ -20,6 +19,7 @@ from versions import (
     environment,
     formats,
     opened,
+    until_shown,
     ww,
 )
 
@@ -212,7 +212,8 @@ def test_empty_node_creates_no_store_beside_an_outdated_one_nor_after_it_stops(v
             new.event("left", peer=old.peer)
             assert "no node with a replica" in output_of(new_env, "kv", "put", "key", "new")
             with NodeProcess(new_env, *LOOPBACK, "--data", tmp_path / "old"):
-                until(lambda: output_of(new_env, "kv", "get", "key", "--peer", new.address) == "old")
+                words = "kv", "get", "key", "--peer", new.address
+                until_shown(lambda: output_of(new_env, *words), lambda value: value == "old")
 
 
 @pytest.mark.parametrize("version", [6, pytest.param(10, marks=pytest.mark.nightly)])

@@ -5,8 +5,7 @@ import json
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
-from node_fleet import until
-from versions import LOOPBACK, ROOT, NodeProcess, checkout_or_skip, client_of, environment, ww
+from versions import LOOPBACK, ROOT, NodeProcess, checkout_or_skip, client_of, environment, until_shown, ww
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
 
@@ -29,14 +28,19 @@ async def test_old_functions_can_be_retried_and_restarted(tmp_path):
     def listed_by_old():
         return json.loads(ww(old, "function", "ls", "--json"))["functions"]
 
+    def is_settled(listed):
+        assert all(each["state"] != "failed" for each in listed), listed
+        return all(each["asks"] and each["state"] == "waiting" for each in listed)
+
     folder.mkdir()
     program.write_text(SHARE)
-    await command(old, "run", program)  # builds its interpreter, which takes longer than `until` waits
+    await command(old, "run", program)  # builds its interpreter
     with NodeProcess(old, *store, *volume) as keeper:
         await command(old, "function", "register", program, "--volume", "data:/data")
-        for name in names:
+        for name in names:  # one at a time: the old node fails a function whose volume is in use
             await command(old, "function", "start", "--name", name, "share", 10)
-        until(lambda: [bool(each["asks"]) and each["state"] for each in listed_by_old()] == ["waiting"] * 2)
+            until_shown(listed_by_old, is_settled)
+            until_shown(lambda: json.loads(ww(old, "ps", "--json"))["processes"], lambda found: not found)
         assert keeper.stop() == 0
 
     with NodeProcess(new, *store, *volume) as keeper:

@@ -8,7 +8,6 @@ import json
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from memory_cluster import SLEEP
-from node_fleet import until
 from store_voters import until_three_vote
 from versions import (
     LOOPBACK,
@@ -20,6 +19,7 @@ from versions import (
     client_of,
     environment,
     run_program,
+    until_shown,
     ww,
 )
 
@@ -46,7 +46,7 @@ def start_old_cluster(version, start, folder):
         ww(environment(each, folder), "run", program)
     nodes = [start(tree, number) for number in range(3)]
     ww(env, "template", "set", "small", PROGRAMS / "small.toml")
-    until(lambda: ww(env, "kv", "status", "--json").count('"voter"') == 2)
+    until_shown(lambda: ww(env, "kv", "status", "--json"), lambda status: status.count('"voter"') == 2)
     (sleeper := folder / "sleep.wat").write_bytes(SLEEP)
     ww(env, "service", "run", "sleeper", sleeper)
     written = [json.loads(run_program(env, name)) for name in ("write_waiting.py", "write_sandboxes.py")]
