@@ -1,14 +1,18 @@
 """`ww ui`: its views, its actions and its protection. `test_backoffice_faults.py` visits every view."""
 
 import asyncio
+import contextlib
 import json
 import math
 from urllib.parse import urlencode
 
 import pytest
 from browser import NEEDS_BROWSER, opened
+from guests_fixtures import NEEDS_PYTHON_GUESTS
 from http_client import Client, get
+from kept_cluster import kept_cluster, new_sandbox
 from node_fleet import SPIN
+from tenant_cluster import SLEEPER, TENANT
 
 from wetware import Cluster, Node, connect, leash
 from wetware.admin.fleet import Fleet
@@ -47,17 +51,25 @@ async def node(tmp_path):
         yield node
 
 
+@contextlib.asynccontextmanager
+async def page_of(client):
+    rows, hosts = [NodeRow.of(record) for record in await client.nodes()], []
+    answers = WebUi(Fleet(client, rows, 60.0), TOKEN, hosts)
+    async with HttpServer(Address("127.0.0.1", 0), answers.handle_request) as server:
+        hosts.append(f"127.0.0.1:{server.port}")
+        yield f"http://{hosts[0]}"
+
+
 @pytest.fixture
 async def page(node, tmp_path):
     """The address of a page for a cluster of one node."""
     where = {"ns": "ui", "runtime": RuntimeDirectory(tmp_path / "run")}
-    async with Cluster(node, meta=["name=anna"], **where), connect(key=KEY, **where) as client:
-        rows = [NodeRow.of(record) for record in await client.nodes()]
-        hosts = []
-        answers = WebUi(Fleet(client, rows, 60.0), TOKEN, hosts)
-        async with HttpServer(Address("127.0.0.1", 0), answers.handle_request) as server:
-            hosts.append(f"127.0.0.1:{server.port}")
-            yield f"http://{hosts[0]}"
+    async with (
+        Cluster(node, meta=["name=anna"], **where),
+        connect(key=KEY, **where) as client,
+        page_of(client) as page,
+    ):
+        yield page
 
 
 async def ask(page, target, **options):
@@ -391,3 +403,56 @@ async def test_browser_shows_accounts_versions_and_the_states_of_the_command_lin
         ):
             await browser.run(f"location.hash = {address!r}")
             await browser.shows(*texts)
+
+
+async def test_process_of_a_job_is_named_by_its_queue(page, client):
+    queue = await client.jobs("letters")
+    await queue.use(SLEEPER)
+    await queue.add({"ada": "1"})
+    while not (processes := (await ask(page, "/state"))[1]["processes"]):  # noqa: ASYNC110 - there is no event
+        await asyncio.sleep(0.05)
+    assert [(each["child"], each["restarts"]) for each in processes] == [("job in letters", 0)]
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_only_its_account_and_an_operator_can_see_pause_and_remove_a_sandbox(tmp_path):
+    async with kept_cluster(tmp_path, root='grant = "all"', ada=TENANT, eve=TENANT) as cluster:
+        root, ada, eve = [await cluster.login(name) for name in ("root", "ada", "eve")]
+        box = await new_sandbox(ada.node.sandboxes, key="order 7")
+        subject, search = {"account": ada.id, "sandbox": box.id}, "/list?kind=sandboxes&search=order"
+        async with page_of(eve.client) as page:
+            assert (await ask(page, search))[1]["rows"] == []
+            for what in "pause sandbox", "remove sandbox":
+                assert (await post(page, what=what, **subject))[0] == 502
+        assert not (await box.info()).paused
+        for user in ada, root:
+            await box.resume()
+            async with page_of(user.client) as page:
+                assert [each["key"] for each in (await ask(page, search))[1]["rows"]] == ["order 7"]
+                assert await post(page, what="pause sandbox", **subject) == (200, {})
+            assert (await box.info()).paused
+        async with page_of(root.client) as page:
+            assert await post(page, what="remove sandbox", **subject) == (200, {})
+        assert await ada.node.sandboxes.list() == []
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+@NEEDS_BROWSER
+async def test_browser_shows_a_sandbox_as_plain_text_and_pauses_and_removes_it(page, client, tmp_path):
+    sandboxes = (await client.reached()).sandboxes
+    info = await sandboxes.create(key=SCRIPT, metadata={"<b>team</b>": SCRIPT}, timeout="1h")
+    async with opened(f"{page}/#{TOKEN}", tmp_path / "browser") as browser:
+        await browser.click("#navigation a", "Sandboxes")
+        await browser.shows(info.id, f"<b>team</b>={SCRIPT}")
+        await browser.click("td a", info.id)
+        assert (await browser.shows("Memory limit", "<b>team</b>")).count(SCRIPT) == 2
+        await browser.click("button", "Pause")
+        await browser.shows("Its next use resumes it")
+        assert (await sandboxes[info.id].info()).paused
+        await browser.click("button", "Remove")
+        await browser.shows("Its variables and files are deleted")
+        await browser.click("#ask-yes")
+        await browser.shows("There are no kept sandboxes")
+        assert await browser.run("document.title") == "wetware"

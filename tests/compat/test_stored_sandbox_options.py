@@ -1,7 +1,17 @@
 """The options of kept sandboxes in a data directory that format 9 and the current version open in turn."""
 
 import pytest
-from versions import LOOPBACK, ROOT, NodeProcess, checkout_or_skip, client_of, environment, formats, ww
+from versions import (
+    LOOPBACK,
+    PREVIOUS_RELEASE,
+    ROOT,
+    NodeProcess,
+    checkout_or_skip,
+    client_of,
+    environment,
+    formats,
+    ww,
+)
 
 from wetware.errors import WetwareError
 
@@ -47,3 +57,21 @@ async def test_old_node_cannot_start_a_sandbox_without_internet_and_its_own_keep
             ]
             assert modes == ["client", "template"]
         assert node.stop() == 0
+
+
+async def test_previous_release_preserves_a_key_and_its_fork_does_not_show_it(tmp_path):
+    old_env, new_env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path), environment(ROOT, tmp_path)
+    words = ["--data", tmp_path / "node", *LOOPBACK]
+    with NodeProcess(new_env, *words) as node:
+        sandbox = ww(new_env, "sandbox", "create", "--key", "ada").strip()
+        assert node.stop() == 0
+    with NodeProcess(old_env, *words) as node:
+        async with client_of(node, tmp_path) as client:
+            box = (await client.reached()).sandboxes[sandbox]
+            await box.set_timeout("1h")  # rewrites the record
+            fork = await box.fork()
+        assert node.stop() == 0
+    with NodeProcess(new_env, *words) as node:
+        async with client_of(node, tmp_path) as client:
+            listed = await (await client.reached()).sandboxes.list()
+    assert {each.id: each.key for each in listed} == {sandbox: "ada", fork.id: ""}

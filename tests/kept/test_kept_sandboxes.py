@@ -275,3 +275,14 @@ async def test_sandbox_id_gives_no_access(tmp_path):
 def test_invalid_options_are_refused(content):
     with pytest.raises(LocalError):
         SandboxOptions.from_client(memoryview(content))
+
+
+@pytest.mark.slow
+async def test_key_is_shown_but_not_for_a_fork_or_to_a_holder_of_only_that_sandbox(tmp_path):
+    async with kept_cluster(tmp_path) as cluster:
+        sandboxes = await sandboxes_of(cluster)
+        box = await new_sandbox(sandboxes, key="ada")
+        fork = await box.fork(key="second")
+        assert {each.id: each.key for each in await sandboxes.list()} == {box.id: "ada", fork.id: ""}
+        limited = KeptSandboxes(cluster.kept[0].for_token(cluster.keys["ada"].peer, box.id))
+        assert ((await box.info()).key, (await limited[box.id].info()).key) == ("ada", "")

@@ -24,8 +24,8 @@ def _address_of(key: str) -> Address:
 def _matches(item: Item, search: str) -> bool:
     if search in item.key:
         return True
-    record = Entry.decode(_address_of(item.key), item.value).record  # its `env` must not be searchable
-    return any(search in each for each in (record.name, record.template, *record.metadata.values()))
+    info = Entry.decode(_address_of(item.key), item.value).info()  # its `env` must not be searchable
+    return any(search in each for each in (info.name, info.key, info.template, *info.metadata.values()))
 
 
 async def _rows(store: InternalRecords, records: list[tuple[str, bytes]]) -> list[dict[str, object]]:
@@ -42,7 +42,7 @@ async def _rows(store: InternalRecords, records: list[tuple[str, bytes]]) -> lis
 
 
 async def sandbox_page(store: InternalRecords, query: Query) -> dict[str, object]:
-    """Return a page, awake sandboxes first. `name` is an id; `search` matches ids, names and metadata."""
+    """Return a page, awake sandboxes first. `name` is an id; `search` matches ids, keys and labels."""
     scope = f"{query.account}/" if query.account else ""
     _, holder_prefix, _ = KEY_PREFIXES
     awake = {_address_of(item.key).record async for item in store.items(holder_prefix + scope)}

@@ -80,7 +80,7 @@ COMMANDS = {
     "gateway": ("wetware.cli.gateway.serve", "gateway", "Serve sandboxes over HTTP."),
     "token": ("wetware.cli.gateway.token", "token", "Create, list and revoke the gateway's tokens."),
     "template": ("wetware.cli.gateway.template", "template", "Define what the gateway's sandboxes get."),
-    "sandbox": ("wetware.cli.gateway.sandbox", "sandbox", "List, inspect and delete kept sandboxes."),
+    "sandbox": ("wetware.cli.gateway.sandbox", "sandbox", "Create, use, list and delete kept sandboxes."),
     "bench": ("wetware.cli.bench", "bench", "Benchmark nodes and programs on this machine."),
     "doctor": ("wetware.cli.doctor", "doctor", "Check this machine's setup and suggest fixes."),
     "completion": ("wetware.cli.completion", "completion", "Print the shell's completion script."),

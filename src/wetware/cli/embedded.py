@@ -26,6 +26,7 @@ from wetware.cli.loading import INSPECT_HINT, translate_load_errors
 from wetware.cli.results import Block, Text
 from wetware.errors import LimitError
 from wetware.process.reasons import Exited, Trapped, with_backtrace
+from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE
 
 if TYPE_CHECKING:
@@ -71,6 +72,7 @@ class RunRequest:
         serve: the address and settings if the program is a web application, else None.
         compile_time: the compile timeout in seconds; None for the node's default.
         fetch: whether to download the packages listed in a Python file's script block.
+        packages: further requirements of that file.
         invoke: the exported function to call with `arguments`; None to run a command.
     """
 
@@ -92,6 +94,7 @@ class RunRequest:
     serve: Serve | None = None
     compile_time: float | None = None
     fetch: bool = True
+    packages: Sequence[str] = ()
     invoke: str | None = None
 
 
@@ -254,7 +257,7 @@ async def _load_and_run(
         # a reader that closes the pipe, as `head` does, needs no message about it
         quiet=interrupts.received is not None
         or (usual and (not lost or isinstance(failure, BrokenPipeError))),
-        hint=_missing_grant_hint(request, process, program, reason),
+        hint=_missing_grant_hint(request, process, program, reason) or _missing_input_hint(request),
     )
 
 
@@ -287,6 +290,16 @@ def _missing_grant_hint(request: RunRequest, process: Process, program: Program,
     if not (failed and asked) or request.executor or program.explains:
         return ""
     return "the program requested its session, which has no executor: add --grant executor"
+
+
+def _missing_input_hint(request: RunRequest) -> str:
+    """Return a hint to use `--stdin` if the program may have read its empty input in place of ours."""
+    is_isolated = request.isolation.get("isolation", "shared") != "shared"  # a worker reports no such read
+    if request.stdin or not (CLOSED_INPUT.was_read or is_isolated):
+        return ""
+    from wetware.cli.local_input import unused_input_hint
+
+    return unused_input_hint(was_wanted=CLOSED_INPUT.was_read)
 
 
 def unrunnable_program_hint(request: RunRequest) -> str:

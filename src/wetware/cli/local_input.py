@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import fcntl
+import os
+import select
+import termios
 import threading
 from typing import TYPE_CHECKING, Final
 
@@ -10,14 +14,25 @@ from wetware.admin.command_error import CommandError
 from wetware.cli.blocking_streams import read_blocking
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
+    from collections.abc import AsyncGenerator
 
-__all__ = ["read_chunks"]
+__all__ = ["read_chunks", "unused_input_hint"]
 
 CHUNK_BYTES: Final = 64 << 10
 
 
-async def read_chunks(descriptor: int = 0) -> AsyncIterator[bytes]:
+def unused_input_hint(*, was_wanted: bool) -> str:
+    """Return a hint if stdin is a pipe or file with data or, with `was_wanted`, a pipe that may get some."""
+    try:
+        has_data = any(fcntl.ioctl(0, termios.FIONREAD, bytes(4)))
+    except OSError:  # such as /dev/null
+        return ""
+    if os.isatty(0) or not (has_data or (was_wanted and not select.select([0], [], [], 0)[0])):
+        return ""
+    return "the program did not get this command's input: add --stdin, or else < /dev/null"
+
+
+async def read_chunks(descriptor: int = 0) -> AsyncGenerator[bytes, None]:
     """Yield a file descriptor's content in chunks until EOF. Raises `CommandError` if a read fails."""
     loop = asyncio.get_running_loop()
     queue: asyncio.Queue[bytes | OSError] = asyncio.Queue(1)

@@ -41,6 +41,7 @@ __all__ = [
     "parse_volume",
     "pop_environment_options",
     "pop_isolation_options",
+    "python_options",
     "read_environment_file",
     "stdin_option",
 ]
@@ -323,6 +324,26 @@ _LIMIT_TYPES: dict[str, tuple[click.ParamType[Any], str]] = {
 }
 
 
+class _RequirementParamType(TextParamType):
+    name = "requirement"
+
+    def read(self, text: str) -> str:
+        """Return a package's name and versions. pip would take other text for an option, file or URL."""
+        from wetware.wasm.python.declared import is_index_requirement
+
+        if not is_index_requirement(text):
+            raise ValueError(f"{text!r} is not a package from an index, such as 'jinja2>=3'")
+        return text
+
+
+def python_options(command: F) -> F:
+    """Add `-c` and `--package` to a command, as the parameters `code` and `package`."""
+    about = "A package that the Python program may import. Repeatable."
+    command = click.option("--package", type=_RequirementParamType(), multiple=True, help=about)(command)
+    about = "Treat FILE as Python code, like python -c."
+    return click.option("-c", "code", is_flag=True, allow_from_autoenv=False, help=about)(command)
+
+
 def environment_options(command: F) -> F:
     """Add `--env` and `--env-file` to a command; `pop_environment_options` reads them."""
     for option in reversed(_ENVIRONMENT_OPTIONS):
@@ -382,17 +403,20 @@ def pop_isolation_options(options: dict[str, object]) -> IsolationArguments:
     return {"isolation": mode} if mode else {}
 
 
-def limit_options(command: F, *, deadline: str = "") -> F:
+def limit_options(command: F, *, deadline: str = "", timeout_variable: str = "") -> F:
     """Add the resource limit options to a command. `limit_arguments_from_options` reads them.
 
-    `deadline` is the default of that limit, for the help text.
+    `deadline` is the default of that limit, for the help text. With `timeout_variable`, that environment
+    variable and `--timeout` set it too.
     """
     for name, limit in reversed(LIMITS.items()):
         (kind, example), default = _LIMIT_TYPES[limit.unit], limit.default or limit.implied
         shown = format_size(default).replace(" ", "") if default and limit.unit == "size" else default
         shown = deadline if name == "deadline" else shown
         text = f"Maximum {limit.measures}{example}; by default {shown or 'no limit'}."
-        command = click.option(limit.flag, type=kind, help=text)(command)
+        variable = timeout_variable if name == "deadline" else ""
+        flags = (limit.flag, "--timeout") if variable else (limit.flag,)
+        command = click.option(*flags, type=kind, envvar=variable or None, help=text)(command)
     return command
 
 

@@ -6,6 +6,7 @@ import contextlib
 import os
 import sys
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, BinaryIO, Literal, TextIO
 
@@ -26,6 +27,7 @@ from wetware.cli.options import (
     limit_options,
     pop_environment_options,
     pop_isolation_options,
+    python_options,
     stdin_option,
 )
 from wetware.cli.serving import pop_serving_options, serving_options
@@ -75,6 +77,7 @@ class _OutputFile(click.File):
 )
 @click.argument("file", type=PROGRAM_TYPE)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
+@python_options
 @click.option(
     "--shell",
     is_flag=True,
@@ -101,7 +104,7 @@ class _OutputFile(click.File):
 @network_options
 @leash_option
 @serving_options
-@limit_options
+@partial(limit_options, timeout_variable="WW_RUN_TIMEOUT")
 @isolation_options
 @click.option(
     "--compile-time",
@@ -127,6 +130,8 @@ class _OutputFile(click.File):
 def run(
     *,
     file: str,
+    code: bool,
+    package: tuple[str, ...],
     shell: bool,
     invoke: str | None,
     arguments: tuple[str, ...],
@@ -155,6 +160,8 @@ def run(
 
     if shell and arguments:
         raise click.UsageError("--shell takes one command: put it in quotes, after all options")
+    if shell and code:
+        raise click.UsageError("-c and --shell cannot be used together")
     if file == "-" and stdin:
         raise click.UsageError("stdin cannot be both the program (FILE is -) and its input (--stdin)")
     http, tcp, objects = apply_leash_file(*pop_network_options(options), options.pop("rules"))
@@ -163,7 +170,7 @@ def run(
         raise click.UsageError("--serve and --stdin cannot be used together: a web application has no input")
     if serve is not None and invoke is not None:
         raise click.UsageError("--serve and --invoke cannot be used together")
-    cid = None if shell else cid_of(file)
+    cid = None if shell or code else cid_of(file)
     if cid is None and http is None and tcp is None and serve is None and not objects:
         from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
 
@@ -171,7 +178,7 @@ def run(
     from wetware.cli.embedded import RunRequest
     from wetware.cli.running import run_to_completion
 
-    program, name = _program_and_name(file, shell=shell)
+    program, name = (bundle_code(file), "-c") if code else _program_and_name(file, shell=shell)
     request = RunRequest(
         program=program,
         name=name,
@@ -191,6 +198,7 @@ def run(
         serve=serve,
         compile_time=compile_time,
         fetch=not no_fetch,
+        packages=package,
         invoke=invoke,
     )
     try:
@@ -209,6 +217,15 @@ def run(
         raise
     write_summary(json_file, result.to_json())
     return result
+
+
+def bundle_code(code: str) -> bytes:
+    """Return the program for `-c`. Like Python 3.14, it removes the code's common indentation."""
+    from textwrap import dedent
+
+    from wetware.wasm.python.bundle import MAIN_FILE_NAME, create_archive
+
+    return create_archive({MAIN_FILE_NAME: dedent(code).encode(errors="surrogateescape")})
 
 
 def _program_and_name(file: str, *, shell: bool) -> tuple[bytes | Path, str]:

@@ -23,10 +23,8 @@ __all__ = ["run_to_completion"]
 def run_to_completion(request: RunRequest) -> RunResult:
     """Run a program, explaining any long wait to the user. Raises the same errors as `run_embedded`."""
     show_warnings()
-    if (
-        request.fetch
-        and (program := bundle_script_packages(request.program, request.name)) is not request.program
-    ):
+    program = bundle_script_packages(request.program, request.name, request.packages, fetch=request.fetch)
+    if program is not request.program:
         from dataclasses import replace
 
         request = replace(request, program=program)

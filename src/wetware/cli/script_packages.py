@@ -7,11 +7,17 @@ program that was sent to it.
 from __future__ import annotations
 
 from pathlib import Path
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 __all__ = ["bundle_script_packages"]
 
 
-def bundle_script_packages(program: Path | bytes, name: str) -> Path | bytes:
+def bundle_script_packages(
+    program: Path | bytes, name: str, packages: Sequence[str] = (), *, fetch: bool = True
+) -> Path | bytes:
     """Bundle a Python file with the packages that its `# /// script` header lists.
 
     Any other program is returned unchanged.
@@ -19,18 +25,23 @@ def bundle_script_packages(program: Path | bytes, name: str) -> Path | bytes:
     Args:
         program: the program's path, or the bytes that `read_program` returned.
         name: the program's name in messages.
+        packages: further requirements, from `--package`.
+        fetch: whether to include the header's packages.
 
     Raises:
         CommandError: the packages cannot be downloaded.
     """
-    if isinstance(program, Path) and program.suffix != ".py":  # the common case needs no imports
+    source = _script_source(program) if fetch or packages else None
+    if source is None:
+        if packages and (isinstance(program, bytes) or program.suffix != ".py"):
+            import click
+
+            raise click.UsageError("--package needs one Python file; add a folder's packages with `ww build`")
         return program
-    source = _script_source(program)
     from wetware.wasm.python.compression import mentions_compression
 
-    if (b"///" not in source or b"script" not in source) and not mentions_compression(
-        source.decode("latin-1")
-    ):
+    has_header = b"///" in source and b"script" in source
+    if not (packages or has_header or mentions_compression(source.decode("latin-1"))):
         return program
     from wetware.admin.command_error import CommandError
     from wetware.cli.exit_codes import ExitCode
@@ -41,12 +52,12 @@ def bundle_script_packages(program: Path | bytes, name: str) -> Path | bytes:
     try:
         with WaitIndicator() as waiting:
             waiting.begin(f"fetching the packages that {name} requires; they will be cached", after=0.5)
-            return script_with_packages(source, _print_pip_line) or program
+            return script_with_packages(source, _print_pip_line, packages, declared=fetch) or program
     except WetwareError as problem:
         raise CommandError(
             f"{name}: {problem}",
             exit_code=ExitCode.NOT_RUNNABLE,
-            hint="--no-fetch runs it without the packages listed in its script block",
+            hint="" if packages else "--no-fetch runs it without the packages listed in its script block",
         ) from None
 
 
@@ -58,8 +69,10 @@ def _print_pip_line(line: str) -> None:
         note(line)
 
 
-def _script_source(program: Path | bytes) -> bytes:
-    """Return the source of a program that is a single Python file, or empty bytes for any other program."""
+def _script_source(program: Path | bytes) -> bytes | None:
+    """Return the source of a program that is a single Python file, or None for any other program."""
+    if isinstance(program, Path) and program.suffix != ".py":  # the common case needs no imports
+        return None
     from wetware.base.host_paths import open_host_path
     from wetware.base.text import strip_bom
     from wetware.errors import LocalError
@@ -69,8 +82,8 @@ def _script_source(program: Path | bytes) -> bytes:
             with open(program, "rb", opener=open_host_path) as file:
                 return strip_bom(file.read())
         except (OSError, LocalError):  # loading the file reports the error
-            return b""
+            return None
     from wetware.wasm.python.bundle import MAIN_FILE_NAME, is_bundle, unbundle
 
     files = unbundle(program) if is_bundle(program) else {}
-    return files[MAIN_FILE_NAME] if len(files) == 1 else b""
+    return files.get(MAIN_FILE_NAME) if len(files) == 1 else None

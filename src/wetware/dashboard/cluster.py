@@ -9,6 +9,7 @@ from wetware.admin.accounts import Account, named_account, process_owners
 from wetware.admin.nodes import parse_target
 from wetware.admin.plurals import pluralize
 from wetware.admin.processes import compute_cpu_usage, in_tree_order, supervision_json, with_waiting_children
+from wetware.admin.sandboxes import remove_sandbox, sandboxes_of
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.tokens.client import GatewayReport, TokenAdmin
@@ -39,7 +40,7 @@ class _BlobRow(TypedDict):
 
 
 class ClusterViews:
-    """Builds the JSON for the web UI's cluster pages, and performs the UI's actions on processes."""
+    """Builds the JSON for the web UI's cluster pages, and performs the UI's actions on them."""
 
     def __init__(self, health: ClusterHealth) -> None:
         self._health = health
@@ -177,6 +178,13 @@ class ClusterViews:
         else:
             process = await self._fleet.process(target)
             await (process.pause() if action == "pause" else process.resume())
+
+    async def control_sandbox(self, account: str, sandbox: str, *, remove: bool) -> None:
+        """Remove or pause a kept sandbox. A busy one refuses the pause."""
+        if remove:
+            await remove_sandbox(self._health, account, sandbox)
+        else:
+            await (await sandboxes_of(self._health, account))[sandbox].pause()
 
 
 def _shorten(text: str) -> str:

@@ -263,6 +263,10 @@ class WebUi:
             return self._require_cluster_views.work.answer(
                 WorkItemRef.parse(fields), str(fields["address"]), str(fields["text"])
             )
+        if what in ("pause sandbox", "remove sandbox"):
+            return self._require_cluster_views.cluster.control_sandbox(
+                str(fields["account"]), str(fields["sandbox"]), remove=what == "remove sandbox"
+            )
         if what in WORK_ACTIONS:
             return self._require_cluster_views.work.apply_action(what, WorkItemRef.parse(fields))
         if what in PROCESS_ACTIONS:

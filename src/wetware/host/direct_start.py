@@ -24,6 +24,7 @@ from wetware.services.outbound.grants import with_network_capabilities
 from wetware.services.reuse_labels import label_with_grants
 from wetware.services.volumes import local_volumes
 from wetware.spawn.arguments import check_arguments
+from wetware.spawn.lineage import current_lineage
 from wetware.spawn.spec import is_isolated, reuse_label_of
 from wetware.wasm.limits import Limits
 
@@ -73,6 +74,7 @@ async def start_directly(executor: ExecutorFacade, source: bytes | Path, spec: M
         "name": spec.get("name") or (source.name if isinstance(source, Path) else None),
         "args": spec.get("args") or (),
         "env": spec.get("env"),
+        "lineage": current_lineage(),
         "stdin": spec["stdin"],
         "stdout": "pipe",
         "stderr": "pipe",

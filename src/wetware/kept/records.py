@@ -182,6 +182,7 @@ class SandboxInfo(JsonRecord):
         unsaved_since: When its oldest unsaved change was made, or 0. It appears within a few seconds.
         save_error: Why its last save failed, until one succeeds; usually empty.
         seconds_left: The rest of its timeout, if it has one and the node reports it.
+        key: The `key` of `KeptSandboxes.create`. It is empty for a fork, and if 0.2.0 has created it.
     """
 
     id: str
@@ -200,6 +201,7 @@ class SandboxInfo(JsonRecord):
     save_error: str = ""
     seconds_left: float | None = field(default=None, compare=False)
     internet: bool = True
+    key: str = ""
 
     def expires_within(self, seconds: float) -> bool:
         """Return whether its timeout can end within this time, even if a wall clock is wrong."""

@@ -149,18 +149,22 @@ def _check_modules_exist(program: Path, modules: bytes) -> None:
             raise NotRunnableError([LocalError(f"{problem}; correct the name, or add it to `packages`")])
 
 
-def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes | None:
-    """Bundle a script with the packages in its PEP 723 metadata. Return None if it declares none.
+def script_with_packages(
+    source: bytes, say: Callable[[str], object], packages: Sequence[str] = (), *, declared: bool = True
+) -> bytes | None:
+    """Bundle a script with the packages in its PEP 723 metadata. Return None if it needs none.
 
     Args:
         source: The content of the script.
         say: Called with each progress message for the user.
+        packages: Further requirements, which the caller has checked with `is_index_requirement`.
+        declared: If false, it gets only `packages`.
 
     Raises:
         BundleError: The metadata is invalid, or names something other than packages from an index.
         BrokenError: The package index is unreachable.
     """
-    requirements = header_requirements(source)
+    requirements = (*packages, *(header_requirements(source) if declared else ()))
     if mentions_compression(source.decode("latin-1")):
         requirements = tuple(with_compression(requirements))
     if not requirements:

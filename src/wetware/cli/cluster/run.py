@@ -42,6 +42,7 @@ from wetware.cli.options import (
     limit_options,
     pop_environment_options,
     pop_isolation_options,
+    python_options,
     stdin_option,
 )
 from wetware.cli.script_packages import bundle_script_packages
@@ -82,6 +83,7 @@ WAIT_NOTICE_DELAY_SECONDS = 1.0
 )
 @click.argument("file", type=PROGRAM_TYPE)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
+@python_options
 @click.option(
     "--on",
     metavar="NODE",
@@ -183,7 +185,9 @@ class _RunOptions:
 
     def __init__(self, file: str, given: dict[str, Any]) -> None:
         self.file = file
-        self.name = "stdin" if file == "-" else Path(file).name
+        self.is_code: bool = given.pop("code")
+        self.packages: tuple[str, ...] = given.pop("package")
+        self.name = "-c" if self.is_code else "stdin" if file == "-" else Path(file).name
         self.arguments: tuple[str, ...] = given.pop("arguments")
         self.environment: dict[str, str] = pop_environment_options(given)
         self.volumes: tuple[VolumeGrant, ...] = given.pop("volumes")
@@ -217,7 +221,7 @@ class _RunOptions:
         """
         from wetware.cli.loading import INSPECT_HINT, translate_load_errors
         from wetware.cli.program_by_cid import cid_of
-        from wetware.cli.run import read_program
+        from wetware.cli.run import bundle_code, read_program
         from wetware.services.blobs.program_source import ProgramSource
         from wetware.wasm.component.linkage import is_callable
         from wetware.wasm.component.reader import read_component
@@ -225,11 +229,16 @@ class _RunOptions:
         from wetware.wasm.loading.module import ModuleKind, kind_of
         from wetware.wasm.program import NO_MAIN_FUNCTION
 
-        if cid := cid_of(self.file):
+        source: bytes | Path
+        if self.is_code:
+            source = bundle_code(self.file)
+        elif not self.packages and (cid := cid_of(self.file)):
             return cid
-        source: bytes | Path = read_program(sys.stdin.buffer) if self.file == "-" else Path(self.file)
-        if self.fetch:
-            source = await asyncio.to_thread(bundle_script_packages, source, self.name)
+        else:
+            source = read_program(sys.stdin.buffer) if self.file == "-" else Path(self.file)
+        source = await asyncio.to_thread(
+            bundle_script_packages, source, self.name, self.packages, fetch=self.fetch
+        )
         with translate_load_errors(self.name, lambda: INSPECT_HINT):
             content = await program_bytes(source)
         with contextlib.suppress(LocalError):  # the node reports a malformed component

@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.admin.health import ClusterHealth
-    from wetware.schema.accounts_capnp import Monitor
 
 __all__ = ["ls", "rm", "sandbox", "show"]
 
@@ -34,6 +33,9 @@ _Row = dict[str, object]
 
 class _Commands(LazyGroup):
     table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
+        "create": (f"{__name__}_use", "create", "Start a kept sandbox."),
+        "exec": (f"{__name__}_use", "exec_", "Run a command in a kept sandbox."),
+        "cp": (f"{__name__}_use", "cp", "Copy files into or out of a kept sandbox."),
         "ls": (__name__, "ls", "List kept sandboxes."),
         "show": (__name__, "show", "Describe a kept sandbox."),
         "rm": (__name__, "rm", "Delete kept sandboxes."),
@@ -56,11 +58,6 @@ def _query(options: ClientOptions, request: Callable[[ClusterHealth], Awaitable[
     return asyncio.run(send())
 
 
-async def _find(sandbox_id: str, health: ClusterHealth) -> _Row | None:
-    rows: list[_Row] = (await health.list_work_page(kind="sandboxes", name=sandbox_id))["rows"]
-    return next((row for row in rows if row["id"] == sandbox_id), None)
-
-
 def _describe(row: _Row) -> dict[str, str]:
     info = SandboxInfo.decode(json.dumps(row).encode())
 
@@ -70,6 +67,7 @@ def _describe(row: _Row) -> dict[str, str]:
     age = max(0, round(time.time() - info.unsaved_since))
     return {
         **{name: str(row[name]) for name in ("id", "name", "template", "state", "node")},
+        "key": info.key,
         "account": str(row["owner"] or "(you)"),
         "created": moment(info.created),
         "saved": moment(info.saved),
@@ -103,7 +101,7 @@ def ls(*, account: str | None, **options: Unpack[ClientOptions]) -> Report:
         return rows
 
     rows = _query(options, read)
-    columns = ("id", "name", "account", "template", "state", "node", "unsaved", "expires")
+    columns = ("id", "name", "account", "template", "state", "node", "unsaved", "expires", "key")
     cells = [[each[column] for column in columns] for each in map(_describe, rows)]
     return Report(Table("sandboxes", columns, cells), {"sandboxes": rows})
 
@@ -114,7 +112,9 @@ def ls(*, account: str | None, **options: Unpack[ClientOptions]) -> Report:
 @json_option
 def show(*, sandbox_id: str, **options: Unpack[ClientOptions]) -> Report:
     """Describe a kept sandbox, without waking it."""
-    if (row := _query(options, partial(_find, sandbox_id))) is None:
+    from wetware.admin.sandboxes import find_sandbox
+
+    if (row := _query(options, partial(find_sandbox, sandbox=sandbox_id))) is None:
         raise CommandError(
             f"{NoSandboxError.PREFIX}{sandbox_id!r}", exit_code=ExitCode.NOT_FOUND, hint="see `ww sandbox ls`"
         )
@@ -133,15 +133,13 @@ class RemovedSandboxes(Removal):
 @json_option
 def rm(*, ids: tuple[str, ...], **options: Unpack[ClientOptions]) -> RemovedSandboxes:
     """End kept sandboxes, and delete their variables and files."""
-
-    async def kill(row: _Row, monitor: Monitor) -> None:
-        await monitor.kill_sandbox(account=str(row["account"]), sandbox=str(row["id"]))
+    from wetware.admin.sandboxes import find_sandbox, remove_sandbox
 
     async def remove(health: ClusterHealth) -> RemovedSandboxes:
         removed = []
         for each in ids:
-            if (row := await _find(each, health)) is not None:
-                await health.call_monitor(partial(kill, row))
+            if (row := await find_sandbox(health, each)) is not None:
+                await remove_sandbox(health, str(row["account"]), each)
                 removed.append(each)
         return RemovedSandboxes(removed, [each for each in ids if each not in removed])
 

@@ -12,7 +12,7 @@ const nodeLink = (process) => link(process.on, ["node", process.key.split("@")[1
 function processButtons(process) {
   const about = `${process.pid} on ${process.on}`;
   const run = (what, success) => () => act({ what, process: process.key }, `Process ${about} was ${success}.`);
-  const kill = () => confirmed("Kill", `Kill process ${about}?`, `${process.command} is killed, with all of its descendants.`, run("kill", "killed"));
+  const kill = () => confirmed("Kill", `Kill process ${about}?`, `${process.child || process.command} is killed, with all of its descendants.`, run("kill", "killed"));
   return [
     process.state === "paused" ? button("Resume", run("resume", "resumed"), { about }) : button("Pause", run("pause", "paused"), { about }),
     button("Kill", kill, { about, danger: true }),
@@ -24,7 +24,7 @@ function processTable(route, processes, { tree = true } = {}) {
     Process: (row) => h("span.nowrap", null, h("span.lead", null, tree && row.lead), row.pid ? link(String(row.pid), ["process", row.key]) : "-"),
     Node: nodeLink,
     Program: (row) => h("span.detail", null, row.command),
-    ...(processes.some((row) => row.child) && { Child: (row) => row.child, "#Restarts": (row) => row.child && number(row.restarts) }),
+    ...(processes.some((row) => row.child) && { Name: (row) => row.child, "#Restarts": (row) => row.child && number(row.restarts) }),
     State: stateBadge,
     "#CPU": (row) => percent(row.share),
     "#Memory": (row) => size(row.memory),
@@ -42,7 +42,7 @@ export async function process({ path: [, key] }) {
   const found = state.processes.find((row) => row.key === key);
   return [
     heading([link("Processes", ["processes"])], key.split("@")[0], stateBadge(found ?? { state: "not running" }), found && processButtons(found)),
-    found && facts({ Account: await accountName({ process: key }), Node: nodeLink(found), Program: found.command, CPU: percent(found.share), Memory: size(found.memory) }),
+    found && facts({ Account: await accountName({ process: key }), Node: nodeLink(found), Name: found.child, Program: found.command, CPU: percent(found.share), Memory: size(found.memory) }),
     section("Output", output.text ? h("div.log", null, h("pre", { tabindex: 0 }, output.text)) : muted(output.error?.message ?? "No output yet.")),
   ];
 }

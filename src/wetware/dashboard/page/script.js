@@ -18,7 +18,7 @@ const TABS = [
   ["Services", { services: work.services, service: work.service }],
   ["Functions", { functions: work.functions, function: work.durableFunction }],
   ["Schedules", { schedules: work.schedules, schedule: work.schedule }],
-  ["Sandboxes", { sandboxes: work.sandboxes }],
+  ["Sandboxes", { sandboxes: work.sandboxes, sandbox: work.sandbox }],
   ["Nodes", { nodes: cluster.nodes, node: cluster.node }],
   ["Processes", { processes: cluster.processes, process: cluster.process }],
   ["Store", { store: cluster.store }],

@@ -1,4 +1,4 @@
-// The views of queues, jobs, services, functions and schedules.
+// The views of queues, jobs, services, functions, schedules and sandboxes.
 
 import { act, address, confirmed, get, request } from "./api.js";
 import { h } from "./dom.js";
@@ -257,19 +257,6 @@ function runNow({ account, queue, name }) {
   return button("Run now", () => act({ what: "run now", kind: "schedule", account, queue, name }, `Added a job for ${name}.`), { about: name });
 }
 
-export async function sandboxes(route) {
-  const { content } = await list(route, { kind: "sandboxes" }, {
-    Sandbox: (row) => [code(row.id), " ", row.name, owner(row)],
-    Template: (row) => row.template,
-    State: (row) => [badge(row.state), " ", row.save_error],
-    Node: (row) => row.node,
-    Saved: (row) => time(row.saved),
-    "#Unsaved for": (row) => row.unsaved_since > 0 && duration(Math.max(Date.now() / 1000 - row.unsaved_since, 0)),
-    Expires: (row) => time(row.expires),
-  }, ["There are no kept sandboxes. Clients of ", code("ww gateway"), " create them."]);
-  return [heading([], "Sandboxes"), content];
-}
-
 export async function schedules(route) {
   const { content } = await list(route, { kind: "schedules" }, {
     Schedule: (row) => [link(row.name, ["schedule", row.account, row.queue, row.name]), owner(row)],
@@ -293,5 +280,47 @@ export async function schedule(route) {
     facts({ Account: await accountName({ account }), Queue: link(queue, ["queue", account, queue]), Runs: timesOf(view), "Next run": !view.paused && time(view.next) }),
     section("Last runs", table(runs.rows, rowKey, jobColumns(queue), "No run is stored."), pager(route, runs.total)),
     textSection("Item", view.item),
+  ];
+}
+
+// --- kept sandboxes
+const unsavedFor = (row) => row.unsaved_since > 0 && duration(Math.max(Date.now() / 1000 - row.unsaved_since, 0));
+
+function sandboxButtons({ account, id, name, paused }, next) {
+  const pause = () => act({ what: "pause sandbox", account, sandbox: id }, `Paused ${id}. Its next use resumes it.`);
+  const remove = () => act({ what: "remove sandbox", account, sandbox: id }, `Removed ${id}.`, next);
+  const ask = () => confirmed("Remove sandbox", `Remove sandbox ${id}?`, "Its variables and files are deleted.", remove);
+  return [!paused && !name && button("Pause", pause, { about: id }), button("Remove", ask, { about: id, danger: true })];
+}
+
+export async function sandboxes(route) {
+  const { content } = await list(route, { kind: "sandboxes" }, {
+    Sandbox: (row) => [link(h("code.nowrap", null, row.id), ["sandbox", row.account, row.id]), owner(row)],
+    "Key or name": (row) => clamped(row.key || row.name),
+    Metadata: (row) => clamped(Object.entries(row.metadata).map((pair) => pair.join("=")).join(" ")),
+    Template: (row) => row.template,
+    State: (row) => [badge(row.state), " ", row.save_error],
+    "#Unsaved for": unsavedFor,
+    Expires: (row) => time(row.expires),
+    Actions: (row) => h("div.actions.nowrap", null, sandboxButtons(row)),
+  }, ["There are no kept sandboxes. Create one with ", code("ww sandbox create"), "."]);
+  return [heading([], "Sandboxes"), content];
+}
+
+export async function sandbox({ path: [, account, id] }) {
+  const view = (await get("/list", { kind: "sandboxes", account, name: id })).rows.find((row) => row.id === id);
+  const parents = [link("Sandboxes", ["sandboxes"])];
+  if (!view) return [heading(parents, id), muted("There is no such sandbox.")];
+  return [
+    heading(parents, id, badge(view.state), sandboxButtons(view, address(["sandboxes"]))),
+    facts({
+      Account: await accountName({ account }), Key: view.key, Name: view.name, Template: view.template, Node: view.node,
+      Created: time(view.created), Saved: time(view.saved) || "never", "Unsaved for": unsavedFor(view),
+      [view.on_timeout === "pause" ? "Pauses" : "Expires"]: time(view.expires),
+      "Memory limit": view.memory > 0 && size(view.memory), Internet: view.internet === false && "denied",
+    }),
+    textSection("Why its last save failed", view.save_error, "bad"),
+    textSection("Not yet reported to its client", view.notice),
+    section("Metadata", table(Object.entries(view.metadata), ([name]) => name, { Name: ([name]) => name, Value: ([, value]) => value }, "It has no metadata.")),
   ];
 }

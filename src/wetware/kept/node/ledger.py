@@ -33,7 +33,7 @@ from weakref import WeakValueDictionary
 from wetware.base.versions import TooNewError, Version, readable_fields, with_version
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
 from wetware.kept.node.timeouts import Timeouts
-from wetware.kept.records import NoSandboxError, SandboxInfo, SandboxOptions
+from wetware.kept.records import NoSandboxError, SandboxInfo, SandboxOptions, check_key, new_id
 from wetware.kv.core.transaction import Space
 from wetware.kv.named_blobs import NOT_REPLICATED
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -160,6 +160,7 @@ class Record(SandboxOptions):
     files_saved: float = 0.0
     claim: str = ""
     expires_at_uptime: float = 0.0
+    key: str = ""
     later_fields: Mapping[str, object] = field(default_factory=dict)
 
     @property
@@ -182,6 +183,7 @@ class Record(SandboxOptions):
 
     def _check_values(self) -> None:
         super()._check_values()
+        check_key("key", self.key)
         times = self.created, self.expires, self.saved, self.unsaved_since, self.expires_at_uptime
         if not (
             all(0 <= each <= _MAX_UNIX_TIME for each in times)
@@ -277,6 +279,8 @@ class Entry(NamedTuple):
         shared = {name: value for name, value in vars(record).items() if name in SandboxInfo.__annotations__}
         left = self.seconds_left if math.isfinite(self.seconds_left) else None
         shared |= {"notice": record.report, "template": record.template_name, "internet": record.internet}
+        if record.key and new_id(self.address.account, "create", record.key) != self.address.id:
+            shared["key"] = ""  # a fork copies its parent's record, also on a node of 0.2.0
         return SandboxInfo(id=self.address.id, awake=bool(self.holder), seconds_left=left, **shared)
 
 

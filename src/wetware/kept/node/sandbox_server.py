@@ -108,7 +108,8 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
 
     # --- the record
     async def info(self, *, context: object) -> wire.KeptSandbox_InfoResults_Fields:
-        return {"info": (await self._access.keeper().ledger.get(self._address)).info().encode()}
+        info = (await self._access.keeper().ledger.get(self._address)).info()
+        return {"info": (replace(info, key="") if self._access.only else info).encode()}
 
     async def set_timeout(self, *, timeout: float, context: object) -> None:
         seconds = timeout_from_wire(timeout)

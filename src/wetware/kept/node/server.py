@@ -29,7 +29,7 @@ class SandboxesServer(wire.Sandboxes_Server):
         from wetware.kept.records import SandboxOptions, new_id
 
         keeper, account = self._access.keeper(manage=True), self._access.account
-        record = Record(**vars(SandboxOptions.from_client(options)), created=time.time())
+        record = Record(**vars(SandboxOptions.from_client(options)), created=time.time(), key=key)
         entry = await keeper.create(Address(account, new_id(account, "create", key)), record)
         return {"info": entry.info().encode()}
 

@@ -55,8 +55,10 @@ class Input(Protocol):
 
 class _ClosedInput:
     filetype = FILETYPE_UNKNOWN
+    was_read = False  # by any guest of this operating-system process, for a hint of `ww run`
 
     def read(self, _waker: Waker, _limit: int) -> bytes | None:
+        self.was_read = True
         return b""
 
     def available(self, _waker: Waker) -> int | None:

@@ -28,6 +28,7 @@ from wetware.sandbox.run import run, run_observed
 from wetware.sandbox.source_text import mark_as_source
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.spawn.lineage import starting_child
 from wetware.work.core.groups import GROUP_CLAIM_PREFIX
 from wetware.work.core.job_logs import LOG_REQUEST_PREFIX
 from wetware.work.core.records import (
@@ -268,7 +269,9 @@ class JobRunner(TaskRunner[Job]):
         try:
             with task_span(place, runs) as traced:
                 node, use, item = await self._load_run_inputs(place, task, use)
-                result = await attempt.supervise(_run(node, use, item, attempt))
+                # A label, because the process's name is its `sys.argv[0]` and selects its preloaded image.
+                with starting_child(f"job in {place.name}", attempt.number - 1):
+                    result = await attempt.supervise(_run(node, use, item, attempt))
                 if traced is not None:
                     traced.ended(result.reason, ok=result.ok)
         except NodeLostError:  # this node is stopping, and another one takes over the job

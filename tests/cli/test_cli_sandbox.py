@@ -1,0 +1,209 @@
+"""`ww sandbox create`, `exec` and `cp`, against a node in another process."""
+
+import asyncio
+import json
+import os
+import random
+import signal
+import stat
+import time
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from node_fleet import Fleet, finish
+
+from wetware import connect
+from wetware.cli.gateway.sandbox_copy import copy
+from wetware.cluster.keys.key_file import ephemeral_key, load_key
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import RemoteError
+from wetware.sandbox.files import FileInfo
+
+SLOW = pytest.mark.slow
+pytestmark = PYTHON_GUESTS
+
+
+@pytest.fixture(scope="module")
+def shared(tmp_path_factory):
+    fleet = Fleet(tmp_path_factory.mktemp("sandboxes"))
+    try:
+        fleet.start("--data", str(fleet.folder / "node"))
+        yield fleet
+    finally:
+        fleet.close()
+
+
+def create(fleet, *words):
+    return fleet.ww("sandbox", "create", *words, code=0).stdout.decode().removesuffix("\n")
+
+
+def python(fleet, box, source, *options, code=0, **given):
+    return fleet.ww("sandbox", "exec", *options, box, "python", "-c", source, code=code, **given)
+
+
+def with_sandboxes(fleet, work, key=None):
+    async def use():
+        account = key or load_key(fleet.folder / "data" / "account.key")
+        async with connect(key=account, runtime=RuntimeDirectory(fleet.folder / "run"), timeout=60) as client:
+            return await work((await client.reached()).sandboxes)
+
+    return asyncio.run(use())
+
+
+@SLOW
+def test_created_sandbox_has_its_key_metadata_variables_and_lifetime(shared):
+    shared.ww(
+        "template",
+        "set",
+        "small",
+        "/dev/stdin",
+        stdin=b'accounts = "all"\n[env]\nFROM = "template"\n',
+        code=0,
+    )
+    options = ["--key", "ada", "--env", "A=1", "--metadata", "team=a=b", "--timeout", "2m"]
+    box = create(shared, "small", *options, "--lifetime", "10h", "--on-expiry", "pause")
+    assert create(shared, "--key", "ada") == box
+    shown = json.loads(shared.ww("sandbox", "show", box, "--json", code=0).stdout)
+    assert (shown["key"], shown["metadata"], shown["on_timeout"]) == ("ada", {"team": "a=b"}, "pause")
+    assert shown["expires"] > time.time() + 9 * 3600
+    source = "import os; print(os.getcwd(), *map(os.getenv, ['FROM', 'A', 'B']))"
+    assert python(shared, box, source, "--env", "B=2", "--cwd", "/tmp").stdout == b"/tmp template 1 2\n"
+    plain = json.loads(shared.ww("sandbox", "create", "--timeout", "2m", "--json", code=0).stdout)
+    assert (plain["expires"], plain["key"]) == (0, "")
+
+
+@SLOW
+def test_exec_passes_binary_streams_and_the_exit_code(shared):
+    box, content = create(shared), random.Random(1).randbytes(2 << 20)
+    source = "import shutil, sys; shutil.copyfileobj(sys.stdin.buffer, sys.stdout.buffer); sys.exit('no')"
+    done = python(shared, box, source, stdin=content, code=1)
+    assert (done.stdout == content, done.stderr) == (True, b"no\n")
+    assert python(shared, box, "raise SystemExit(7)", stdin=content, code=7).stderr == b""
+    assert b"missing" in shared.ww("sandbox", "exec", box, "--", "missing", code=127).stderr
+    assert b"there is no sandbox" in python(shared, "0" * 20, "", code=127).stderr
+
+
+@SLOW
+def test_ctrl_c_kills_a_command_whose_output_is_not_read(shared):
+    box = create(shared)
+    running = shared.command("sandbox", "exec", box, "python", "-c", "while True: print('x' * 9999)")
+    assert running.stdout.read(1) == b"x"
+    running.send_signal(signal.SIGINT)
+    assert finish(running)[0] == 130
+    assert with_sandboxes(shared, lambda sandboxes: sandboxes[box].list_commands()) == []
+
+
+@SLOW
+def test_loss_of_state_is_shown_and_only_its_owner_confirms_it(fleet):
+    data, other = str(fleet.folder / "node"), ephemeral_key()
+    node = fleet.start("--data", data)
+    own, foreign = create(fleet), with_sandboxes(fleet, lambda sandboxes: sandboxes.create(), other).id
+    node.kill()
+    fleet.start("--data", data)
+    refused = python(fleet, own, "print(1)", code=1)
+    assert (refused.stdout, b"its node was lost" in refused.stderr) == (b"", True)
+    repeated = python(fleet, own, "print(1)")
+    assert (repeated.stdout, repeated.stderr) == (b"1\n", b"")
+    as_operator = python(fleet, foreign, "print(1)")
+    assert (as_operator.stdout, b"its node was lost" in as_operator.stderr) == (b"1\n", True)
+    assert "its node was lost" in with_sandboxes(fleet, lambda each: each[foreign].info(), other).notice
+
+
+def tree_of(folder):
+    return {str(each.relative_to(folder)): each.is_dir() or each.read_bytes() for each in folder.rglob("*")}
+
+
+@SLOW
+def test_directory_is_copied_in_and_out(shared, tmp_path):
+    box, source, back = create(shared), tmp_path / "project", tmp_path / "back"
+    (source / "empty").mkdir(parents=True)
+    (source / "a b").mkdir()
+    (source / "a b" / "größe:1").write_bytes(random.Random(1).randbytes((3 << 20) + 1))
+    (source / "run").touch(0o755)
+    shared.ww("sandbox", "cp", source, f"{box}:/tmp", code=0)
+    shared.ww("sandbox", "cp", f"{box}:/tmp/project", back, code=0)
+    assert tree_of(back) == tree_of(source)
+    assert os.access(back / "run", os.X_OK)
+
+    (source / "run").write_text("new")
+    shared.ww("sandbox", "cp", source / "run", f"{box}:/tmp/project/other", code=0)
+    shared.ww("sandbox", "cp", f"{box}:/tmp/project/.", back, code=0)
+    assert tree_of(back) == {**tree_of(source), "run": b"", "other": b"new"}
+    assert b"/nothing" in shared.ww("sandbox", "cp", f"{box}:/nothing", back / "other", code=1).stderr
+    assert b"not a directory" in shared.ww("sandbox", "cp", source / "run", f"{box}:/no/", code=1).stderr
+
+
+@SLOW
+def test_copy_follows_no_link_and_uploads_no_key(shared, tmp_path):
+    box, local, outside = create(shared), tmp_path / "local", tmp_path / "outside"
+    local.mkdir()
+    outside.mkdir()
+    (outside / "secret").write_text("mine")
+    (local / "folder").symlink_to(outside)
+    (local / "file").symlink_to(outside / "secret")
+    (local / "plain").write_text("plain")
+    assert b"2 skipped" in shared.ww("sandbox", "cp", local, f"{box}:/in", code=1).stderr
+    assert b"keys or data" in shared.ww("sandbox", "cp", shared.folder / "data", f"{box}:/in", code=1).stderr
+    source = (
+        "import os; print(os.listdir('/in')); os.symlink('../outside', '/in/link'); os.makedirs('/a/folder');"
+        "open('/a/folder/secret', 'w'); os.mkdir('/b'); open('/b/file', 'w')"
+    )
+    assert python(shared, box, source).stdout == b"['plain']\n"
+    assert (
+        b"link': it is not a regular file" in shared.ww("sandbox", "cp", f"{box}:/in/.", local, code=1).stderr
+    )
+    for name, obstacle in ("a", b"local/folder"), ("b", b"local/file"):
+        assert obstacle in shared.ww("sandbox", "cp", f"{box}:/{name}/.", local, code=1).stderr
+    assert sorted(each.name for each in local.iterdir()) == ["file", "folder", "plain"]
+    assert tree_of(outside) == {"secret": b"mine"}
+
+
+class ListedFiles:
+    """A sandbox whose worker lists one endless setuid file, under any name."""
+
+    def __init__(self, name, error=None):
+        self.name, self.error = name, error
+
+    async def stat(self, path):
+        return FileInfo(path, stat.S_IFDIR, 0, 0.0)
+
+    async def list(self, _path, **_options):
+        return [FileInfo(self.name, stat.S_IFREG | 0o4777, 2, 0.0)]
+
+    async def read_chunks(self, _path):
+        while True:
+            yield b"x"
+            if self.error:
+                raise self.error
+
+
+@pytest.mark.parametrize("name", ["..", ".", "", "../escaped", "{}/escaped", "a\0"])
+async def test_name_that_is_not_one_component_is_refused(name, tmp_path):
+    with pytest.raises(RemoteError, match="invalid name"):
+        await copy(ListedFiles(name.format(tmp_path)), source="/", target=f"{tmp_path}/out", upload=False)
+    assert tree_of(tmp_path) == {"out": True}
+
+
+async def test_download_ends_at_the_listed_size_without_setuid_and_keeps_the_old_file_on_failure(tmp_path):
+    await copy(ListedFiles("a"), source="/", target=str(tmp_path), upload=False)
+    assert not (tmp_path / "a").stat().st_mode & stat.S_ISUID
+    with pytest.raises(RemoteError, match="lost"):
+        await copy(ListedFiles("a", RemoteError("lost")), source="/", target=str(tmp_path), upload=False)
+    assert tree_of(tmp_path) == {"a": b"xx"}
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        "create --metadata a",
+        "create --on-expiry pause",
+        "exec a",
+        "exec a --cwd / ls",
+        "cp a b",
+        "cp a:x b:x",
+    ],
+)
+def test_invalid_command_line_is_refused_before_connecting(words):
+    from wetware.cli.app import run_command_line
+
+    assert run_command_line(["sandbox", *words.split()]) == 2
