@@ -405,6 +405,7 @@ async def test_browser_shows_accounts_versions_and_the_states_of_the_command_lin
             await browser.shows(*texts)
 
 
+@pytest.mark.slow
 async def test_process_of_a_job_is_named_by_its_queue(page, client):
     queue = await client.jobs("letters")
     await queue.use(SLEEPER)

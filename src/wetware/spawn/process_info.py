@@ -58,7 +58,7 @@ class ProcessInfo:
         usage: The resources used by the process and its descendants; None in listings. If it is set, `cpu`
             and `memory` of a web application cover all of the application's processes. A listing shows those
             processes separately.
-        lineage: Its name and restart count under a supervisor or queue, and its remote parent; or None.
+        lineage: Its name and restart count under a supervisor, and its parent on another node; or None.
         waiting: The children of its supervisors that wait for their restart, or have only just had it.
         slowed_at: The value of `cpu` when isolation last slowed its subprocesses, because they shared a core
             or were interpreted; 0 if it never has.

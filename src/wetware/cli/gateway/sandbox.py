@@ -67,7 +67,7 @@ def _describe(row: _Row) -> dict[str, str]:
     age = max(0, round(time.time() - info.unsaved_since))
     return {
         **{name: str(row[name]) for name in ("id", "name", "template", "state", "node")},
-        "key": info.key,
+        "key": info.key.replace("\n", "\\n"),  # or it could forge a row
         "account": str(row["owner"] or "(you)"),
         "created": moment(info.created),
         "saved": moment(info.saved),

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Literal, TypeVar, Unpack
 import click
 
 from wetware.admin.command_error import CommandError
+from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.cli.app import json_option
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
@@ -114,6 +115,9 @@ def _use(sandbox: str, options: ClientOptions, work: Callable[[KeptSandbox], Awa
         return asyncio.run(interruptible(send))
     except NoSandboxError as error:
         raise CommandError(str(error), exit_code=ExitCode.NOT_FOUND, hint="see `ww sandbox ls`") from None
+    except DisconnectedError as error:
+        hint = "a command may still run, and a copy may be incomplete; `ww sandbox show` reports lost state"
+        raise CommandError(f"the sandbox's node is unreachable: {error}", hint=hint) from None
 
 
 async def _pass_input(command: Command) -> None:
