@@ -29,7 +29,7 @@ def test_timeout_is_the_deadline_and_ignores_the_variable_for_connections(ww):
     sleep = "import time; time.sleep(9999)"
     assert ww("run", "--timeout", "10ms", "-c", sleep).returncode == 124
     assert ww("run", "-c", sleep, env={"WW_RUN_TIMEOUT": "10ms"}).returncode == 124
-    assert ww("run", "-c", sleep, env={"WW_RUN_DEADLINE": "10ms"}).returncode == 124
+    assert ww("run", "--timeout", "1h", "-c", sleep, env={"WW_RUN_DEADLINE": "10ms"}).returncode == 124
     assert ww("run", "-c", "import time; time.sleep(0.1)", env={"WW_TIMEOUT": "1ms"}).returncode == 0
 
 

@@ -403,20 +403,17 @@ def pop_isolation_options(options: dict[str, object]) -> IsolationArguments:
     return {"isolation": mode} if mode else {}
 
 
-def limit_options(command: F, *, deadline: str = "", timeout_variable: str = "") -> F:
+def limit_options(command: F, *, deadline: str = "") -> F:
     """Add the resource limit options to a command. `limit_arguments_from_options` reads them.
 
-    `deadline` is the default of that limit, for the help text. With `timeout_variable`, that environment
-    variable and `--timeout` set it too.
+    `deadline` is the default of that limit, for the help text.
     """
     for name, limit in reversed(LIMITS.items()):
         (kind, example), default = _LIMIT_TYPES[limit.unit], limit.default or limit.implied
         shown = format_size(default).replace(" ", "") if default and limit.unit == "size" else default
         shown = deadline if name == "deadline" else shown
         text = f"Maximum {limit.measures}{example}; by default {shown or 'no limit'}."
-        variable = timeout_variable if name == "deadline" else ""
-        flags = (limit.flag, "--timeout") if variable else (limit.flag,)
-        command = click.option(*flags, type=kind, envvar=variable or None, help=text)(command)
+        command = click.option(limit.flag, type=kind, help=text)(command)
     return command
 
 

@@ -6,7 +6,6 @@ import contextlib
 import os
 import sys
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, BinaryIO, Literal, TextIO
 
@@ -104,7 +103,8 @@ class _OutputFile(click.File):
 @network_options
 @leash_option
 @serving_options
-@partial(limit_options, timeout_variable="WW_RUN_TIMEOUT")
+@limit_options
+@click.option("--timeout", type=DURATION_TYPE, help="The same as --deadline. With both, the shorter applies.")
 @isolation_options
 @click.option(
     "--compile-time",
@@ -160,6 +160,8 @@ def run(
 
     if shell and arguments:
         raise click.UsageError("--shell takes one command: put it in quotes, after all options")
+    given = [each for each in (options["deadline"], options.pop("timeout")) if each is not None]
+    options["deadline"] = min(given, default=None)
     if shell and code:
         raise click.UsageError("-c and --shell cannot be used together")
     if file == "-" and stdin:

@@ -154,7 +154,7 @@ class _Exited(SilentResult):
 @click.command(
     "exec",
     context_settings={"allow_interspersed_args": False},
-    epilog="Example: ww sandbox exec 20a08c5f219d6d2690c0 bash -c 'ls | wc -l'",
+    epilog="Example: ww sandbox exec 20a08c5f219d6d2690c0 python report.py",
 )
 @click.argument("sandbox_id", metavar="ID")
 @click.argument("words", metavar="COMMAND...", nargs=-1, type=click.UNPROCESSED)
