@@ -62,6 +62,7 @@ async def test_old_node_cannot_start_a_sandbox_without_internet_and_its_own_keep
 async def test_previous_release_preserves_a_key_and_its_fork_does_not_show_it(tmp_path):
     old_env, new_env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path), environment(ROOT, tmp_path)
     words = ["--data", tmp_path / "node", *LOOPBACK]
+    ww(old_env, "run", "-", stdin=b"pass")  # builds its interpreter
     with NodeProcess(new_env, *words) as node:
         sandbox = ww(new_env, "sandbox", "create", "--key", "ada").strip()
         assert node.stop() == 0
