@@ -41,6 +41,7 @@ __all__ = [
     "parse_volume",
     "pop_environment_options",
     "pop_isolation_options",
+    "python_options",
     "read_environment_file",
     "stdin_option",
 ]
@@ -321,6 +322,26 @@ _LIMIT_TYPES: dict[str, tuple[click.ParamType[Any], str]] = {
     "duration": (DURATION_TYPE, ", such as 10s"),
     "count": (click.IntRange(min=0), ""),
 }
+
+
+class _RequirementParamType(TextParamType):
+    name = "requirement"
+
+    def read(self, text: str) -> str:
+        """Return a package's name and versions. pip would take other text for an option, file or URL."""
+        from wetware.wasm.python.declared import is_index_requirement
+
+        if not is_index_requirement(text):
+            raise ValueError(f"{text!r} is not a package from an index, such as 'jinja2>=3'")
+        return text
+
+
+def python_options(command: F) -> F:
+    """Add `-c` and `--package` to a command, as the parameters `code` and `package`."""
+    about = "A package that the Python program may import. Repeatable."
+    command = click.option("--package", type=_RequirementParamType(), multiple=True, help=about)(command)
+    about = "Treat FILE as Python code, like python -c."
+    return click.option("-c", "code", is_flag=True, allow_from_autoenv=False, help=about)(command)
 
 
 def environment_options(command: F) -> F:

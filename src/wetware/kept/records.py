@@ -203,6 +203,7 @@ class SandboxInfo(JsonRecord):
         unsaved_since: When its oldest unsaved change was made, or 0. It appears within a few seconds.
         save_error: Why its last save failed, until one succeeds; usually empty.
         seconds_left: The rest of its timeout, if it has one and the node reports it.
+        key: The `key` of `KeptSandboxes.create`. It is empty for a fork, and if 0.2.0 has created it.
     """
 
     id: str
@@ -222,6 +223,7 @@ class SandboxInfo(JsonRecord):
     losses: Sequence[Loss] = ()
     seconds_left: float | None = field(default=None, compare=False)
     internet: bool = True
+    key: str = ""
 
     def encode(self) -> bytes:
         """Return the JSON."""
