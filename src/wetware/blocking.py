@@ -43,10 +43,13 @@ __all__ = [
 ]
 
 T = TypeVar("T")
+_log = logging.getLogger("wetware")
 _Arguments = TypeVarTuple("_Arguments")
 
 CLOSE_TIMEOUT_SECONDS: Final = 5.0
 """How long to wait for the node to shut down when the program exits."""
+SAVE_AT_EXIT_SECONDS: Final = 120.0
+"""How long to wait before that for the sandboxes that are still open."""
 SIGNAL_POLL_INTERVAL_SECONDS: Final = 0.1
 """How often a waiting caller lets Python run pending signal handlers."""
 
@@ -112,7 +115,7 @@ class _BackgroundNode:
         self.pid = os.getpid()
         self.closed = False
         self.loop: asyncio.AbstractEventLoop | None = None
-        self.closers: dict[Callable[[], Awaitable[None]], None] = {}
+        self.closers: dict[Callable[[], Awaitable[None]], bool] = {}
         self._node: Node | None = None
         self._stack = contextlib.AsyncExitStack()
         self._start_error: BaseException | None = None
@@ -217,11 +220,22 @@ class _BackgroundNode:
                 self._thread.join(CLOSE_TIMEOUT_SECONDS)
 
     async def _close_all(self) -> None:
-        for closer in reversed([*self.closers]):
+        async def close_or_warn(closer: Callable[[], Awaitable[None]]) -> None:
             try:
                 await closer()
-            except WetwareError as error:
-                logging.getLogger("wetware").warning("could not close a sandbox at exit: %s", error)
+            except (WetwareError, OSError) as error:
+                _log.warning("could not close a sandbox at exit: %s", error)
+
+        for last in False, True:
+            tasks = [
+                asyncio.create_task(close_or_warn(each))
+                for each, late in self.closers.items()
+                if late == last
+            ]
+            if tasks and (late_tasks := (await asyncio.wait(tasks, timeout=SAVE_AT_EXIT_SECONDS))[1]):
+                _log.warning(
+                    "%d sandboxes may be unsaved, because they did not close in time", len(late_tasks)
+                )
 
     def _request_shutdown(self) -> None:
         self.closed = True
@@ -294,11 +308,11 @@ async def call_on(loop: asyncio.AbstractEventLoop, work: Coroutine[object, None,
     return await asyncio.wrap_future(context.run(asyncio.run_coroutine_threadsafe, work, loop))
 
 
-def close_at_exit(closer: Callable[[], Awaitable[None]]) -> Callable[[], object]:
+def close_at_exit(closer: Callable[[], Awaitable[None]], *, last: bool = False) -> Callable[[], object]:
     """On the background node's loop, await `closer` before that ends. Return a function that cancels this."""
     if _background is None or _background.loop is not asyncio.get_running_loop():
         return lambda: None
-    (closers := _background.closers)[closer] = None
+    (closers := _background.closers)[closer] = last
     return lambda: closers.pop(closer, None)
 
 

@@ -179,3 +179,14 @@ def test_reopening_restores_no_grant(sandbox, name):
     box = sandbox(name=name, capabilities={"secret": lambda: 2})
     assert box.run("await secret()").value == 2
     box.kill()
+
+
+@pytest.mark.parametrize("form", ["blocking"])
+@pytest.mark.parametrize("source", [EXIT, "%restart"])
+def test_reported_loss_is_not_reported_to_the_names_next_user(sandbox, name, source):
+    with sandbox(name=name) as box:
+        box.files.write("f", "1")
+        assert box.run(source).losses
+    box = sandbox(name=name)
+    assert (box.files.read("f"), box.run("1").losses) == (b"1", ())
+    box.kill()

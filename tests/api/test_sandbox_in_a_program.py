@@ -3,11 +3,13 @@
 import asyncio
 import gc
 import inspect
+import secrets
 import sqlite3
 import subprocess
 import sys
 import textwrap
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -82,6 +84,27 @@ def test_functions_and_output_run_in_the_calling_thread():
     with Sandbox(capabilities={"count": count}, files={"f": "abc"}) as box:
         result = box.run("print(await count('f'))", on_output=lambda _: threads.add(threading.get_ident()))
     assert (result.stdout, threads) == ("3\n", {threading.get_ident()})
+
+
+@pytest.mark.slow
+def test_closing_does_not_wait_for_a_function_that_uses_the_sandbox():
+    inside, errors = threading.Event(), []
+
+    def use_until_closed():
+        inside.set()
+        try:
+            while True:
+                box.files.stat("/")
+        except ClosedError as error:
+            errors.append(str(error))
+
+    box = Sandbox(name=f"test-{secrets.token_hex(8)}", capabilities={"use": use_until_closed})
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(box.run, "await use()")
+        inside.wait()
+        box.kill()
+        assert "interrupted" in str(running.exception())
+    assert "sandbox is closed" in errors[0]
 
 
 @pytest.mark.slow

@@ -117,7 +117,7 @@ async def test_agent_behind_a_leash_keeps_its_files(tmp_path):
 async def test_agent_keeps_its_files_if_the_next_interpreter_ends_before_it_has_them(node):
     async with AsyncSession(node) as session:
         await session.run(f"open('a', 'w').write('1'); {EXIT}")
-        (await session._interpreter())._start_request = {"source": EXIT}
+        (await session._interpreter()).guest.start_action = {"source": EXIT}
         assert "with its files" in (await session.run("pass")).notice
         assert (await session.run(LIST)).result.value == {"a": "1"}
 

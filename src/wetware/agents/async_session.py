@@ -199,9 +199,9 @@ class AsyncSession:
         async def step(python: Interpreter) -> Result:
             refusals = b""
             source = installer_source(self._spec, command, str(given.get("cwd") or "/"))
-            if source and not python.has_versioned_guest:
-                installed = await python.run(source)
-                if not python.alive:
+            if source and not python.guest.is_versioned:
+                restarts, installed = python.life.restarts, await python.run(source)
+                if python.life.restarts != restarts:
                     return installed
                 refusals = installed.stderr_bytes
             result = await python.commands.run(command, **given)
@@ -241,14 +241,17 @@ class AsyncSession:
 
     async def _run(self, step: Callable[[Interpreter], Awaitable[Result]]) -> Step:
         python = await self._interpreter()
-        before = python.life.losses.last
+        before, restarts = python.life.losses.last, python.life.restarts
         result, calls = await self._tools.step(step(python))
+        await python.recover()
+        ended = None if python.life.restarts == restarts else python.last_exit
         if not result.ok:
             result = _with_last_line(result, calls.report())
-        is_killed = not python.alive and result.exit_code is None and result.error is None
+        is_killed = (
+            (ended is not None or not python.alive) and result.exit_code is None and result.error is None
+        )
         if is_killed and (granted := ", ".join(self._spec.get("capabilities") or ())):  # their log is lost
             result = _with_last_line(result, f"note: calls of these may have already run: {granted}\n")
-        ended = await python.recover()
         losses = sorted(
             python.losses, key=lambda each: (not each.is_warning and each.number > before, each.is_warning)
         )

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
 
@@ -48,7 +49,8 @@ class SandboxOptions(InterpreterSpec, total=False):
         cluster: Where it runs: True for the cluster that `wetware.connect()` finds, a node's address, or a
             client. By default, in this program.
         template: Makes it a kept sandbox, whose packages, grants and limits come from this template of the
-            cluster; "" is the default one. The only other options are then `name`, `cluster` and `env`.
+            cluster; "" is the default one. The only other options are then `name`, `cluster`, and the
+            `env` of a new one.
         id: Opens the kept sandbox with this id.
     """
 
@@ -94,7 +96,8 @@ class _Core:
 
     async def open(self) -> Backend:
         if self.backend is None:
-            async with self._lock:
+            # `close` may hold the lock while it waits for the host function that calls this.
+            async with nullcontext() if self._is_closed else self._lock:
                 if self._is_closed:
                     raise ClosedError("this sandbox is closed: create a new one, or open it by its name")
                 if self.backend is None:

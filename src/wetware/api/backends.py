@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import codecs
 import contextlib
+import logging
 import math
 from contextvars import ContextVar
 from dataclasses import replace
@@ -15,8 +16,10 @@ from typing import TYPE_CHECKING, Final, Literal, Protocol, Self, Unpack, cast
 
 from wetware.agents.options import step_limits_of, with_default_isolation
 from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
-from wetware.sandbox.core.losses import Loss, LossKind
+from wetware.sandbox.core.lifecycle import BUSY_WAIT_SECONDS
+from wetware.sandbox.core.losses import Loss, LossKind, notice_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -34,11 +37,11 @@ if TYPE_CHECKING:
 __all__ = ["Backend", "KeptBackend", "SessionBackend"]
 
 NAMED_IDLE_SECONDS: Final = 600.0
-BUSY_WAIT_SECONDS: Final = 2.0
 _POLL_INTERVAL_SECONDS: Final = 0.01
 ORPHAN_SECONDS: Final = 3600.0
 """How long the cluster keeps an unnamed sandbox whose program has died."""
 
+_log = logging.getLogger("wetware.sandbox")
 _ENCLOSING: Final[ContextVar[frozenset[asyncio.Timeout]]] = ContextVar("snippets", default=frozenset())
 """The snippets that have called the current host function."""
 
@@ -68,6 +71,7 @@ class SessionBackend:
     """An interpreter that restarts itself, on the node that `find_node` returns."""
 
     id = ""
+    _is_named = False
 
     def __init__(
         self,
@@ -90,24 +94,29 @@ class SessionBackend:
         """Start or resume a session, with the defaults of an agent's."""
         given = with_default_isolation(cast("SessionSpec", {**spec}))
         given["step_limits"], given["call_in"] = step_limits_of(given), spec.get("call_in") or "caller"
-        spec = given
         node, idle = await find_node(), math.inf if name is None else NAMED_IDLE_SECONDS
-        python = node.interpreter(idle=idle, keep=name, expires=expires, **spec)
+        python = node.interpreter(idle=idle, keep=name, expires=expires, **cast("InterpreterSpec", given))
         directory = (spec.get("env") or {}).get("PWD", "")
         python.modes = {"inline_figures": True, "directory": directory, "survive_exit": True}
         backend = cls(find_node, node, python)
+        backend._is_named = name is not None
         await python.__aenter__()
         return backend
 
     async def _interpreter(self) -> Interpreter:
         node = await self._find_node()
         if getattr(node, "session", None) is not getattr(self._node, "session", None):  # a failover
-            self._node = node
             await self._python.move_to(node)
+            self._node = node
         return self._python
 
+    @property
+    def _lost_state(self) -> list[Loss]:
+        return [each for each in self._python.losses if not each.is_warning]
+
     def _raise_losses(self) -> None:
-        if losses := [each for each in self._python.losses if not each.is_warning]:
+        # The error of a host function goes to the sandbox's code, and not to its owner.
+        if (losses := self._lost_state) and not self._snippets & _ENCLOSING.get():
             self._python.life.acknowledge(losses)
             raise StateLostError.of_losses(losses)
 
@@ -128,7 +137,6 @@ class SessionBackend:
         finally:
             self._snippets.discard(interruption)
             _ENCLOSING.reset(outer)
-        await python.recover()
         python.life.acknowledge(losses := python.losses)
         return replace(result, losses=losses) if losses else result
 
@@ -172,15 +180,29 @@ class SessionBackend:
         await self._wait_until_unused(force=force)
         (copy,) = await (await self._interpreter()).fork(force=force)
         copy.life.idle = math.inf
+        copy.life.report(*self._lost_state)
         return SessionBackend(self._find_node, self._node, copy)
 
     async def pause(self, *, force: bool) -> None:
         await self._wait_until_unused(force=force)
+        await self._wake_after_reported_loss()
         await (await self._interpreter()).pause(force=force)
+
+    async def _wake_after_reported_loss(self) -> None:
+        """Prepare a whole save. One of only the files would tell the name's next user of a crash again."""
+        if self._is_named and self._python.life.has_rescued_files and not self._lost_state:
+            with contextlib.suppress(WetwareError):
+                await self._python.recover(wake=True)
 
     async def close(self, *, delete: bool) -> None:
         self._interrupt_snippets()  # a save waits for them
-        await ((await self._interpreter()).delete() if delete else self._python.close())
+        if delete:
+            await (await self._interpreter()).delete()
+            return
+        await self._wake_after_reported_loss()
+        await self._python.close()
+        if self._is_named and self._lost_state:
+            _log.warning("a sandbox was closed with an unreported loss: %s", notice_of(self._lost_state))
 
 
 class KeptBackend:
@@ -251,12 +273,13 @@ class KeptBackend:
 
     async def fork(self, *, force: bool) -> KeptBackend:
         info = await (await self.handle()).fork(force=force)
-        copy = KeptBackend(self._find_node, info.id, is_temporary=True)
-        await (await copy.handle()).set_timeout(ORPHAN_SECONDS)
-        return copy
+        await (await self._find_node()).sandboxes[info.id].set_timeout(ORPHAN_SECONDS)
+        return KeptBackend(self._find_node, info.id, is_temporary=True)
 
     async def pause(self, *, force: bool) -> None:
-        await (await self.handle()).pause(force=force)
+        await (box := await self.handle()).pause(force=force)
+        if self._renewing is not None:  # it sleeps on, but its timeout runs again
+            await box.resume()
 
     async def close(self, *, delete: bool) -> None:
         if self._renewing is not None:
@@ -266,5 +289,8 @@ class KeptBackend:
             with contextlib.suppress(NoSandboxError):
                 await box.kill()
         else:
-            with contextlib.suppress(SandboxBusyError):  # its commands outlive clients, and its node saves it
-                await box.save()
+            try:
+                with contextlib.suppress(SandboxBusyError):  # commands outlive clients, and its node saves it
+                    await RelayedSandbox(box).save()
+            except StateLostError as error:  # it stays for the next user
+                _log.warning("a sandbox was closed with an unreported loss: %s", error.notice)

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Self, TypedDict, TypeVar, Unpack
 
-from wetware.api.blocking_form import Blocking, blocking, blocking_iterator
+from wetware.api.blocking_form import Blocking, blocking, blocking_iterator, ready
 from wetware.api.shared_client import SharedClient
 from wetware.base.keyword_arguments import check_names
 from wetware.blocking import run_in_background
@@ -144,9 +144,9 @@ class BlockingClient(Blocking[ClusterClient]):
         self._leave = partial(self.connection.leave, user)
         weakref.finalize(self, self.connection.leave_soon, user).atexit = False
         super().__init__(self.connection.client)
-        self.store = BlockingStore(self._part(lambda client: _given(client.store)))
-        self.functions = BlockingFunctions(self._part(lambda client: _given(client.functions)))
-        self._pool = _BlockingPool(self._part(lambda client: _given(client.pool())))
+        self.store = BlockingStore(self._part(lambda client: ready(client.store)()))
+        self.functions = BlockingFunctions(self._part(lambda client: ready(client.functions)()))
+        self._pool = _BlockingPool(self._part(lambda client: ready(client.pool())()))
 
     def _part(self, create: Callable[[ClusterClient], Awaitable[_A]]) -> Callable[[], Awaitable[_A]]:
         parts: dict[ClusterClient, _A] = {}  # a forked child has another client
@@ -174,12 +174,8 @@ class BlockingClient(Blocking[ClusterClient]):
         run_in_background(self._leave)
 
     def __enter__(self) -> Self:
-        self._wait(_given)
+        run_in_background(self._target)
         return self
 
     def __exit__(self, *_error: object) -> None:
         self.close()
-
-
-async def _given(value: _A) -> _A:
-    return value

@@ -8,6 +8,7 @@ The async object lives on the background node's event loop. Any thread may call 
 
 from __future__ import annotations
 
+import threading
 from functools import partial, wraps
 from typing import TYPE_CHECKING, Concatenate, Final, Generic, ParamSpec, TypeVar
 
@@ -60,8 +61,9 @@ def _bound(method: Callable[Concatenate[_A, _P], _R], target: _A, *args: _P.args
 
 
 def _submit(waiter: BlockedThread, callback: Callable[[object], None], argument: object) -> None:
+    node_thread = threading.get_ident()  # it empties the queue of a caller that was interrupted
     if not waiter.has_left:
-        waiter.submit(partial(callback, argument))
+        waiter.submit(lambda: None if threading.get_ident() == node_thread else callback(argument))
 
 
 def blocking_as(

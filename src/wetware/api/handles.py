@@ -5,17 +5,17 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import os
 from collections import deque
 from typing import TYPE_CHECKING, Final, Protocol, Self, TypeVar, Unpack
 
 from wetware.blocking import call_on
-from wetware.errors import WetwareError
+from wetware.errors import LocalError, WetwareError
 from wetware.sandbox.commands import Output
 from wetware.sandbox.files import Files
 from wetware.sandbox.run import DEFAULT_OUTPUT_BYTES
 
 if TYPE_CHECKING:
-    import os
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence
 
     from wetware.api.backends import Backend
@@ -94,32 +94,39 @@ class AsyncCommand:
 
     def __init__(self, command: Command, use: Use) -> None:
         self.pid, self._command, self._sandbox = command.pid, command, use
-        self._loop = asyncio.get_running_loop()
+        self._loop, self._owner = asyncio.get_running_loop(), os.getpid()
         self._output = _UnreadOutput(command)
+
+    async def _call(self, work: Coroutine[object, None, _T]) -> _T:
+        if os.getpid() != self._owner:
+            work.close()
+            raise LocalError("this command belongs to the parent process: start a new one after a fork")
+        return await call_on(self._loop, work)
 
     async def write(self, content: bytes | str) -> None:
         """Write to its standard input, waiting for space. Raises `BrokenError` if that is closed."""
-        await call_on(self._loop, self._command.write(content))
+        await self._call(self._command.write(content))
 
     async def close_stdin(self) -> None:
         """End its standard input, after all earlier writes."""
-        await call_on(self._loop, self._command.close_stdin())
+        await self._call(self._command.close_stdin())
 
     async def __aiter__(self) -> AsyncIterator[Output]:
-        while output := await call_on(self._loop, self._output.next()):
+        while output := await self._call(self._output.next()):
             yield output
 
     async def signal(self, number: int) -> None:
         """Send a signal to it, and to the processes that it has started."""
-        await call_on(self._loop, self._command.signal(number))
+        await self._call(self._command.signal(number))
 
     async def kill(self) -> None:
         """Send SIGKILL, and wait for the exit."""
-        await call_on(self._loop, self._command.kill())
+        if os.getpid() == self._owner:  # a forked child may leave its block too
+            await self._call(self._command.kill())
 
     async def wait(self) -> int:
         """Return its exit code, or 128 plus a signal's number. Raises `WetwareError` if its sandbox ends."""
-        return await call_on(self._loop, self._command.wait())
+        return await self._call(self._command.wait())
 
     async def __aenter__(self) -> Self:
         return self

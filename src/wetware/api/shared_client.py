@@ -68,7 +68,7 @@ class SharedClient:
             if (client := self._client) is None:
                 client = self._client = await self._stack.enter_async_context(self._connect())
                 self._loop = asyncio.get_running_loop()
-                self._stack.callback(close_at_exit(self._stack.aclose))
+                self._stack.callback(close_at_exit(self._stack.aclose, last=True))
             return client
 
     async def leave(self, user: object) -> None:

@@ -12,6 +12,7 @@ from wetware.errors import BrokenError, RemoteError, WetwareError
 from wetware.kept.client import wire_timeout
 from wetware.kept.records import check_key
 from wetware.process.reasons import Exited, Killed, Limit
+from wetware.sandbox.core.lifecycle import State
 from wetware.sandbox.core.losses import Losses, notice_of
 from wetware.sandbox.named_interpreter import NamedInterpreter
 
@@ -64,10 +65,13 @@ class RemoteNamedInterpreter(NamedInterpreter):
             has_warned = True
 
     async def _start_process(self) -> None:
+        was_asleep = self.life.state is State.ASLEEP
         await super()._start_process()
         try:
             await self._confirm()
         except BaseException:
+            if was_asleep:  # no code has run, so the next use can try again
+                self.life.fell_asleep()
             await self._close_process()
             await self._release_name()
             raise

@@ -24,9 +24,8 @@ from collections.abc import Collection
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, Self, cast
+from typing import TYPE_CHECKING, Any, Self, cast
 
-from wetware.base import snippet_request
 from wetware.base.installation import INSTALLER_NAME
 from wetware.base.keyword_arguments import positive_count, to_seconds
 from wetware.base.renamed import renamed_keywords
@@ -38,7 +37,8 @@ from wetware.sandbox import old_guests
 from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.call_places import CallPlace
 from wetware.sandbox.core.lifecycle import END_SECONDS, Action, Activity, Lifecycle, Rescue, Saving, State
-from wetware.sandbox.core.losses import Loss, Losses, LossKind, notice_of
+from wetware.sandbox.core.losses import Loss, Losses, notice_of
+from wetware.sandbox.guest_protocol import GuestProtocol, plain_request
 from wetware.sandbox.interpreter_spec import (
     CREATION_ONLY_ARGUMENTS,
     NEW_SESSION_ARGUMENTS,
@@ -51,9 +51,7 @@ from wetware.sandbox.replies import (
     Snippet,
     encode_inputs,
     encode_request,
-    reported_text,
     served_account,
-    with_length_prefix,
 )
 from wetware.sandbox.run import (
     DEFAULT_DEADLINE_SECONDS,
@@ -92,15 +90,6 @@ __all__ = ["Interpreter", "InterpreterSpec"]
 
 _log = logging.getLogger(__name__)
 
-_KEPT_VARIABLES_NOTICE: Final = (
-    "These variables differ from `env`, and keep their values because a snippet may have set them; "
-    "if not, set them in `os.environ`"
-)
-
-
-def _snippet_request(source: str, name: str) -> bytes:
-    return with_length_prefix(snippet_request.encode_persistent_request(source, name))
-
 
 class Interpreter(StepRunner):
     """A persistent Python interpreter in its own sandboxed process.
@@ -118,9 +107,7 @@ class Interpreter(StepRunner):
     """
 
     _saving, _name = Saving.NEVER, ""
-    has_versioned_guest = False  # internal: its process has stated a version, and needs no `old_guests.py`
-    _start_request: Request  # the action that precedes a process's first snippet
-    _old_start_source = ""
+    guest: GuestProtocol  # internal: of its current process
     _secret_names: Collection[str] = ()  # the variables that hold secrets
     _has_agent_defaults = False  # see `agent_limits.py`
     _keeps_files = False  # its files outlive its process
@@ -131,7 +118,9 @@ class Interpreter(StepRunner):
     _before_request: Callable[[], None] | None = None
     _restarts = False  # it replaces its own process once that has ended
     _has_supervisor = False  # it, or another object, does so
-    _is_old_guest = False  # it lacks `guest/background_work.py`
+    _has_snippet = False
+    _has_step_environment = False  # its snippets can have their own variables
+    last_exit: ExitReason | None = None  # internal: why it last had to recover
 
     def __init__(
         self,
@@ -223,7 +212,7 @@ class Interpreter(StepRunner):
     async def _start_process(self) -> None:
         if await self._spawn_process(with_modules=True):
             # A module's start function runs in every process. It must not keep the user from the files.
-            await StepRunner._run(self, _snippet_request("", "<start>"), DEFAULT_DEADLINE_SECONDS, None)  # noqa: SLF001 - of the base class
+            await StepRunner._run(self, plain_request("", "<start>"), DEFAULT_DEADLINE_SECONDS, None)  # noqa: SLF001 - of the base class
             if self.ended is not None:
                 await self._close_process()
                 await self._spawn_process(with_modules=False)
@@ -259,17 +248,16 @@ class Interpreter(StepRunner):
         self._keeping = self._current_files = None
         self._calls = trace_calls(options)
         options["limits"] = replace(self._limits, output=None)
-        request = await initial_request(self._token, options, served_account(self._node))
-        if self._is_new and "inline_figures" in self.modes:
-            request = old_guests.translate({**request, "inline_figures": True})
-        first = {**request, **dict.fromkeys(self.modes.keys() & {"survive_exit", "keep_modules"}, True)}
+        account = served_account(self._node)
+        guest = self.guest = GuestProtocol(
+            self.modes, account, has_step_environment=self._has_step_environment
+        )
+        first = guest.first_request(await initial_request(self._token, options, account), is_new=self._is_new)
         # These are added after the first request is built, so that they do not become variables.
         if (installer := self._installer) is not None:
             options["capabilities"] |= export_capabilities({INSTALLER_NAME: installer})[1]
             installer.native, installer.has_sent_native = self._limits.module_size != 0, False
         first["packages"] = self._requirements
-        self._start_request, self.has_versioned_guest = {"action": "prepare"}, False
-        self._old_start_source = old_guests.STEP_ENVIRONMENT_SOURCE if "survive_exit" in self.modes else ""
         has_modules = False
         if self._is_new:
             program = plain = await snippet_runner_for(self._node, options)
@@ -277,17 +265,12 @@ class Interpreter(StepRunner):
                 program = await self._node.sessions.program_for_files(start, plain, self._limits)
                 has_modules = program is not plain
             first["persistent"] = True
-            if directory := self.modes.get("directory"):
-                self._start_request["directory"] = directory
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
-            if program_name := self._spec.get("name"):
-                self._start_request["program"] = str(program_name)
-            if arguments := options.get("args"):
-                self._start_request["arguments"] = [*map(str, arguments)]
             if self._command_env:
                 options["env"], first["given_environment"] = self._command_env, dict(self._command_env)
-            self._old_start_source += old_guests.resume_source(start, self._command_env, self._secret_names)
+            old_source = old_guests.resume_source(start, self._command_env, self._secret_names)
+            guest.resume_with(self._spec.get("name"), options.get("args") or (), old_source)
         spawn = self._node.spawn_sandbox
         try:
             self._process = await spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
@@ -296,7 +279,7 @@ class Interpreter(StepRunner):
                 raise
             return await self._spawn_process(with_modules=False)
         self._streams = SessionStreams(self._process, self._token, self._output_limit, self._limits.files)
-        self._streams.account = served_account(self._node) or id(self._node)
+        self._streams.account = account or id(self._node)
         self._streams.exit.add_done_callback(self._stop_idle_watch)
         if installer is not None:
             self._streams.exit.add_done_callback(lambda _: installer.cancel())
@@ -304,7 +287,7 @@ class Interpreter(StepRunner):
         self._connection = self._startup = self._kill_reason = None
         try:
             # Send this now, so that the interpreter is ready when the first snippet arrives.
-            await self._streams.send(await encode_inputs(first, served_account(self._node)))
+            await self._streams.send(await encode_inputs(first, account))
         except BaseException:
             await (self.close() if self.life.state is State.NEW else self._close_process())
             raise
@@ -320,7 +303,10 @@ class Interpreter(StepRunner):
     async def close(self) -> None:
         """End the interpreter. Leaving its `async with` block does the same."""
         self.life.close()
+        self._before_request = None
         await self._close_process()
+        if self._restarts and not self._name:
+            await self._drop_files()
 
     async def delete(self) -> None:
         """End the interpreter without saving it, and delete what is saved under its name."""
@@ -373,7 +359,7 @@ class Interpreter(StepRunner):
         if self.needs_new_worker and not self._lock.locked():  # a snippet may be waiting for this call
             async with self._lock:
                 await self._move_to_new_worker()
-        if self._must_recover and not self._lock.locked():  # as above
+        if self._must_recover and not self._has_snippet:  # as above
             self._ready.clear()
         self.life.begin_use(time.monotonic())
         try:
@@ -452,24 +438,19 @@ class Interpreter(StepRunner):
             await self._check_alive()
             try:
                 self._count += 1
+                self._has_snippet = True
                 request["name"] = f"<snippet {self._count}>"
                 with traced_snippet(self._node, self._calls) as traced:
                     running = self._run_and_deliver(request, seconds, on_output)
                     result = await (self._place.step(running) if self._place else running)
                     if traced is not None:
                         traced.ended(result.reason, ok=result.ok)
+                if self._must_recover:  # now, or a waiting snippet would get the loss
+                    await uninterrupted(self._recover())
                 return result
             finally:
+                self._has_snippet = False
                 self._start_idle_timer()
-
-    async def _encode(self, request: Request, old_source: str = "") -> bytes:
-        if not self.has_versioned_guest:
-            if "survive_exit" in self.modes:
-                request = {**request, "survive_exit": True}
-            request = old_guests.translate(request, old_source)
-        if len(request) == 2:
-            return _snippet_request(request["source"], request["name"])
-        return await encode_inputs({"values": {}, "files": {}, **request}, served_account(self._node))
 
     async def _run_and_deliver(
         self, request: Request, seconds: float, on_output: Callable[[str], object] | None
@@ -477,7 +458,7 @@ class Interpreter(StepRunner):
         if self._is_starting:
             result = await self._run_first_snippet(request, seconds, on_output)
         else:
-            result = await self._run_snippet(await self._encode(request), seconds, on_output)
+            result = await self._run_snippet(await self.guest.encode(request), seconds, on_output)
         if QUEUES and result.ok and self._spec.get("capabilities"):
             await wait_for_delivery(self._process, min(seconds, DEFAULT_DEADLINE_SECONDS))
         return result
@@ -491,7 +472,7 @@ class Interpreter(StepRunner):
         """
         allowed = max(seconds, DEFAULT_DEADLINE_SECONDS) if self._has_step_limits else seconds
         startup = await self._start_up(allowed)
-        message = await self._encode(request)
+        message = await self.guest.encode(request)
         self._is_starting = False  # only now, because a cancelled start must be repeated
         if on_output is not None and (text := startup.stdout + startup.stderr):
             on_output(text)
@@ -507,11 +488,10 @@ class Interpreter(StepRunner):
 
     async def _start_up(self, seconds: float) -> Result:
         if self._startup is None:
-            request = self._start_request.copy()
+            action = self.guest.start_action.copy()
             if not self._is_new:
-                request["action"] = "after_resume"
-            self._startup, has_reported = await self._run_own(request, seconds, self._old_start_source)
-            self._is_old_guest = not (self._is_new or has_reported)
+                action["action"] = "after_resume"
+            self._startup = await self._run_own(action, seconds, self.guest.old_start_source)
         if (start := self._resumed) is not None or self._keeps_files:
             self._keeping = self._keeping or asyncio.create_task(self._keep_files())
             await asyncio.shield(self._keeping)
@@ -534,26 +514,20 @@ class Interpreter(StepRunner):
         else:
             self._current_files, self._resumed = files if self._keeps_files else None, None
 
-    async def _run_own(self, action: Request, seconds: float, old_source: str = "") -> tuple[Result, bool]:
-        """Run an action; an old guest also runs `old_source`. Return whether it reports on ended work."""
-        message = await self._encode({"source": "", "name": "<start>", **action}, old_source)
-        result, reply = await self._run(message, seconds, None), self._streams.reply
-        if "version" in reply:
-            self.has_versioned_guest = True
-        else:
-            result, reply = old_guests.split_reply(result)
-        if ended := reported_text(reply, "ended"):
-            self.life.report(Loss(LossKind.ENDED_WORK, detail=ended))
-        if names := reported_text(reply, "kept_variables"):
-            self.life.report(Loss(LossKind.ENVIRONMENT, detail=f"{_KEPT_VARIABLES_NOTICE}: {names}."))
-        return result, "ended" in reply
+    async def _run_own(self, action: Request, seconds: float, old_source: str = "") -> Result:
+        """Run an action; an old guest also runs `old_source`."""
+        message = await self.guest.encode({"source": "", "name": "<start>", **action}, old_source)
+        result = await self._run(message, seconds, None)
+        result, losses = self.guest.read_report(action, result, self._streams.reply)
+        self.life.report(*losses)
+        return result
 
     async def _check_alive(self) -> None:
         """Start a process if one is due, or raise `ClosedError`. The caller must hold the lock."""
         if self._must_recover:
-            await uninterrupted(self._recover(f"it {self.ended}"))
+            await uninterrupted(self._recover())
         if self.life.state is State.ASLEEP:
-            await uninterrupted(self._wake())
+            await self._wake()
         self._raise_if_ended()
 
     def _raise_if_ended(self) -> None:
@@ -569,34 +543,34 @@ class Interpreter(StepRunner):
 
     async def _wake(self) -> None:
         """Start the next process. After a failure, this can be repeated."""
-        if self._current_files is not None:
-            self._start = await self._current_files.snapshot()
-        await self._start_process()
-        self._start = None
-        if not self._is_new:  # as if it had never been saved: a crash must not bring back these variables
-            self._resumed = None
-        if self.life.state is State.CLOSED:  # meanwhile
-            await self._close_process()
+
+        async def start() -> None:
+            if self._current_files is not None:
+                self._start = await self._current_files.snapshot()
+            await self._start_process()
+            self._start = None
+            if not self._is_new:  # as if it had never been saved: a crash must not bring back these variables
+                self._resumed = None
+            if self.life.state is State.CLOSED:  # meanwhile
+                await self.close()
+
+        await uninterrupted(start())
 
     @property
     def _must_recover(self) -> bool:
         return self._restarts and self.life.state is State.AWAKE and self.ended is not None
 
-    async def recover(self, *, wake: bool = False) -> ExitReason | None:
-        """Internal: keep the files of a supervised process that has ended, and return why it has.
-
-        With `wake`, also start the next process.
-        """
-        reason = self.ended if self._must_recover else None
-        if reason is not None or wake:
+    async def recover(self, *, wake: bool = False) -> None:
+        """Internal: keep the files of a supervised process that has ended; with `wake`, start another."""
+        if self._must_recover or wake:
             async with self._lock:
                 if wake:
                     await self._check_alive()
                 elif self._must_recover:
-                    await uninterrupted(self._recover(f"it {self.ended}"))
-        return reason
+                    await uninterrupted(self._recover())
 
-    async def _recover(self, cause: str) -> None:
+    async def _recover(self) -> None:
+        self.last_exit, cause = self.ended, f"it {self.ended}"
         self._ready.clear()
         with suppress(WetwareError):  # its node is lost
             await self._close_process()
@@ -647,7 +621,10 @@ class Interpreter(StepRunner):
             self._node = node
 
         async with self._lock:
-            await uninterrupted(move())
+            if getattr(node, "session", None) is not getattr(
+                self._node, "session", None
+            ):  # by another caller
+                await uninterrupted(move())
 
     async def pause(self, *, force: bool = False) -> None:
         """Save the session, and end its process. Its next use continues from there. See `save` for errors."""
@@ -761,21 +738,21 @@ class Interpreter(StepRunner):
             await self._start_up(DEFAULT_DEADLINE_SECONDS)
             self._ready.clear()
         # A node of version 0.2.0 refuses to save a process that still waits for its worker.
-        has_work = self._old_start_source or len(self._start_request) > 1
-        if (has_work or self._spec.get("isolation") == "auto") and self._is_starting and not self._startup:
-            await self._run_own(self._start_request, DEFAULT_DEADLINE_SECONDS, self._old_start_source)
+        guest, is_auto = self.guest, self._spec.get("isolation") == "auto"
+        if (guest.has_work_at_start or is_auto) and self._is_starting and not self._startup:
+            await self._run_own(guest.start_action, DEFAULT_DEADLINE_SECONDS, guest.old_start_source)
         try:
             return await self._capture_if_idle()
         except WetwareError as error:
-            if error.error_code != "sandbox-busy" or not (force or self._is_old_guest):
+            if error.error_code != "sandbox-busy" or not (force or guest.lacks_background_work):
                 raise
         await self._end_background_work(force=force)
         return await self._capture_if_idle()
 
     async def _end_background_work(self, *, force: bool) -> None:
         """Teach an old guest to leave out idle threads; with `force`, end all threads and subprocesses."""
-        source = old_guests.background_work_source() if self._is_old_guest else ""
-        self._is_old_guest = False
+        source = old_guests.background_work_source() if self.guest.lacks_background_work else ""
+        self.guest.lacks_background_work = False
         if force:
             await self._run_own({"action": "end_all"}, END_SECONDS, source)
         else:
@@ -826,6 +803,8 @@ class Interpreter(StepRunner):
 
     def _start_idle_timer(self) -> None:
         """Start the timer that calls `_on_idle_timeout` after `idle` seconds without a snippet."""
+        if self.life.state is State.CLOSED:  # the timer would keep this object alive
+            return
         self.life.last_used = time.monotonic()
         if self._timer is None:  # a running timer is left alone, which is faster than replacing it
             self._timer = asyncio.get_running_loop().call_later(self.life.idle, self._check_idle)

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["ActiveRun", "EndedRun", "OutputForwarder", "read_until_eof", "wait_for_delivery"]
+__all__ = ["ActiveRun", "EndedRun", "OutputForwarder", "end_of_output", "read_until_eof", "wait_for_delivery"]
 
 READ_CHUNK_BYTES: Final = 1 << 18
 STOP_GRACE_SECONDS: Final = 2.0
@@ -234,14 +234,7 @@ class OutputForwarder:
 
     def forward_new_text(self, stream: bytearray) -> None:
         """Pass new text to the callback, stopping before the reply marker or any text that may start it."""
-        end = len(stream)
-        if self._token:
-            found = stream.find(self._token, self._position)
-            if found >= 0:
-                end = found
-            else:
-                prefix_sizes = range(min(len(self._token) - 1, end - self._position), 0, -1)
-                end -= next((size for size in prefix_sizes if stream.endswith(self._token[:size])), 0)
+        end = end_of_output(stream, self._token, self._position) if self._token else len(stream)
         self._forward(stream, end, final=False)
 
     def forward_remaining_text(self, stream: bytearray) -> None:
@@ -253,6 +246,14 @@ class OutputForwarder:
         self._position = max(end, self._position)
         if text:
             self._callback(text)
+
+
+def end_of_output(stream: bytearray, token: bytes, start: int) -> int:
+    """Return where a snippet's reply begins after `start`, or might turn out to begin."""
+    if (found := stream.find(token, start)) >= 0:
+        return found
+    sizes = range(min(len(token) - 1, len(stream) - start), 0, -1)
+    return len(stream) - next((size for size in sizes if stream.endswith(token[:size])), 0)
 
 
 async def read_until_eof(stream: Any, into: bytearray, check: Callable[[], None]) -> bool:

@@ -24,7 +24,7 @@ from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
 from wetware.kept.node.ledger import FencedError
 from wetware.kept.records import NoSandboxError, SandboxBusyError
 from wetware.process.reasons import Killed
-from wetware.sandbox.core.lifecycle import Action, Activity, Rescue, State
+from wetware.sandbox.core.lifecycle import BUSY_WAIT_SECONDS, Action, Activity, Rescue, State
 from wetware.sandbox.core.losses import Loss, LossKind
 
 if TYPE_CHECKING:
@@ -39,8 +39,6 @@ if TYPE_CHECKING:
 
 __all__ = ["AwakeSandbox"]
 
-BUSY_WAIT_SECONDS: Final = 2.0
-"""How long a requested save waits for the requests in progress."""
 MAX_WAITING_SNIPPETS: Final = 32
 _ABANDONED_WAIT_SECONDS: Final = 10.0
 _MAX_ERROR_LENGTH: Final = 300

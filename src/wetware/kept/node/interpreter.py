@@ -16,6 +16,7 @@ from wetware.kept.records import SandboxBusyError
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
 from wetware.sandbox.interpreter_spec import NEW_SESSION_ARGUMENTS
+from wetware.sandbox.running import end_of_output
 from wetware.sandbox.snapshots.save_charge import SaveCharge
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.resumed import ResumedProgram
@@ -105,7 +106,7 @@ class KeptInterpreter(Interpreter):
 
     warnings: Sequence[Loss] = ()
     has_unsaved_start = False
-    _keeps_files = _has_supervisor = True
+    _keeps_files = _has_supervisor = _has_step_environment = True
     _current_files: LocalFiles | None
     _charge: SaveCharge | None = None
 
@@ -265,7 +266,7 @@ class KeptInterpreter(Interpreter):
                 return
             parts = []
             for number, stream in enumerate((streams.output, streams.errors)):
-                end = _end_of_output(stream, token, passed[number])
+                end = end_of_output(stream, token, passed[number])
                 end = min(end, passed[number] + self._output_limit - sum(passed))
                 parts.append(bytes(stream[passed[number] : end]))
                 passed[number] += len(parts[-1])
@@ -277,13 +278,6 @@ class KeptInterpreter(Interpreter):
             return await run
         finally:
             streams.on_wait = None
-
-
-def _end_of_output(stream: bytearray, token: bytes, start: int) -> int:
-    """Return where the snippet's reply begins, or might turn out to begin."""
-    if (found := stream.find(token, start)) >= 0:
-        return found
-    return len(stream) - next(n for n in range(len(token) - 1, -1, -1) if stream.endswith(token[:n]))
 
 
 class Launcher:

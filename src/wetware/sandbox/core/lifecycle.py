@@ -29,10 +29,23 @@ from wetware.sandbox.core.losses import Kept, Loss, Losses, LossKind, Receipt
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["END_SECONDS", "Action", "Activity", "Lifecycle", "Recovery", "Rescue", "Save", "Saving", "State"]
+__all__ = [
+    "BUSY_WAIT_SECONDS",
+    "END_SECONDS",
+    "Action",
+    "Activity",
+    "Lifecycle",
+    "Recovery",
+    "Rescue",
+    "Save",
+    "Saving",
+    "State",
+]
 
 CHECKPOINT_SECONDS: Final = 45.0
 """How long changes stay unsaved in a sandbox that does not sleep. The rest of a minute is for saving."""
+BUSY_WAIT_SECONDS: Final = 2.0
+"""How long a requested save waits for the requests in progress."""
 END_SECONDS: Final = 5.0
 """How long a forced save waits for threads and subprocesses to end."""
 PUBLISH_SECONDS: Final = 5.0
@@ -125,6 +138,7 @@ class Lifecycle:
         changed_at: When its oldest unsaved change was made; None if there is none.
         save_error: Why its saves fail; usually empty.
         losses: Those that its owner has yet to report, or to store in its record.
+        has_rescued_files: Whether the state of its last process waits for the next one.
         restarts: How often its process has been replaced with a loss of variables.
     """
 
@@ -138,7 +152,7 @@ class Lifecycle:
         self._publish_at = math.inf
         self._retry_at = self._retry_seconds = 0.0
         self._has_save_failed = False  # in this round
-        self._has_rescued_files = False  # they wait for the next process
+        self.has_rescued_files = False
         self._doubts = self._last_restart = 0
 
     # --- requests
@@ -170,7 +184,7 @@ class Lifecycle:
 
     def _variables_due(self, activity: Activity) -> float:
         # A frozen process cannot prepare for a snapshot, and the attempt would report a failing save.
-        is_held = self.state is State.ASLEEP and self._has_rescued_files and self.saving is Saving.NEVER
+        is_held = self.state is State.ASLEEP and self.has_rescued_files and self.saving is Saving.NEVER
         if self.state is not State.AWAKE and not is_held:
             return math.inf
         due = math.inf if self.uses else self.last_used + self.idle
@@ -309,17 +323,17 @@ class Lifecycle:
     def fell_asleep(self) -> None:
         """Record that it was saved, and its process ends."""
         if self.state is not State.CLOSED:
-            self.state, self._has_rescued_files = State.ASLEEP, self.saving is Saving.NEVER
+            self.state, self.has_rescued_files = State.ASLEEP, self.saving is Saving.NEVER
 
     def woke(self, now: float, found: Sequence[Loss] = ()) -> None:
         """Record that a process has started. `found` are the losses that its saved state shows."""
         for loss in found:
-            if loss.kind is LossKind.CRASH and self._has_rescued_files:
+            if loss.kind is LossKind.CRASH and self.has_rescued_files:
                 continue  # this session has seen that end, and reported it
             own = self._take_back_restart() if loss.kind in (LossKind.CRASH, LossKind.RESTART) else None
             # The store knows better what is left.
             self.report(loss if own is None else replace(own, kept=loss.kept, saved=loss.saved))
-        self.last_used, self._has_rescued_files, self._last_restart = now, False, 0
+        self.last_used, self.has_rescued_files, self._last_restart = now, False, 0
         if self.state is not State.CLOSED:
             self.state = State.AWAKE
 
@@ -345,7 +359,7 @@ class Lifecycle:
         self._last_restart = self.losses.last if loss.kind is LossKind.RESTART else 0
         if self.state is not State.CLOSED:
             self.state = State.ASLEEP
-        self._has_rescued_files = loss.kept in (Kept.FILES, Kept.FILES_AND_SAVED_VARIABLES)
+        self.has_rescued_files = loss.kept in (Kept.FILES, Kept.FILES_AND_SAVED_VARIABLES)
 
     def lost_files(self, cause: str) -> None:
         """Record that the state from which its next process was to start is gone."""

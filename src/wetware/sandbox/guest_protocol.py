@@ -1,0 +1,98 @@
+"""Encodes the requests to one process of a persistent interpreter, and reads its reports on them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from wetware.base import snippet_request
+from wetware.sandbox import old_guests
+from wetware.sandbox.core.losses import Loss, LossKind
+from wetware.sandbox.replies import encode_inputs, reported_text, with_length_prefix
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from wetware.base.snippet_request import Request
+    from wetware.sandbox.result import Result
+
+__all__ = ["GuestProtocol", "plain_request"]
+
+_KEPT_VARIABLES_NOTICE: Final = (
+    "These variables differ from `env`, and keep their values because a snippet may have set them; "
+    "if not, set them in `os.environ`"
+)
+
+
+def plain_request(source: str, name: str) -> bytes:
+    """Encode a snippet without inputs, for a guest of any version."""
+    return with_length_prefix(snippet_request.encode_persistent_request(source, name))
+
+
+class GuestProtocol:
+    """What the host knows of one guest.
+
+    Args:
+        modes: See `Interpreter.modes`.
+        account: Whose turns the encoding of large inputs takes.
+        has_step_environment: Whether snippets can have their own variables, which an old guest must learn.
+
+    Attributes:
+        is_versioned: Whether it has stated a version, and so needs no `old_guests.py`.
+        lacks_background_work: Whether it is too old to leave idle threads out of a save.
+        start_action: The action that precedes its first snippet.
+        old_start_source: What an old guest runs with that action.
+    """
+
+    def __init__(self, modes: Request, account: str | None, *, has_step_environment: bool) -> None:
+        self._modes, self._account = modes, account
+        self.is_versioned = self.lacks_background_work = False
+        self.start_action: Request = {"action": "prepare"}
+        self.old_start_source = old_guests.STEP_ENVIRONMENT_SOURCE if has_step_environment else ""
+
+    def first_request(self, request: Request, *, is_new: bool) -> dict[str, object]:
+        """Add the modes to a process's first request."""
+        if is_new and "inline_figures" in self._modes:
+            request = old_guests.translate({**request, "inline_figures": True})
+        if is_new and (directory := self._modes.get("directory")):
+            self.start_action["directory"] = directory
+        return {**request, **dict.fromkeys(self._modes.keys() & {"survive_exit", "keep_modules"}, True)}
+
+    def resume_with(self, program: str | None, arguments: Iterable[object], old_source: str) -> None:
+        """Make the start give a resumed guest its new `sys.argv`."""
+        if program:
+            self.start_action["program"] = str(program)
+        if words := [*map(str, arguments)]:
+            self.start_action["arguments"] = words
+        self.old_start_source += old_source
+
+    @property
+    def has_work_at_start(self) -> bool:
+        """Whether a snapshot would lack something if it preceded `start_action`."""
+        return bool(self.old_start_source) or len(self.start_action) > 1
+
+    async def encode(self, request: Request, old_source: str = "") -> bytes:
+        """Encode a request. An old guest also runs `old_source`."""
+        if not self.is_versioned:
+            if "survive_exit" in self._modes:
+                request = {**request, "survive_exit": True}
+            request = old_guests.translate(request, old_source)
+        if len(request) == 2:
+            return plain_request(request["source"], request["name"])
+        return await encode_inputs({"values": {}, "files": {}, **request}, self._account)
+
+    def read_report(
+        self, action: Request, result: Result, reply: Mapping[str, object]
+    ) -> tuple[Result, list[Loss]]:
+        """Return the result of an action without any printed report, and the losses that the guest names."""
+        if "version" in reply:
+            self.is_versioned = True
+        else:
+            result, reply = old_guests.split_reply(result)
+        if action.get("action") == "after_resume":
+            self.lacks_background_work = "ended" not in reply
+        losses = []
+        if ended := reported_text(reply, "ended"):
+            losses.append(Loss(LossKind.ENDED_WORK, detail=ended))
+        if names := reported_text(reply, "kept_variables"):
+            losses.append(Loss(LossKind.ENVIRONMENT, detail=f"{_KEPT_VARIABLES_NOTICE}: {names}."))
+        return result, losses
