@@ -27,7 +27,6 @@ from collections import deque
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-import wetware.wasm.needs_linux  # noqa: F401 - gives a clear error on other systems
 from wetware.errors import LocalError
 from wetware.wasm.memory.memories import Memories
 from wetware.wasm.memory.stacks import Stacks

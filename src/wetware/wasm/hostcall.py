@@ -17,7 +17,6 @@ from collections.abc import Callable, Mapping
 from threading import get_ident
 from typing import TYPE_CHECKING, Final
 
-import wetware.wasm.needs_linux  # noqa: F401 - gives a clear error on other systems
 from wetware.wasm.unsafe.store import CoreCallback
 from wetware.wasm.wasi import abi
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import wetware.wasm.needs_linux  # noqa: F401 - gives a clear error on other systems
 from wetware.wasm.unsafe.component import Export
 from wetware.wasm.wasi.abi import REQUEST_STREAM_KEY
 from wetware.wasm.wasi2.http.incoming import ServedRequest
