@@ -150,6 +150,7 @@ class ExportCalls:
         assert store.charge is not None
         if fiber.calls is not None:
             fiber.handles.memory.hold(IMPORT_RESULT, 0)
+            store.charge.release()
         export.free_arguments(store)
         self._arguments.release()
         try:

@@ -3,8 +3,8 @@
 Invariants:
 
 1. The capability and the method come from the import's name. No argument can change them.
-2. The arguments stay charged until the reply arrives. The result stays charged until the process's next
-   host call or the end of an export, because the guest's allocator can delay the engine's use of it.
+2. The arguments and the result stay charged until the process's next host call or the end of an export,
+   because the guest's allocator can delay the engine's release of them.
 3. A failed call is the error of a `result` whose error is a string or empty. Otherwise it ends the process.
 """
 
@@ -66,10 +66,10 @@ class _ImportedFunction:
     def send(self, caller: Caller, *values: object) -> object:
         arguments = plain_data.encode([list(map(to_plain, self._function.signature.parameters, values)), {}])
         if len(arguments) > MAX_IMPORT_ARGUMENT_BYTES:
-            return self._fail(caller, f"the arguments exceed {format_size(MAX_IMPORT_ARGUMENT_BYTES)}")
+            return self._fail(f"the arguments exceed {format_size(MAX_IMPORT_ARGUMENT_BYTES)}")
         calls = caller.calls
         if calls is None or not calls.send(caller, _CALL_NUMBER, self._capability, self._method, arguments):
-            return self._fail(caller, "the process cannot make direct calls now")
+            return self._fail("the process cannot make direct calls now")
         return self.take_reply(caller)
 
     def take_reply(self, caller: Caller, *_values: object) -> object:
@@ -78,8 +78,7 @@ class _ImportedFunction:
         if reply is None:
             return BLOCKED
         if reply[0] != "r":  # the forms are those of `call-object` in `guest.wit`
-            return self._fail(caller, reply.partition("\0")[2] if reply[0] == "x" else reply[2:])
-        _release_arguments(caller)
+            return self._fail(reply.partition("\0")[2] if reply[0] == "x" else reply[2:])
         kind, charge = self._function.signature.result, ValueCharge(caller.handles.memory, IMPORT_RESULT)
         is_wrapped, value, was_refused = raises_errors(kind), None, caller.refused_memory
         if kind is not None and is_wrapped:
@@ -92,18 +91,11 @@ class _ImportedFunction:
         except (TypeError, ValueError, TooLongError) as error:
             caller.refused_memory = was_refused  # or a later trap would be blamed on the memory limit
             charge.release()
-            return self._fail(caller, f"its result cannot be used: {error}")
+            return self._fail(f"its result cannot be used: {error}")
         return (True, value) if is_wrapped else value
 
-    def _fail(self, caller: Caller, problem: str) -> tuple[bool, str]:
-        _release_arguments(caller)
+    def _fail(self, problem: str) -> tuple[bool, str]:
         problem = problem[:_MAX_MESSAGE_LENGTH]
         if not raises_errors(self._function.signature.result):
             raise trap(f"the import {self._function} has failed: {problem}")
         return False, problem
-
-
-def _release_arguments(caller: Caller) -> None:
-    assert caller.store is not None
-    assert caller.store.charge is not None
-    caller.store.charge.release()

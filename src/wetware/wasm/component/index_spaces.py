@@ -67,6 +67,15 @@ class Alias(NamedTuple):
     name: str
 
 
+class Lift(NamedTuple):
+    """A lifted function: the offsets around its core function's index and its options, and their values."""
+
+    start: int
+    end: int
+    function: int
+    options: dict[int, int]
+
+
 @dataclass(frozen=True, slots=True)
 class LoweredFunction:
     """A component function that has been lowered so that core modules can call it.
@@ -104,6 +113,7 @@ class IndexSpaces:
         modules: The section of each core module; None for an imported module.
         core_instances, core_functions, core_tables, core_memories, functions, instances: The definitions by
             index. An entry is None if its origin is not needed.
+        lifts: The lifted functions, in order.
         types: The number of types.
         type_sections: The type sections, by the index of their first type.
         imports: The names of all imports.
@@ -123,6 +133,7 @@ class IndexSpaces:
         self.functions: list[Alias | None] = []
         self.instances: list[tuple[str, int] | None] = []
         """The name and type index of each imported instance; None for instances that are not imported."""
+        self.lifts: list[Lift] = []
         self.types = 0
         self.type_sections: dict[int, Section] = {}
         self.imports: set[str] = set()
@@ -225,7 +236,7 @@ class IndexSpaces:
             self.core_functions.append(None)
             return
         cursor.read_byte()
-        function = cursor.read_unsigned()
+        start, function = cursor.pos, cursor.read_unsigned()
         options: dict[int, int] = {}
         for _ in range(cursor.read_unsigned()):
             option = cursor.read_byte()
@@ -237,6 +248,7 @@ class IndexSpaces:
             options.pop(0, None)
             self.core_functions.append(LoweredFunction(function, memory, realloc, bool(options)))
         else:
+            self.lifts.append(Lift(start, cursor.pos, function, options))
             cursor.read_unsigned()  # the lifted function's type
             self.functions.append(None)
 

@@ -16,12 +16,12 @@ import threading
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Final
 
-import wetware.wasm.needs_linux  # noqa: F401 - gives a clear error on other systems
 from wetware.errors import LocalError
 from wetware.wasm.component.handles import Handles
 from wetware.wasm.loading.runnable import ImportTypeError, check_memories
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.unsafe.component import ComponentImports, ComponentLinker
+from wetware.wasm.unsafe.reflection import read_function_types
 from wetware.wasm.wasi2.file_store_factory import FileStores
 from wetware.wasm.wasi2.http.signatures import HANDLER_INTERFACE
 from wetware.wasm.wasi2.interfaces import (
@@ -151,10 +151,22 @@ def check_import_types(
                     for imported, name in _known_functions(interface, numbered=numbered)
                     if not imports.has_type(interface.functions[imported], table[name], numbered=numbered)
                 ]
-            return imports.interfaces, problems
+            return imports.interfaces, problems + (_check_run_type(engine, component) if is_program else [])
     except OverflowError:
         problem = f"the component imports too many functions and types: the limit is {MAX_IMPORTED_ITEMS}"
         return [], [UnknownInterfaceError(f"{problem}; build it for the world wasi:cli/command")]
+
+
+def _check_run_type(engine: Engine, component: Component) -> list[LocalError]:
+    """Refuse a command whose `run` has another type. wasmtime would expand whatever it returns."""
+    _, exports, _ = read_function_types(
+        engine, component, lambda name: base_name(name) == RUN_INTERFACE, exports=True
+    )
+    if all(each.in_full() == "func() -> result" for each in exports if each.path[-1] == "run"):
+        return []
+    return [
+        WrongWorldError(f"{RUN_INTERFACE}.run has the wrong type; build it for the world wasi:cli/command")
+    ]
 
 
 def _has_threads(interfaces: list[ImportedInterface]) -> bool:

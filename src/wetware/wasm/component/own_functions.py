@@ -58,7 +58,7 @@ class OwnFunctions(NamedTuple):
         if missing := [name for name in users if name not in granted]:
             raise LocalError(
                 f"the component imports {users[missing[0]]}, but was not granted the capability "
-                f"{missing[0]!r}; pass it in `capabilities`"
+                f"{missing[0]!r}; pass it in `capabilities`, or name it in the file of `ww run --leash`"
             )
         return users.keys()
 

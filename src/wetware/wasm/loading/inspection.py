@@ -143,12 +143,14 @@ def _has_few_locals(source: bytes, info: ModuleInfo) -> bool:
 def inspect_component(source: bytes) -> tuple[ComponentInfo, bytes] | list[LocalError]:
     """Like `inspect_core_module`, but return the declarations and the bytes of the rewritten component."""
     from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
-    from wetware.wasm.component.linkage import check_component
+    from wetware.wasm.component.linkage import check_component, is_callable
+    from wetware.wasm.component.post_return import defer_post_returns
     from wetware.wasm.component.reader import read_component
     from wetware.wasm.loading.refused_tables import report_refused_table_growth
 
     info = read_component(source)
     if problems := check_component(info):
         return problems
-    ready = report_refused_table_growth(rewrite_with_fast_calls(source))
+    ready = defer_post_returns(source) if is_callable(info) else source
+    ready = report_refused_table_growth(rewrite_with_fast_calls(ready))
     return info if ready is source else read_component(ready), ready

@@ -265,6 +265,8 @@ class ComponentCallback:
                 store._suspend(then, 0, results if m == result_count == 1 else 0)  # invariant 2
                 if m != result_count:
                     raise wrong_type()
+                if store.charge is not None:  # wasmtime has freed the previous call's arguments
+                    store.charge.release()
                 try:
                     values: list[object] | TooLongError = decode(given, n, store)
                 except TooLongError as refusal:
