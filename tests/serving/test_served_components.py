@@ -322,6 +322,22 @@ async def test_paused_instance_continues_its_request_and_a_hung_one_is_killed(no
 
 
 @pytest.mark.parametrize("isolation", ISOLATIONS)
+async def test_paused_application_holds_its_requests_until_it_is_resumed(node, isolation):
+    leader = await served(node, echoing(), isolation=isolation)
+    site, (first,) = leader.site, leader.site.processes
+    leader.pause()
+    site.check_deadlines(site.now + site.start_timeout + 1)
+    answers = asyncio.gather(*(get(site.address, method="POST", body=b"held") for _ in range(2)))
+    await until(lambda: answers.done() or len(site.processes) > 1)  # one has started during the pause
+    assert first in site.processes
+    assert {each.info().state for each in site.processes} == {"paused"}
+    site.check_deadlines(site.now + 1)
+    assert not answers.done()
+    leader.resume()
+    assert [each.body for each in await answers] == [b"held"] * 2
+
+
+@pytest.mark.parametrize("isolation", ISOLATIONS)
 async def test_instances_share_a_capability_that_they_import(node, isolation):
     code, numbers = Code(), iter(b"123")
     code.lines.append(f"(i32.store (i32.const 0) {code.import_counter()})")

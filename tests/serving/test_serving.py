@@ -288,6 +288,20 @@ async def test_looping_process_is_replaced(node, caplog):
         assert (await get(site.address)).body == b"hello"
 
 
+async def test_paused_application_is_not_replaced_and_answers_once_it_is_resumed(node):
+    process = await served(node)
+    site, (application,) = process.site, process.site.processes
+    process.pause()
+    assert application.info().state == "paused"
+    late = asyncio.ensure_future(get(site.address))
+    await until(lambda: any(worker.open for worker in site.workers))
+    site.check_deadlines(site.now + 100)
+    assert (await late).status == 504
+    process.resume()
+    assert (await get(site.address)).body == b"hello"
+    assert site.processes == [application]
+
+
 async def test_requests_are_spread_over_several_processes(node):
     process = await served(node, Serve("127.0.0.1:0", processes=3))
     site = process.site

@@ -478,9 +478,9 @@ class Executor:
                 raise RuntimeError(f"unhandled instruction {item!r}")
 
     def _pause_subprocesses(self, root: Entry) -> None:
-        """Pause or resume a sandbox's subprocesses, to match its root."""
+        """Pause or resume a sandbox's subprocesses or a site's processes, to match their root or leader."""
         for child in (root.children or {}).values():
-            if isinstance(child.what, Process) and child.what.root is not None:
+            if isinstance(child.what, Process) and _is_paused_with(root, child.what):
                 self._stimuli.append(Pause(child, force=True) if root.state == PAUSED else Resume(child))
 
     def _start(self, entry: Entry) -> None:
@@ -502,7 +502,8 @@ class Executor:
             launch.process.sandbox.lock_queue.run(partial(self._scheduler.prestart, fiber))
         if reason is None or (QUEUES and self._postpones_exit(process, reason)):
             self._stimuli.append(Started(entry))
-            if process.root is not None and process.root.entry.state == PAUSED:
+            above = entry.parent if process.root is None else process.root.entry
+            if above is not None and above.state == PAUSED and _is_paused_with(above, process):
                 self._stimuli.append(Pause(entry, force=True))
         else:
             self._on_process_ended(fiber, entry, reason)
@@ -687,6 +688,11 @@ def _fail_without_node(process: Process) -> Server:
     raise LocalError(
         f"cannot create a capability for process {process.pid}: its executor is not part of a node"
     )
+
+
+def _is_paused_with(parent: Entry, child: Process) -> bool:
+    """Return whether a process is a subprocess of a sandbox, or runs a site's application."""
+    return child.root is not None or _process_of_entry(parent).site is not None
 
 
 def _no_event_handler(process: Process, _pause: bool) -> None:

@@ -120,6 +120,7 @@ class Site:
         self.errors: ServerErrors | None = None  # set for the replicas of services
         self.on_crash: Callable[[ExitReason], None] = lambda _reason: None  # likewise
         self.route: bytes | None = None  # likewise; see `read_head`
+        self.is_paused: Callable[[], bool] = lambda: False  # the node sets it
         self.start_timeout = START_TIMEOUT_SECONDS  # a service can raise it
         self.finished: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._sockets = sockets
@@ -202,7 +203,9 @@ class Site:
             self._grow()
         for worker in list(self.workers):
             timeout = self.settings.answer if worker.ready else self.start_timeout
-            if self._scaling is not None and worker.used:  # it reads records only when it needs them
+            if self.is_paused():  # it is not hung
+                worker.busy_since = now
+            elif self._scaling is not None and worker.used:  # it reads records only when it needs them
                 if not worker.open and now - worker.busy_since > timeout:
                     worker.kill()
             elif worker.busy and now - worker.busy_since > timeout:

@@ -4,6 +4,7 @@ Invariants:
 
 1. A spawn returns the *leader*, an idle placeholder process. The processes that run the application are its
    children, so ending the leader ends them and closes the address, and its subtree limits apply to all.
+   Pausing it pauses them.
 2. The leader exits with the application's exit code if that failed to start, and with 0 after a drain.
 3. The children write to the leader's output streams. The leader's argument is the URL, which `ww ps` shows.
 """
@@ -20,6 +21,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.errors import BrokenError, LimitError, LocalError
+from wetware.process.states import PAUSED
 from wetware.serving.core.scaling import Scaling
 from wetware.serving.settings import MAX_PROCESSES
 from wetware.serving.site import Site, url_of
@@ -141,7 +143,7 @@ class Sites:
         except BaseException:
             address.close()
             raise
-        outputs = leader.fiber.outputs
+        outputs, entry = leader.fiber.outputs, leader.entry
         streams: Any = {"stdout": BorrowedOutput(outputs[1]), "stderr": BorrowedOutput(outputs[2])}
         each: SpawnPlan = {
             **plan,
@@ -168,6 +170,7 @@ class Sites:
             address.settings, address.sockets, address.tls, launch, self._executor.memory, scaling
         )
         site.responses, site.routed = self.responses, self.routed
+        site.is_paused = lambda: entry.state == PAUSED
         self._sites[site] = asyncio.get_running_loop().create_task(self._supervise(site, leader))
         return leader
 
