@@ -390,6 +390,8 @@ class Node(WorkMethods):
             raise
         return process
 
+    spawn_streamed_run = spawn_run
+
     async def spawn_sandbox(self, program: Program | Source, **spec: Unpack[NodeSpawnSpec]) -> Process:
         process = await self.spawn(program, **spec)
         await process.wait_for_worker()

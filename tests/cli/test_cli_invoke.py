@@ -1,5 +1,7 @@
 """`ww run --invoke` and `ww inspect` for components with functions of their own."""
 
+import json
+
 import pytest
 from typed_components import CALCULATOR, mirror
 
@@ -39,4 +41,7 @@ def test_inspect_lists_the_signatures():
 @pytest.mark.slow
 def test_cluster_run_refuses_a_component_without_a_main_function(fleet, tmp_path):
     (plugin := tmp_path / "plugin.wat").write_bytes(CALCULATOR)
-    assert b"has no main function" in fleet.ww("cluster", "run", plugin, code=126).stderr
+    fleet.start()
+    cid = json.loads(fleet.ww("cluster", "run", "--detach", "--json", plugin, code=0).stdout)["cid"]
+    for program in plugin, cid:
+        assert b"has no main function" in fleet.ww("cluster", "run", program, code=126).stderr

@@ -4,14 +4,14 @@ import asyncio
 import gc
 import struct
 import weakref
+from itertools import product
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import until
 from guests_fixtures import PYTHON_GUESTS
 from typed_components import ALLOCATOR, CALCULATOR, OPTIONS, mirror, named
 
-from wetware import Cluster, Exports, Membrane, Node, NotRunnableError, WetwareError, connect, leash
+from wetware import Cluster, Exports, Membrane, Node, NotRunnableError, Usage, WetwareError, connect, leash
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError, RemoteError
@@ -248,9 +248,11 @@ async def test_runs_and_jobs_refuse_a_component_without_a_main_function():
         connect([cluster.address]) as client,
     ):
         there = await client.at(cluster.me)
-        for spawner in node, there:
+        for spawner, options in product((node, there), ({}, {"on_output": print}, {"usage": Usage()})):
             with pytest.raises(WetwareError, match="has no main function"):
-                await spawner.run(CALCULATOR, limits={"deadline": 5})
+                await spawner.run(CALCULATOR, limits={"deadline": 5}, **options)
+        async with await there.spawn(CALCULATOR) as process:
+            assert await (await (await client.process(process.address)).capability()).add(1, 2) == 3
         executor = SimpleNamespace(client_session=True, load_local=node.load)
         with pytest.raises(LocalError, match="has no main function"):
             await start_directly(executor, CALCULATOR, {})
@@ -410,6 +412,61 @@ async def test_result_that_repeats_its_bytes_is_refused_before_it_is_decoded(sta
     assert await plugin.echo(["still alive"]) == ["still alive"]
 
 
+def nested(component):
+    """Return a component that exports the `echo` of another, which has no imports."""
+    return b"""(component (component $inner %b (instance $inner (instantiate $inner))
+      (export "echo" (func $inner "echo")))""" % component.removeprefix(b"(component")
+
+
+STUCK_AFTER_ITS_RESULT = f"""(component {ALLOCATOR}
+  (core module $m (import "" "memory" (memory 0)) (func (export "hang") (param i32) (loop (br 0)))
+    (func (export "echo") (param i32 i32) (result i32)
+      (i32.store (i32.const 0) (local.get 0)) (i32.store (i32.const 4) (local.get 1)) (i32.const 0)))
+  (core instance $m (instantiate $m (with "" (instance (export "memory" (memory $memory))))))
+  (func (export "echo") (param "b" (list u8)) (result (list u8))
+    (canon lift (core func $m "echo") {OPTIONS} (post-return (core func $m "hang")))))""".encode()
+
+
+@pytest.mark.parametrize("program", [STUCK_AFTER_ITS_RESULT, nested(STUCK_AFTER_ITS_RESULT)], ids=["1", "2"])
+async def test_component_cannot_run_while_the_engine_holds_its_result(start, program):
+    process, plugin = await start(program, limits={"cpu": 0.1})
+    assert await plugin.echo(b"first") == b"first"
+    with pytest.raises(BrokenError):  # the `post-return` of the first call runs now
+        await plugin.echo(b"second")
+    assert (await process.monitor()).which == "cpu"
+
+
+@IN_THE_NODE
+async def test_component_whose_result_could_stay_in_the_engine_is_refused(start):
+    late = STUCK_AFTER_ITS_RESULT[:-1] + b"(core instance (instantiate $allocator)))"
+    with pytest.raises(NotRunnableError, match="must create its core instances before it lifts"):
+        await start(late)
+    command = STUCK_AFTER_ITS_RESULT[:-1].replace(b'(func (export "echo") (param "b"', b'(func $f (param "b"')
+    with pytest.raises(NotRunnableError, match="run has the wrong type"):
+        await start(command + b'(instance (export "wasi:cli/run@0.2.0") (export "run" (func $f))))')
+
+
+HOARDING = f"""(component (import "put" (func $put (param "b" (list u8))))
+  (import "wasi:cli/environment@0.2.0" (instance $wasi
+    (export "initial-cwd" (func (result (option string))))))
+  {ALLOCATOR} (core func $put (canon lower (func $put) {OPTIONS}))
+  (core func $cwd (canon lower (func $wasi "initial-cwd") {OPTIONS}))
+  (core module $m (import "" "memory" (memory 0))
+    (import "" "put" (func $put (param i32 i32))) (import "" "cwd" (func $cwd (param i32)))
+    (func (export "grow") (param i32) (result i32) (call $put (i32.const 0) (i32.const 60000))
+      (if (local.get 0) (then (call $cwd (i32.const 0)))) (memory.grow (i32.const 80))))
+  (core instance $m (instantiate $m (with "" (instance (export "memory" (memory $memory))
+    (export "put" (func $put)) (export "cwd" (func $cwd))))))
+  (func (export "grow") (param "calls-again" bool) (result s32)
+    (canon lift (core func $m "grow"))))""".encode()
+
+
+async def test_arguments_of_an_import_are_charged_until_the_next_host_call(start):
+    _, plugin = await start(HOARDING, capabilities={"put": lambda _: None}, limits={"memory": 8 << 20})
+    assert await plugin.grow(calls_again=False) == -1
+    assert await plugin.grow(calls_again=True) > 0
+
+
 @pytest.mark.slow
 async def test_largest_values_pass_and_larger_ones_are_refused(start):
     _, plugin = await start(mirror("u8"))
@@ -452,12 +509,11 @@ async def test_callbacks_and_coders_are_freed_with_their_program():
         coders = program._linker._functions[0]._encode, program._exports[1][1].prepare()[1]
         references = [*map(weakref.ref, coders)]
     del node, program, process, coders
-
-    def are_freed():
-        gc.collect()
-        return [each() for each in references] == [None, None]
-
-    await until(are_freed)  # a callback or a thread that is about to end can still hold one
+    # The thread that built the program holds it until it is next scheduled, and so may a pending callback.
+    await asyncio.get_running_loop().shutdown_default_executor()
+    while gc.collect():  # a finalizer can release a further cycle
+        pass
+    assert [each() for each in references] == [None, None]
 
 
 # --- like any other capability ---

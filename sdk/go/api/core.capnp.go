@@ -5495,6 +5495,14 @@ func (s SpawnRequest) SetModulesOf(v SavedState) error {
 	return capnp.Struct(s).SetPtr(15, in.ToPtr())
 }
 
+func (s SpawnRequest) NeedsMain() bool {
+	return capnp.Struct(s).Bit(73)
+}
+
+func (s SpawnRequest) SetNeedsMain(v bool) {
+	capnp.Struct(s).SetBit(73, v)
+}
+
 // SpawnRequest_List is a list of SpawnRequest.
 type SpawnRequest_List = capnp.StructList[SpawnRequest]
 

@@ -13,7 +13,7 @@ from wetware.host.executor_capability import ExecutorFacade
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from wetware.client.remote import ProgramGiven, RemoteProcess, RemoteSpawnSpec
+    from wetware.client.remote import ProgramGiven, RemoteProcess, RemoteSpawnSpec, SpawnPurpose
     from wetware.sandbox.running import EndedRun
     from wetware.work.node.names import Accounts
 
@@ -48,13 +48,13 @@ class WorkSession(RemoteNode):
         return self._accounts.http_capability(self._account, headers)
 
     async def _spawn(
-        self, program: ProgramGiven, spec: RemoteSpawnSpec, *, soon: bool, sandbox: bool
+        self, program: ProgramGiven, spec: RemoteSpawnSpec, purpose: SpawnPurpose
     ) -> RemoteProcess | EndedRun:
         if isinstance(program, Path) and isinstance(executor := local(self.executor), ExecutorFacade):
             # The node knows the file. A client would read and hash all of its packages for each spawn.
             spec["name"] = spec.get("name") or program.name
             program = (await executor.load_local(program)).cid
-        return await super()._spawn(program, spec, soon=soon, sandbox=sandbox)
+        return await super()._spawn(program, spec, purpose)
 
     async def spawn_run(self, program: Any, **spec: Any) -> Any:
         """Start a process that runs one job or snippet to completion.

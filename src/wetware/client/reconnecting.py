@@ -18,7 +18,7 @@ The named tests are in `tests/client/test_reconnecting.py`.
 from __future__ import annotations
 
 import contextlib
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, LocalError, RemoteError
@@ -27,6 +27,7 @@ from wetware.process.reasons import NodeLost
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from wetware.capnp.client import Client
     from wetware.capnp.rpc.vat import Connection
     from wetware.client.connections import FailoverClient
     from wetware.client.remote import RemoteNode, RemoteProcess
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
 __all__ = ["GoneError", "ProcessNodeLostError", "ReconnectingProcess", "find_process"]
 
 T = TypeVar("T")
+C = TypeVar("C", bound="Client")
 
 
 class ProcessNodeLostError(BrokenError):
@@ -133,6 +135,18 @@ class ReconnectingProcess:
         """Undo `link`. Raises the same errors as `kill`."""
         with contextlib.suppress(GoneError):
             await self._call_with_retry(lambda process: process.unlink(other))
+
+    @overload
+    async def capability(self) -> Client: ...
+    @overload
+    async def capability(self, kind: type[C]) -> C: ...
+    async def capability(self, kind: type[C] | None = None) -> Client | C:
+        """Return the capability that the program offers, like `RemoteProcess.capability`.
+
+        The result is bound to the current connection: after a failover, call this method again.
+        """
+        offer = (await self.resolve()).capability
+        return await (offer() if kind is None else offer(kind))
 
     async def resolve(self) -> RemoteProcess:
         """Return a handle that is bound to the current connection. Raises the same errors as `log`."""

@@ -27,7 +27,7 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from functools import lru_cache
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Literal, TypeAlias, TypeVar, Unpack, cast, overload
 
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client, unbatched
@@ -82,6 +82,7 @@ if TYPE_CHECKING:
     ProgramGiven: TypeAlias = (
         bytes | str | os.PathLike[str] | Cid | Program | ProgramSource | RemoteSession | ProgramForFiles
     )
+    SpawnPurpose: TypeAlias = Literal["process", "run", "streamed run", "sandbox"]
 
 __all__ = ["RemoteNode", "RemoteProcess", "RemoteSpawnSpec"]
 
@@ -258,26 +259,32 @@ class RemoteNode(RemoteWorkMethods):
             LocalError: an argument is invalid, or no executor was granted.
             CancelledError: this task was cancelled. After any error, a process that had started is killed.
         """
-        process = await self._spawn_checked(program, spec, soon=False)
-        assert isinstance(process, RemoteProcess), "only `soon` returns an ended run"
+        process = await self._spawn_checked(program, spec, "process")
+        assert isinstance(process, RemoteProcess), "only a run returns an ended run"
         return process
 
     async def spawn_run(
         self, program: ProgramGiven, **spec: Unpack[RemoteSpawnSpec]
     ) -> RemoteProcess | EndedRun:
         """Start a process like `spawn`. If it exits immediately, the same response carries its result."""
-        return await self._spawn_checked(program, spec, soon=True)
+        return await self._spawn_checked(program, spec, "run")
+
+    async def spawn_streamed_run(
+        self, program: ProgramGiven, **spec: Unpack[RemoteSpawnSpec]
+    ) -> RemoteProcess:
+        """Start a process like `spawn`, but refuse a component without a main function."""
+        return cast("RemoteProcess", await self._spawn_checked(program, spec, "streamed run"))
 
     async def spawn_sandbox(self, program: ProgramGiven, **spec: Unpack[RemoteSpawnSpec]) -> RemoteProcess:
         """Start a Python process like `spawn`, with access to its files and commands."""
-        return cast("RemoteProcess", await self._spawn_checked(program, spec, soon=False, sandbox=True))
+        return cast("RemoteProcess", await self._spawn_checked(program, spec, "sandbox"))
 
     async def package_program(self, _requirements: list[str], _imports: bytes, /) -> tuple[Path, bool] | None:
         """Return None: a client builds its programs itself (see `Spawner`)."""
         return None
 
     async def _spawn_checked(
-        self, program: ProgramGiven, spec: RemoteSpawnSpec, *, soon: bool, sandbox: bool = False
+        self, program: ProgramGiven, spec: RemoteSpawnSpec, purpose: SpawnPurpose
     ) -> RemoteProcess | EndedRun:
         check_arguments(spec, RemoteSpawnSpec)
         label_with_grants(spec)
@@ -288,7 +295,7 @@ class RemoteNode(RemoteWorkMethods):
                 )
         related = spec.get("parent") is not None or spec.get("link") is not None
         try:
-            return await self._spawn(program, spec, soon=soon, sandbox=sandbox)
+            return await self._spawn(program, spec, purpose)
         except DisconnectedError as error:
             begun = isinstance(error, OutcomeUnknownError)
             if related and not begun:
@@ -298,7 +305,7 @@ class RemoteNode(RemoteWorkMethods):
             raise NodeLostError(f"{self.name}: {error}; {what}", node=self.name, begun=begun) from None
 
     async def _spawn(
-        self, program: ProgramGiven, spec: RemoteSpawnSpec, *, soon: bool, sandbox: bool
+        self, program: ProgramGiven, spec: RemoteSpawnSpec, purpose: SpawnPurpose
     ) -> RemoteProcess | EndedRun:
         limits = spec.get("limits")
         if limits is not None and isinstance(limits, Mapping):  # values may be text, such as "1GiB"
@@ -330,9 +337,11 @@ class RemoteNode(RemoteWorkMethods):
             request.program.cid = cid.binary
             if source is not None:
                 request.source = source
-        soon = soon and spec.get("usage") is None  # `Usage` needs the process's capability
-        request.soon = soon
-        if sandbox:
+        # `Usage` needs the process's capability.
+        request.soon = soon = purpose == "run" and spec.get("usage") is None
+        if not soon and purpose in ("run", "streamed run"):
+            request.needs_main = True
+        if sandbox := purpose == "sandbox":
             request.sandbox = True
         # Written at once, so that the node starts the process while this side prepares to wait.
         answer = unbatched(self.executor).spawn(request=request)

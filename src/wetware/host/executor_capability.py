@@ -408,7 +408,7 @@ class ExecutorFacade(Executor_Server):
             program = await self._load_program(Cid(bytes(requested.cid)), source or None)
         else:
             program = await self._load_program(bytes(requested.bytecode))
-        if request.soon:
+        if request.soon or request.needs_main:
             program.check_has_main()
         # A leash hides a client's `State`. Failing here would keep that client from its files.
         if "modules_of" in given and (state := _state_of_this_node(request.modules_of)) is not None:

@@ -235,7 +235,7 @@ async def _start_program(
             "programs their input through command-line arguments, `stdin` or `dirs`"
         )
     options |= {"limits": limits, "stdin": as_bytes(options.get("stdin", b""))}
-    spawn = node.spawn_run if on_output is None else node.spawn
+    spawn = node.spawn_run if on_output is None else node.spawn_streamed_run
     process = await spawn(program, stdout="pipe", stderr="pipe", **options)
     return ActiveRun(process, on_output=on_output)
 
@@ -269,7 +269,7 @@ async def _start_snippet(
     content += stdin
     options["limits"] = allowed
     program = await snippet_runner_for(node, options)
-    spawn = node.spawn_run if on_output is None else node.spawn
+    spawn = node.spawn_run if on_output is None else node.spawn_streamed_run
     process = await spawn(program, stdin=content, stdout="pipe", stderr="pipe", **options)
     return ActiveRun(process, token, output, on_output)
 

@@ -48,6 +48,10 @@ class Spawner(Protocol):
         """Like `spawn`, but a short run may be returned as ended, so its output cannot be streamed."""
         return self.spawn(program, **spec)
 
+    def spawn_streamed_run(self, program: Runnable, /, **spec: Unpack[StartSpec]) -> Awaitable[ProcessHandle]:
+        """Like `spawn`, for a run whose output is streamed. A node refuses a component without `main`."""
+        return self.spawn(program, **spec)
+
     def spawn_sandbox(self, program: Runnable, /, **spec: Unpack[StartSpec]) -> Awaitable[ProcessHandle]:
         """Like `spawn`, with access to the process's files and commands."""
         return self.spawn(program, **spec)

@@ -202,6 +202,9 @@ struct SpawnRequest {
   modulesOf @29 :State;
   # Link the native modules that are installed in this snapshot's files into a Python `program`, which is about
   # to get those files. Older nodes ignore this field.
+  needsMain @30 :Bool;
+  # The caller will wait for the process to end, so refuse a component that would only wait for calls. `soon`
+  # implies this. Older nodes refuse every such component.
 
   struct Directory {
     path @0 :Text;

@@ -789,6 +789,9 @@ class SpawnRequest(_rt.StructReader, size=(2, 16), id=0xf69d33cffa6b4459):
     modules_of: _rt.Interface[State, State_Server] = _rt.at(15, doc="""Link the native modules that are installed in this snapshot's files into a Python `program`, which is about
     to get those files. Older nodes ignore this field.
     """)
+    needs_main: _rt.Bool = _rt.at(73, doc="""The caller will wait for the process to end, so refuse a component that would only wait for calls. `soon`
+    implies this. Older nodes refuse every such component.
+    """)
     @staticmethod
     def new(**fields: _rt.Unpack[SpawnRequest_Fields]) -> SpawnRequest_Builder:
         return _rt.new_message(SpawnRequest_Builder, fields)
@@ -1253,7 +1256,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "isolated": "bool", "soon": "bool", "state": "State | State_Server | None", "sandbox": "bool",
         "retain_stdout": "bool", "retain_stderr": "bool", "node": "str",
         "lineage": "process_capnp.Lineage | process_capnp.Lineage_Fields", "reuse_label": "str",
-        "may_share": "bool", "modules_of": "State | State_Server | None",
+        "may_share": "bool", "modules_of": "State | State_Server | None", "needs_main": "bool",
     }, total=False)
     Started_Fields = _rt.TypedDict("Started_Fields", {
         "pid": "int", "time": "int", "cid": "_rt.Bytes",

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
 from wetware.base.records import record
-from wetware.errors import LimitError, LocalError
+from wetware.errors import LimitError, LocalError, NotRunnableError
 from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.wasm.linkage import FileCallRouting, Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache, NotCachedError
@@ -37,19 +37,7 @@ if TYPE_CHECKING:
     from wetware.wasm.unsafe.store import Store
     from wetware.wasm.wasi2.file_tree import FileTree
 
-__all__ = [
-    "NO_MAIN_FUNCTION",
-    "BudgetFunction",
-    "CoreModuleProgram",
-    "CoreModuleProperties",
-    "ModuleSource",
-    "Program",
-]
-
-NO_MAIN_FUNCTION: Final = (
-    "this component has no main function: build it for the world wasi:cli/command, "
-    "or spawn it and call its exports"
-)
+__all__ = ["BudgetFunction", "CoreModuleProgram", "CoreModuleProperties", "ModuleSource", "Program"]
 
 BudgetFunction = Callable[[int], "MemoryBudget"]
 """A function that computes the budget for a memory limit in bytes, or raises `LimitError`."""
@@ -197,9 +185,10 @@ class Program:
         self._running = 0
 
     def check_has_main(self) -> None:
-        """Raise `LocalError` if a process would only wait for calls, so that a run of it could never end."""
+        """Raise `NotRunnableError` if a process would only wait for calls, so that a run could never end."""
         if self.functions is not None and self.functions.exports:
-            raise LocalError(NO_MAIN_FUNCTION)
+            remedy = "build it for the world wasi:cli/command, or spawn it and call its exports"
+            raise NotRunnableError([LocalError(f"this component has no main function: {remedy}")])
 
     # --- ownership ---
     def mark_cached(self, *, pinned: bool) -> None:

@@ -46,7 +46,7 @@ from wetware.cli.options import (
 )
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.serving import pop_serving_options, serving_options
-from wetware.errors import LimitError, LocalError
+from wetware.errors import LimitError, NotRunnableError, WetwareError
 from wetware.process.reasons import NodeLost
 
 if TYPE_CHECKING:
@@ -219,11 +219,7 @@ class _RunOptions:
         from wetware.cli.program_by_cid import cid_of
         from wetware.cli.run import read_program
         from wetware.services.blobs.program_source import ProgramSource
-        from wetware.wasm.component.linkage import is_callable
-        from wetware.wasm.component.reader import read_component
         from wetware.wasm.loading.loader import program_bytes
-        from wetware.wasm.loading.module import ModuleKind, kind_of
-        from wetware.wasm.program import NO_MAIN_FUNCTION
 
         if cid := cid_of(self.file):
             return cid
@@ -231,15 +227,7 @@ class _RunOptions:
         if self.fetch:
             source = await asyncio.to_thread(bundle_script_packages, source, self.name)
         with translate_load_errors(self.name, lambda: INSPECT_HINT):
-            content = await program_bytes(source)
-        with contextlib.suppress(LocalError):  # the node reports a malformed component
-            if (
-                not self.detach
-                and kind_of(content) is ModuleKind.COMPONENT
-                and is_callable(read_component(content))
-            ):
-                raise CommandError(f"{self.name}: {NO_MAIN_FUNCTION}", exit_code=ExitCode.NOT_RUNNABLE)
-        return ProgramSource(content)
+            return ProgramSource(await program_bytes(source))
 
 
 async def _run(
@@ -364,7 +352,7 @@ async def _spawn(
 
     label, node = _node_label(cluster, row), await asyncio.shield(prepared)
     try:
-        process = await node.spawn(
+        process = await (node.spawn if job.detach else node.spawn_streamed_run)(
             program,
             args=list(job.arguments),
             name=job.name,
@@ -389,6 +377,10 @@ async def _spawn(
         )
     except LimitError as problem:
         raise CommandError(f"{label}: {problem}", exit_code=ExitCode.LIMIT) from None
+    except WetwareError as problem:
+        if problem.error_code != NotRunnableError.error_code:
+            raise
+        raise CommandError(f"{job.name}: {problem}", exit_code=ExitCode.NOT_RUNNABLE) from None
     return process
 
 
