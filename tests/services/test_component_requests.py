@@ -75,6 +75,12 @@ async def test_request_gets_the_secret_headers_of_its_grant_and_a_long_response(
     assert not {"transfer-encoding", "content-length"} & asked.headers.keys()
 
 
+async def test_get_with_a_connect_timeout_declares_no_body(node):
+    async with WebServer({"/": "hello"}) as server:
+        assert await run(node, fetching(connect=600), http=f"api.test={server.at}") == (0, b"hello")
+    assert not {"transfer-encoding", "content-length"} & server.asked[0].headers.keys()
+
+
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 async def test_wasi_http_reaches_only_the_hosts_of_the_http_grant(node, isolation):
     async with WebServer({"/": "hello"}) as server:

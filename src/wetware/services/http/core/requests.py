@@ -55,6 +55,7 @@ _CONNECTION_HEADERS: Final = frozenset(
         *("proxy-connection", "te", "trailer", "transfer-encoding", "upgrade"),
     }
 )
+_METHODS_WITH_BODY: Final = ("POST", "PUT", "PATCH")
 _BODY_HEADERS: Final = frozenset({"content-encoding", "content-language", "content-length", "content-type"})
 _CREDENTIAL_HEADERS: Final = frozenset({"authorization", "cookie", "cookie2"})
 _LINE_BREAK_PATTERN: Final = re.compile(r"[\r\n\0\v\f]")
@@ -163,7 +164,7 @@ def outgoing_headers(request: Request, secret: Headers) -> tuple[Headers, bool]:
     names = {name.lower() for name, _ in own}
     if not request.streamed:
         own = [(name, value) for name, value in own if name.lower() != "content-length"]
-        if request.body or request.method in ("POST", "PUT", "PATCH"):
+        if request.body or request.method in _METHODS_WITH_BODY:
             own.append(("Content-Length", str(len(request.body))))
     elif "content-length" not in names:
         own.append(("Transfer-Encoding", "chunked"))
@@ -177,6 +178,8 @@ def outgoing_headers(request: Request, secret: Headers) -> tuple[Headers, bool]:
 
 def request_head(request: Request, headers: Headers) -> bytes:
     """Serialize the request line and headers."""
+    if request.streamed and request.method not in _METHODS_WITH_BODY:  # as for an empty inline body
+        headers = tuple(pair for pair in headers if (pair[0].lower(), pair[1]) != ("content-length", "0"))
     lines = "".join([f"{name}: {value}\r\n" for name, value in headers])
     return as_bytes(f"{request.method} {request.url.target} HTTP/1.1\r\n{lines}\r\n")
 
