@@ -13,6 +13,7 @@ class Row(NamedTuple):
 
 
 OVERHEAD = "Python overhead"
+FRESH_RUST = "a small request to a fresh Rust instance"
 ROWS = {
     "processes": [
         Row(
@@ -141,6 +142,16 @@ ROWS = {
             "--fresh, 8 connections, 8 at a time",
             {},
             "starting an interpreter",
+        ),
+        Row(
+            "a request to a fresh Rust instance, CPU time",
+            f"{FRESH_RUST}, CPU time",
+            {
+                "`wasmtime serve`": "wasmtime serve, CPU time",
+                'wetware with `"account"`': f"{FRESH_RUST}, isolation by account, CPU time",
+                'with `"process"`': f"{FRESH_RUST}, isolation by process, CPU time",
+            },
+            f"{OVERHEAD}, in 16 host calls and in starting a process",
         ),
     ],
     "blobs": [

@@ -97,6 +97,7 @@ BASELINE_COMMANDS = {
         *("-c", "from importlib.metadata import version; print(version('pyeryx'))"),
     ),
     "redis-server": ("redis-server", "--version"),
+    "wasmtime serve": ("wasmtime", "--version"),
 }
 WRITE_INTERPRETER = """
 from wetware.wasm.python import packaged, runner

@@ -45,8 +45,12 @@ jobs:
           apt-get update && apt-get install -y --no-install-recommends
           binaryen chromium etcd-server iproute2 nftables prometheus redis-server
           mmdebstrap qemu-user
-      - if: matrix.suite != 'examples' && matrix.suite != 'cli' # these packages conflict with the newer Rust below
+      - if: ${{ !contains(fromJSON('["examples", "cli", "node", "serving"]'), matrix.suite) }} # these packages conflict with the newer Rust below
         run: apt-get install -y --no-install-recommends cargo libstd-rust-dev-wasm32 lld
+      - if: matrix.suite == 'node' || matrix.suite == 'serving' # Debian 12 has no Rust for components
+        run: >-
+          curl -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal -t wasm32-wasip1 -t wasm32-wasip2
+          && echo "$HOME/.cargo/bin" >> "$GITHUB_PATH"
       - if: matrix.suite == 'examples' || matrix.suite == 'cli'
         run: .ci/rust-toolchain build/rust && echo "$PWD/build/rust/bin" >> "$GITHUB_PATH"
       - if: matrix.suite == 'cli'
