@@ -159,10 +159,10 @@ async def test_sandbox_whose_process_ends_continues_from_its_checkpoint_and_says
 ):
     async with kept_cluster(tmp_path) as cluster:
         with monkeypatch.context() as patch:
-            patch.setattr("wetware.kept.node.awake.CHECKPOINT_SECONDS", 0)
+            patch.setattr("wetware.sandbox.core.lifecycle.CHECKPOINT_SECONDS", 0)
             box = await new_sandbox(await sandboxes_of(cluster), "x = 1")
             (awake,) = cluster.kept[0].keeper().awake.values()
-            while awake._changed_at is not None:  # noqa: ASYNC110 - the first save precedes the snippet
+            while awake.life.changed_at is not None:  # noqa: ASYNC110 - the first save precedes the snippet
                 await asyncio.sleep(0.01)
         assert (await box.run("import os; x = 2; os._exit(3)")).exit_code == 3
         assert "last saved state" in box.notice
@@ -275,3 +275,14 @@ async def test_sandbox_id_gives_no_access(tmp_path):
 def test_invalid_options_are_refused(content):
     with pytest.raises(LocalError):
         SandboxOptions.from_client(memoryview(content))
+
+
+@pytest.mark.slow
+async def test_key_is_shown_but_not_for_a_fork_or_to_a_holder_of_only_that_sandbox(tmp_path):
+    async with kept_cluster(tmp_path) as cluster:
+        sandboxes = await sandboxes_of(cluster)
+        box = await new_sandbox(sandboxes, key="ada")
+        fork = await box.fork(key="second")
+        assert {each.id: each.key for each in await sandboxes.list()} == {box.id: "ada", fork.id: ""}
+        limited = KeptSandboxes(cluster.kept[0].for_token(cluster.keys["ada"].peer, box.id))
+        assert ((await box.info()).key, (await limited[box.id].info()).key) == ("ada", "")

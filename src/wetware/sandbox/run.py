@@ -12,21 +12,25 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 from functools import lru_cache
+from math import inf
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any, Final, Unpack
+from typing import TYPE_CHECKING, Any, Final, Unpack, cast
 
 from wetware.base import snippet_request
 from wetware.base.data_file_names import DATA_FILE_PREFIX
+from wetware.base.keyword_arguments import to_seconds
 from wetware.base.snippet_request import FILES_VARIABLE, MAX_FILE_BYTES, top_entry
 from wetware.base.steps import QUEUES, Steps, finish, in_steps
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, Limit
+from wetware.sandbox import old_guests
 from wetware.sandbox.call_places import CallIn, CallPlace
 from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
     SNIPPET_RUNNER_PROGRAM,
+    Snippet,
     encode_inputs,
     exceeded_limit,
     extracting_reply,
@@ -55,6 +59,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from wetware.base.limit_table import LimitSpec
+    from wetware.base.snippet_request import Request
     from wetware.process.reasons import ExitReason
     from wetware.wasm.program import Program
 
@@ -76,6 +81,7 @@ DEFAULT_OUTPUT_BYTES: Final = 8 << 20
 _SOURCE_ONLY_ARGUMENTS: Final = ("values", "files", "packages", "imports")
 _REQUEST_ARGUMENTS: Final = ("values", "files", "dirs")
 """The arguments that are sent along with the source. Without them, a shorter request is enough."""
+_FAST_FLAGS: Final = frozenset({"script", "may_await"})
 _PROGRAM_NAME: Final = "python"
 _MAX_ANNOUNCED_ENTRIES: Final = 500
 _MAX_NAME_LENGTH: Final = 100
@@ -112,6 +118,8 @@ class RunSpec(SandboxSpec, total=False):
 
     Attributes:
         stdin: The standard input, as text or bytes.
+        timeout: When the run is stopped: seconds, or text such as "5s". It sets the limit `deadline`, or
+            lowers one that `limits` has.
         on_output: Called with text from stdout and stderr as it is printed. It also receives the output of a
             run that is stopped, or whose node is lost.
         shell: Whether the source is a command for `bash -c` instead of Python.
@@ -119,6 +127,7 @@ class RunSpec(SandboxSpec, total=False):
     """
 
     stdin: str | bytes
+    timeout: float | str | None
     on_output: Callable[[str], object] | None
     shell: bool
     cwd: str | None
@@ -162,6 +171,12 @@ async def _run(
 ) -> Result:
     started = time.monotonic()
     given = Limits.of(options.get("limits"))
+    if (timeout := options.pop("timeout", None)) is not None:
+        given = Limits.of(
+            {**given.given, "deadline": min(to_seconds("timeout", timeout), given.deadline or inf)}
+        )
+    if callable(source):
+        raise LocalError(f"cannot run {source!r:.80}: pass its source as text, or use `Pool.map`")
     limits = _fill_defaults(given)
     # A node refuses limits above its policy's, so defaults are lowered.
     if given.output is None and (size := node.max_output) and size < DEFAULT_OUTPUT_BYTES:
@@ -172,8 +187,6 @@ async def _run(
     apply_pool_processes(options)
     if "shell" in options or "cwd" in options:
         source = _apply_shell_options(source, options)
-    if isinstance(source, str):
-        reject_file_name(source)
     start = _start_snippet if isinstance(source, str) else _start_program
     # `start` matches `source`
     running = await start(node, source, limits, on_output, options)  # type: ignore[arg-type]
@@ -248,16 +261,20 @@ async def _start_snippet(
     options: dict[str, Any],
 ) -> ActiveRun:
     """Start an interpreter process whose standard input holds the snippet and the snippet's own input."""
+    fields = source.fields if isinstance(source, Snippet) else {}
+    if "script" not in fields:  # or a token's holder could learn which files the node has
+        reject_file_name(source)
     output, allowed = limits.output or 0, _with_extra_output_for_reply(limits)
     # Without this, the space for the reply alone would make a node refuse the run under a policy.
     if (ceiling := node.max_output) and ceiling < (allowed.output or 0):
         allowed = replace(allowed, output=max(ceiling, output))
     stdin = as_bytes(options.pop("stdin", b""))
     token = new_token()
-    _add_compression(source, options)
-    if any(map(options.get, _REQUEST_ARGUMENTS)):
+    _add_compression(" ".join((source, *fields["fetch"])) if "fetch" in fields else source, options)
+    if any(map(options.get, _REQUEST_ARGUMENTS)) or (fields and not _FAST_FLAGS.issuperset(fields)):
         request = await initial_request(token, options, account := served_account(node))
-        content = await encode_inputs({**request, "source": source}, account)
+        request = old_guests.translate({**request, **fields, "source": str(source)})
+        content = await encode_inputs(request, account)
     else:
         for name in ("values", "files"):
             options.pop(name, None)
@@ -265,7 +282,7 @@ async def _start_snippet(
         names: list[str] = []
         if given := options.get("capabilities"):
             names, options["capabilities"] = export_capabilities(given)
-        content = with_length_prefix(snippet_request.encode(token, source, names))
+        content = with_length_prefix(snippet_request.encode(token, source, names, fields))
     content += stdin
     options["limits"] = allowed
     program = await snippet_runner_for(node, options)
@@ -299,7 +316,7 @@ async def snippet_runner_for(node: Spawner, options: dict[str, Any]) -> bytes | 
     return await program_with_packages(packages, imports, node=node, isolation=isolation)
 
 
-async def initial_request(token: str, options: dict[str, Any], account: str | None) -> dict[str, object]:
+async def initial_request(token: str, options: dict[str, Any], account: str | None) -> Request:
     """Build the first request to an interpreter from `options`.
 
     The options that the request consumes are removed, so that only the arguments for `spawn` remain.
@@ -319,14 +336,16 @@ async def initial_request(token: str, options: dict[str, Any], account: str | No
     names, options["capabilities"] = export_capabilities(options.get("capabilities"))
     options.setdefault("name", _PROGRAM_NAME)
     dirs = options.get("dirs") or ()
-    return {
+    request = {
         "token": token,
+        "version": snippet_request.VERSION,
         **snippet_request.default_fields(),
         "values": options.pop("values", None) or {},
         "files": files,
         "granted": list(dirs) if hasattr(dirs, "items") else [str(each.guest) for each in dirs],
         "capabilities": names,
     }
+    return cast("Request", request)
 
 
 def _announcement_of(paths: Iterable[str]) -> dict[str, str]:

@@ -25,8 +25,10 @@ from wetware.kept.node.commands import (
     check_unread_output,
     describe_command,
 )
-from wetware.kept.node.ledger import MAX_NOTICE_LENGTH, Address, Entry, Record
-from wetware.kept.records import NoSandboxError, StateLostError, new_id, timeout_from_wire
+from wetware.kept.node.ledger import Address, Entry, Record
+from wetware.kept.records import NoSandboxError, SandboxOptions, StateLostError, new_id, timeout_from_wire
+from wetware.sandbox.core.losses import Losses, Receipt
+from wetware.sandbox.replies import Snippet
 from wetware.schema import kept_capnp as wire
 from wetware.spawn.process_info import exit_reason_fields
 
@@ -46,27 +48,28 @@ _MAX_RESULT_FILE_BYTES: Final = 32 << 20
 """Keeps an outcome within the size of a message."""
 _ITEM_OVERHEAD_BYTES: Final = 64
 _SINK_SECONDS: Final = 30.0
+_NOTHING: Final = memoryview(b"")
 
 
 class KeptSandboxServer(wire.KeptSandbox_Server):
     """One sandbox of an account, which need not exist. For the keywords, see `Sandboxes.open`."""
 
-    def __init__(self, access: Access, sandbox: str, *, confirms: bool, known: str) -> None:
+    def __init__(self, access: Access, sandbox: str, *, confirms: bool, known: Receipt) -> None:
         access.keeper()
         if not access.reaches(sandbox):
             raise NoSandboxError.of(sandbox)
         self._access, self._address = access, Address(access.account, sandbox)
-        self._confirms, self._known = confirms, known[:MAX_NOTICE_LENGTH]
+        self._confirms, self._known = confirms, known
 
-    async def mark_reported(self, notice: str) -> None:
-        """Remove a notice from the record, but not the reports that were added after it."""
-        if notice:
-            await self._access.keeper().ledger.update(self._address, lambda each: each.without_report(notice))
+    async def mark_reported(self, receipt: Receipt) -> None:
+        """Remove losses from the record, but not those that were added after them."""
+        if any(receipt):
+            await self._access.keeper().ledger.update(self._address, lambda each: each.acknowledged(receipt))
 
     async def _sending(self, notice: str) -> None:
         if not self._confirms:  # an older client, which would get the notice for ever
             with contextlib.suppress(WetwareError):  # it is then sent again
-                await self.mark_reported(notice)
+                await self.mark_reported(Receipt(notice))
 
     @contextlib.asynccontextmanager
     async def _sending_errors(self) -> AsyncIterator[None]:
@@ -108,7 +111,8 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
 
     # --- the record
     async def info(self, *, context: object) -> wire.KeptSandbox_InfoResults_Fields:
-        return {"info": (await self._access.keeper().ledger.get(self._address)).info().encode()}
+        info = (await self._access.keeper().ledger.get(self._address)).info()
+        return {"info": (replace(info, key="") if self._access.only else info).encode()}
 
     async def set_timeout(self, *, timeout: float, context: object) -> None:
         seconds = timeout_from_wire(timeout)
@@ -145,16 +149,18 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
             self._access.keeper(manage=True).locate(self._address, wake=False) as found,
         ):
             if isinstance(found, AwakeSandbox):
-                await found.report_loss()  # or the caller would believe that its earlier changes are safe
+                await found.report_loss(
+                    Receipt()
+                )  # or the caller would believe that its earlier changes are safe
                 await uninterrupted(found.save(force="it was saved" if force else ""))
                 if found.has_ended:  # only its files were saved
-                    entry = await self._access.keeper().ledger.get(self._address)
-                    raise StateLostError.of(entry.record.notice)
+                    record = (await self._access.keeper().ledger.get(self._address)).record
+                    record.without_holder().check_losses(Receipt())
             elif not isinstance(found, Entry):
                 await found.save(force=force)
-            elif (record := found.record.without_holder()).notice:
+            elif (record := found.record.without_holder()).losses.pending:
                 await self._access.keeper().ledger.write(found, record, release=True)
-                raise StateLostError.of(record.notice)
+                record.check_losses(Receipt())
 
     async def fork(
         self, *, key: str, force: bool = False, context: object
@@ -191,15 +197,20 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         timeout: float,
         output: wire.OutputSink,
         quiet: bool = False,
+        env: memoryview = _NOTHING,
+        env_source: memoryview = _NOTHING,
         context: object,
     ) -> wire.KeptSandbox_RunResults_Fields:
-        code, variables = _bounded("source and values", (source, values), MAX_VALUE_BYTES)
+        code, variables, environment, env_code = _bounded(
+            "source and values", (source, values, env, env_source), MAX_VALUE_BYTES
+        )
         parts = _bounded(
             "files", (part for each in files for part in (each.name, each.content)), MAX_FILE_BYTES
         )
         (given,) = _bounded("stdin", [stdin], MAX_FILE_BYTES)
         async with self._in_order():
             contents = dict(await read_for(context, zip(parts, parts, strict=True), len(files)))
+        step = SandboxOptions.variables_from_client(env) if env else {}
         relay, seconds = _OutputRelay(output), timeout_from_wire(timeout)
         with contextlib.closing(relay):
             async with self._use() as box:
@@ -212,23 +223,25 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                         timeout=timeout,
                         output=relay if output else None,
                         quiet=quiet,
+                        env=environment,
+                        env_source=env_code,
                     )
                     async with self._in_order():
                         await build_for(context, params, {"files": listed}, len(listed))
                     sent = box._send(*_RUN_METHOD, params._m)  # noqa: SLF001 - `run` would copy in one piece
-                    outcome = (await wire.KeptSandbox_RunResults_Promise(sent)).outcome
-                    await self._sending(outcome.notice)
-                    return {"outcome": outcome}
+                    reply = await wire.KeptSandbox_RunResults_Promise(sent)
+                    await self._sending(reply.outcome.notice)
+                    return {"outcome": reply.outcome, "used_env": reply.used_env}
                 async with box.turn():
-                    box.python._is_quiet = quiet  # noqa: SLF001 - not a public option
                     try:
                         decoded = await in_steps(
                             decoding(variables or b"{}"), len(variables), None, self._access.account
                         )
+                        text = (env_code if environment else code).decode(errors="surrogatepass")
                         running = box.python.run(
-                            code.decode(errors="surrogatepass"),
+                            Snippet(text, quiet=quiet, step_environment=step),
                             stdin=given,
-                            values=dict(cast("dict[str, object]", decoded), __survive_exit__=True),
+                            values=dict(cast("dict[str, object]", decoded)),
                             files={
                                 name.decode(errors="surrogatepass"): each for name, each in contents.items()
                             },
@@ -238,11 +251,11 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                         raise LocalError("invalid request: send UTF-8, and `values` as plain data") from None
                     with box.python.steps.running():
                         result = await (box.python.streaming(running, relay.add) if output else running)
-                    notice = await box.notice_after_snippet()
+                    losses = await box.losses_after_snippet()
             await relay.finish()
-        fields = await _outcome_fields(result, notice, self._access.account)
-        await self._sending(notice)
-        return {"outcome": fields}
+        fields = await _outcome_fields(result, losses, self._access.account)
+        await self._sending(losses.old_report)
+        return {"outcome": fields, "used_env": bool(environment)}
 
     # --- files and commands
     async def keep_files(
@@ -403,7 +416,7 @@ def _bounded(what: str, parts: Iterable[memoryview], allowed: int) -> Iterator[b
         yield bytes(part)
 
 
-async def _outcome_fields(result: Result, notice: str, account: str) -> wire.Outcome_Fields:
+async def _outcome_fields(result: Result, losses: Losses, account: str) -> wire.Outcome_Fields:
     error = result.error and asdict(result.error)
     shown = {"value": result.value, "repr": result.value_repr, "error": error, "display": result.display}
     files: list[wire.File_Fields] = []
@@ -428,5 +441,6 @@ async def _outcome_fields(result: Result, notice: str, account: str) -> wire.Out
         "cpu": result.cpu,
         "memory": result.memory,
         "seconds": result.seconds,
-        "notice": notice,
+        "notice": losses.old_report,
+        "losses": losses.encode(),
     }
