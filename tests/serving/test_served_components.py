@@ -328,8 +328,8 @@ async def test_paused_application_holds_its_requests_until_it_is_resumed(node, i
     leader.pause()
     site.check_deadlines(site.now + site.start_timeout + 1)
     answers = asyncio.gather(*(get(site.address, method="POST", body=b"held") for _ in range(2)))
-    await until(lambda: answers.done() or len(site.processes) > 1)  # one has started during the pause
-    assert first in site.processes
+    await until(lambda: answers.done() or site._dispatcher.waiting)
+    assert [*site.processes] == [first]
     assert {each.info().state for each in site.processes} == {"paused"}
     site.check_deadlines(site.now + 1)
     assert not answers.done()

@@ -218,6 +218,18 @@ async def test_first_version_of_a_web_application_must_also_survive_ready_after(
     assert "its application has ended" in state.replicas[0].why
 
 
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_paused_replica_is_reported_but_not_replaced(cluster, web, app):
+    await web.run(app, args=["good"], **{**CHECKED, "health_timeout": 0.2}, unhealthy_after=1000)
+    address = (await web.ready()).replicas[0].address
+    (leader,) = [each for info in cluster.node.ps() if (each := cluster.node.find(info.pid)).site]
+    leader.pause()
+    await until(web, lambda state: "it is paused" in state.replicas[0].health)
+    leader.resume()
+    assert await get(address) == 200
+
+
 @pytest.mark.parametrize("before", [None, 1])
 async def test_large_program_can_get_the_maximum_number_of_replicas(web, monkeypatch, before):
     monkeypatch.setattr("wetware.work.services.MAX_INLINE_PROGRAM_BYTES", 0)

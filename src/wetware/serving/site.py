@@ -226,7 +226,7 @@ class Site:
                 await self._drain_connections()
                 self._shutdown_started.set()
                 for worker in self.workers:
-                    worker.stop()
+                    (worker.kill if self.is_paused() else worker.stop)()  # it could not read the request
                 if self._tasks:
                     await asyncio.wait(self._tasks)
         self._set_exit_code(0)
@@ -313,6 +313,7 @@ class Site:
             scaling
             and scaling.should_add(waiting)
             and self._has_served
+            and not self.is_paused()
             and not self._shutdown_started.is_set()
         ):
             self._start()

@@ -10,7 +10,8 @@ Invariants:
    rewritten is refused.
 2. A program's functions are called in the same order as before, apart from the destructors of resources.
 3. The module is inserted before the first lifted function, and no core module or instance follows that. So
-   only lifted functions refer to the indices that move.
+   any other definition that refers to the indices that move can never run.
+4. Changing this rewrite requires changing `REWRITE_VERSION`, so that cached code is not reused.
 """
 
 from __future__ import annotations
@@ -101,6 +102,8 @@ def _wrapper_sections(spaces: IndexSpaces, before: IndexSpaces, entries: list[_E
         if not isinstance(alias := spaces.core_functions[function], Alias):
             raise UnknownDefinitionError
         kind = types_in(spaces.core_instances[alias.instance].module)[alias.name]
+        if len(kind.results) > 1:
+            raise UnknownDefinitionError
         return imports.setdefault(alias, (len(imports), kind))
 
     functions = [

@@ -180,6 +180,11 @@ class ReplicaHealth:
             failure = await probe(site, check.health_path, check.health_timeout, self._readiness.health_host)
             if site.draining:
                 return
+            if site.is_paused():  # replacing it would undo its operator's pause
+                self._check_problem = "it is paused"
+                self._changed.set()
+                await asyncio.sleep(check.health_timeout)
+                continue
             delay = history.add(passed=not failure, age=clock() - started_at)
             self._check_problem = failure and f"its health check failed: {failure}"
             self._changed.set()
