@@ -7,20 +7,23 @@ import random
 import signal
 import stat
 import time
+from functools import partial
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from node_fleet import Fleet, finish
 
 from wetware import connect
-from wetware.cli.gateway.sandbox_copy import copy
+from wetware.base.private_paths import keep_private
+from wetware.cli.gateway.sandbox_copy import copy as copy_files
 from wetware.cluster.keys.key_file import ephemeral_key, load_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.errors import RemoteError
+from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.sandbox.files import FileInfo
 
 SLOW = pytest.mark.slow
 pytestmark = PYTHON_GUESTS
+copy = partial(copy_files, max_bytes=10)
 
 
 @pytest.fixture(scope="module")
@@ -76,9 +79,10 @@ def test_created_sandbox_has_its_key_metadata_variables_and_lifetime(shared):
 def test_exec_passes_binary_streams_and_the_exit_code(shared):
     box, content = create(shared), random.Random(1).randbytes(2 << 20)
     source = "import shutil, sys; shutil.copyfileobj(sys.stdin.buffer, sys.stdout.buffer); sys.exit('no')"
-    done = python(shared, box, source, stdin=content, code=1)
+    done = python(shared, box, source, "--stdin", stdin=content, code=1)
     assert (done.stdout == content, done.stderr) == (True, b"no\n")
-    assert python(shared, box, "raise SystemExit(7)", stdin=content, code=7).stderr == b""
+    assert python(shared, box, "raise SystemExit(7)", "--stdin", stdin=content, code=7).stderr == b""
+    assert python(shared, box, "print(len(open(0).read()))", stdin=b"of a loop").stdout == b"0\n"
     assert b"missing" in shared.ww("sandbox", "exec", box, "--", "missing", code=127).stderr
     assert b"there is no sandbox" in python(shared, "0" * 20, "", code=127).stderr
 
@@ -89,7 +93,8 @@ def test_ctrl_c_kills_a_command_whose_output_is_not_read(shared):
     running = shared.command("sandbox", "exec", box, "python", "-c", "while True: print('x' * 9999)")
     assert running.stdout.read(1) == b"x"
     running.send_signal(signal.SIGINT)
-    assert finish(running)[0] == 130
+    code, _, errors = finish(running)
+    assert code == 130, errors
     assert with_sandboxes(shared, lambda sandboxes: sandboxes[box].list_commands()) == []
 
 
@@ -159,22 +164,20 @@ def test_copy_follows_no_link_and_uploads_no_key(shared, tmp_path):
 
 
 class ListedFiles:
-    """A sandbox whose worker lists one endless setuid file, under any name."""
+    """A sandbox whose worker lists setuid files of two bytes under any names, and sends `size` bytes."""
 
-    def __init__(self, name, error=None):
-        self.name, self.error = name, error
+    def __init__(self, *names, size=2):
+        self.names, self.size = names, size
 
     async def stat(self, path):
-        return FileInfo(path, stat.S_IFDIR, 0, 0.0)
+        return FileInfo(path, *((stat.S_IFDIR, 0) if path == "/" else (stat.S_IFREG | 0o4777, 2)), 0.0)
 
     async def list(self, _path, **_options):
-        return [FileInfo(self.name, stat.S_IFREG | 0o4777, 2, 0.0)]
+        return [FileInfo(name, stat.S_IFREG, 0, 0.0) for name in self.names]  # the sizes are outdated
 
     async def read_chunks(self, _path):
-        while True:
+        for _ in range(self.size):
             yield b"x"
-            if self.error:
-                raise self.error
 
 
 @pytest.mark.parametrize("name", ["..", ".", "", "../escaped", "{}/escaped", "a\0"])
@@ -184,12 +187,24 @@ async def test_name_that_is_not_one_component_is_refused(name, tmp_path):
     assert tree_of(tmp_path) == {"out": True}
 
 
-async def test_download_ends_at_the_listed_size_without_setuid_and_keeps_the_old_file_on_failure(tmp_path):
+async def test_download_drops_setuid_and_keeps_the_old_file_if_the_new_one_grows(tmp_path):
     await copy(ListedFiles("a"), source="/", target=str(tmp_path), upload=False)
     assert not (tmp_path / "a").stat().st_mode & stat.S_ISUID
-    with pytest.raises(RemoteError, match="lost"):
-        await copy(ListedFiles("a", RemoteError("lost")), source="/", target=str(tmp_path), upload=False)
+    with pytest.raises(RemoteError, match="has grown"):
+        await copy(ListedFiles("a", size=10**12), source="/", target=str(tmp_path), upload=False)
     assert tree_of(tmp_path) == {"a": b"xx"}
+
+
+async def test_download_spares_git_and_a_nodes_files_and_is_bounded(tmp_path):
+    download = partial(copy, source="/", target=str(tmp_path), upload=False)
+    for name in ".git", "key":
+        (tmp_path / name).write_text("mine")
+    assert await download(ListedFiles(".git")) == 1
+    with keep_private({"key": tmp_path / "key"}), pytest.raises(LocalError, match="keys or data"):
+        await download(ListedFiles("key"))
+    assert tree_of(tmp_path) == {".git": b"mine", "key": b"mine"}
+    with pytest.raises(LimitError, match="--max-size"):
+        await download(ListedFiles(*"abcdef"))
 
 
 @pytest.mark.parametrize(

@@ -277,7 +277,7 @@ def as_command_error(problem: Exception) -> CommandError:
     if isinstance(problem, click.ClickException):
         return CommandError(problem.format_message())
     if isinstance(problem, OSError):
-        name = f"{problem.filename}: " if problem.filename else ""
+        name = f"{problem.filename}: ".replace("\n", "\\n") if problem.filename else ""
         return CommandError(f"{name}{problem.strerror or problem}")
     if not _is_unexpected(problem):
         from wetware.spawn.node_support import UPGRADE_HINT

@@ -171,9 +171,12 @@ class Command:
 
     async def _close(self) -> None:
         await self.kill()
-        with contextlib.suppress(SandboxEndedError):
+        try:
             async for _ in self:  # the node keeps a command's buffers until they are read
                 pass
+        except WetwareError as error:  # a kept sandbox drops the unread output of a killed command
+            if not isinstance(error, SandboxEndedError) and error.error_code != "output-dropped":
+                raise
 
 
 class Commands:

@@ -66,8 +66,9 @@ def _describe(row: _Row) -> dict[str, str]:
 
     age = max(0, round(time.time() - info.unsaved_since))
     return {
-        **{name: str(row[name]) for name in ("id", "name", "template", "state", "node")},
-        "key": info.key.replace("\n", "\\n"),  # or it could forge a row
+        **{name: str(row[name]) for name in ("id", "state", "node")},
+        # A line break could forge a row.
+        **{name: getattr(info, name).replace("\n", "\\n") for name in ("name", "key", "template")},
         "account": str(row["owner"] or "(you)"),
         "created": moment(info.created),
         "saved": moment(info.saved),

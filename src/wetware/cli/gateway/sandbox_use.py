@@ -17,8 +17,14 @@ from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.gateway.operator import ClientOptions, Report, prefer_embedded_node
 from wetware.cli.interrupts import Interrupts, interruptible
-from wetware.cli.local_input import read_chunks
-from wetware.cli.options import DURATION_TYPE, environment_options, pop_environment_options
+from wetware.cli.local_input import read_chunks, unused_input_hint
+from wetware.cli.options import (
+    DURATION_TYPE,
+    SIZE_TYPE,
+    environment_options,
+    pop_environment_options,
+    stdin_option,
+)
 from wetware.cli.render import note
 from wetware.cli.results import SilentResult, Text
 from wetware.cli.streams import Destination
@@ -118,15 +124,18 @@ def _use(sandbox: str, options: ClientOptions, work: Callable[[KeptSandbox], Awa
     except NoSandboxError as error:
         raise CommandError(str(error), exit_code=ExitCode.NOT_FOUND, hint="see `ww sandbox ls`") from None
     except DisconnectedError as error:
+        if error.error_code == "output-dropped":
+            raise
         hint = "a command may still run, and a copy may be incomplete; `ww sandbox show` reports lost state"
         raise CommandError(f"the sandbox's node is unreachable: {error}", hint=hint) from None
 
 
-async def _pass_input(command: Command) -> None:
+async def _pass_input(command: Command, *, stdin: bool) -> None:
     with contextlib.suppress(BrokenError):  # it wants no more, or `wait` reports the failure
-        async with contextlib.aclosing(read_chunks()) as chunks:
-            async for chunk in chunks:
-                await command.write(chunk)
+        if stdin:
+            async with contextlib.aclosing(read_chunks()) as chunks:
+                async for chunk in chunks:
+                    await command.write(chunk)
         await command.close_stdin()
 
 
@@ -162,6 +171,7 @@ class _Exited(SilentResult):
 @click.argument("words", metavar="COMMAND...", nargs=-1, type=click.UNPROCESSED)
 @click.option("--cwd", metavar="PATH", help="The command's working directory; by default /.")
 @environment_options
+@stdin_option
 @click.option("--raw-output", is_flag=True, help="Pass escape sequences through to the terminal.")
 @client_options
 @json_option
@@ -172,10 +182,11 @@ def exec_(
     cwd: str | None,
     env: _Variables,
     env_file: _Variables,
+    stdin: bool,
     raw_output: bool,
     **options: Unpack[ClientOptions],
 ) -> SilentResult:
-    """Run a program in a kept sandbox, with this command's stdin, stdout and stderr. Options go before ID.
+    """Run a program in a kept sandbox, with this command's stdout and stderr. Options go before ID.
 
     Ctrl-C kills the program. The exit code is the program's, or 126 if it cannot be started, or 127 if it or
     the sandbox does not exist.
@@ -193,14 +204,17 @@ def exec_(
             raise CommandError(error.strerror or str(error), exit_code=code) from None
         try:
             async with command, asyncio.TaskGroup() as tasks:
-                feeding = tasks.create_task(_pass_input(command))
+                feeding = tasks.create_task(_pass_input(command, stdin=stdin))
                 status = await _pass_output(command, raw=raw_output)
                 feeding.cancel()
         except ExceptionGroup as failed:
             raise failed.exceptions[0] from None
         return status
 
-    return _Exited(_use(sandbox_id, options, run))
+    code = _use(sandbox_id, options, run)
+    if not stdin and (hint := unused_input_hint(was_wanted=False)):
+        note(hint)
+    return _Exited(code)
 
 
 def _split_place(text: str) -> tuple[str, str]:
@@ -212,13 +226,14 @@ def _split_place(text: str) -> tuple[str, str]:
 @click.command(epilog="Example: ww sandbox cp data 20a08c5f219d6d2690c0:/data")
 @click.argument("source", type=click.Path(readable=False))
 @click.argument("target", type=click.Path(readable=False))
+@click.option("--max-size", type=SIZE_TYPE, default="2GiB", help="The limit of a download; by default 2GiB.")
 @client_options
 @json_option
-def cp(*, source: str, target: str, **options: Unpack[ClientOptions]) -> SilentResult:
+def cp(*, source: str, target: str, max_size: int, **options: Unpack[ClientOptions]) -> SilentResult:
     """Copy a file or directory into or out of a kept sandbox. Either SOURCE or TARGET is ID:PATH.
 
     If TARGET is a directory, SOURCE is copied into it; SOURCE/. copies only a directory's content. Symbolic
-    links and special files in a directory are reported and skipped, and the exit code is then 1.
+    links, special files and a `.git` that exists here are reported and skipped, and the exit code is then 1.
     """
     from wetware.cli.gateway.sandbox_copy import copy
 
@@ -227,9 +242,7 @@ def cp(*, source: str, target: str, **options: Unpack[ClientOptions]) -> SilentR
         raise click.UsageError("give one ID:PATH and one local path; start that with ./ if it has a colon")
     if "-" in (source, target):
         raise click.UsageError("cannot copy stdin or stdout: use `ww sandbox exec ID cat PATH`, or write ./-")
-    work = partial(copy, source=source, target=target, upload=bool(to_id))
+    work = partial(copy, source=source, target=target, upload=bool(to_id), max_bytes=max_size)
     if skipped := _use(from_id or to_id, options, lambda box: work(box.files)):
-        raise CommandError(
-            f"not everything was copied ({skipped} skipped)", hint="to copy links, pack them with tar"
-        )
+        raise CommandError(f"not everything was copied ({skipped} skipped)", hint="to get it all, use tar")
     return SilentResult()
