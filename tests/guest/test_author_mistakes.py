@@ -139,12 +139,12 @@ def test_error_for_too_many_threads_includes_a_hint(python):
 @pytest.mark.parametrize(
     "source",
     [
-        "import subprocess; subprocess.run(['curl'])",
-        "import asyncio; asyncio.run(asyncio.create_subprocess_exec('curl'))",
+        "import subprocess; subprocess.run(['wget'])",
+        "import asyncio; asyncio.run(asyncio.create_subprocess_exec('wget'))",
     ],
 )
 def test_missing_command_gets_a_hint(python, source):
-    assert "instead of curl, use " in python(source)
+    assert "instead of wget, use " in python(source)
 
 
 def test_fork_gets_a_hint(python):
@@ -211,7 +211,7 @@ def test_snippet_hints_name_arguments_instead_of_cli_options():
         "import polars": "polars has native code",
         "import xarray": "xarray needs pandas, which comes with the extra `data`",
         "import urllib.request as r; r.urlopen('http://127.0.0.1:9')": 'http="HOST"',
-        "import subprocess; subprocess.run(['curl'])": "instead of curl",
+        "import subprocess; subprocess.run(['wget'])": "instead of wget",
         "open('notes.txt')": 'files={"notes.txt": content}',
         "input()": 'stdin="…"',
     }.items():

@@ -265,5 +265,5 @@ async def test_command_whose_output_is_unread_delays_no_other(node, isolation):
         await session.commands.start(["python", "-c", "while True: print('x' * 9999)"]),
     ):
         assert (await session.commands.run(copy, stdin=content)).stdout_bytes == content
-        with pytest.raises(FileNotFoundError, match="no command 'curl'"):
-            await session.commands.run(["curl"])
+        with pytest.raises(FileNotFoundError, match="no command 'wget'"):
+            await session.commands.run(["wget"])

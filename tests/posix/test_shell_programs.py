@@ -174,9 +174,9 @@ async def test_date_warns_of_an_unknown_time_zone(session):
 
 @pytest.mark.slow
 async def test_only_a_well_known_missing_command_gets_a_hint(session):
-    known, unknown = [await session.commands.run(name) for name in ("curl", "cur")]
+    known, unknown = [await session.commands.run(name) for name in ("wget", "wge")]
     assert known.exit_code == unknown.exit_code == 127
-    assert "hint: this sandbox has no curl: use Python's urllib" in known.stderr
+    assert "hint: this sandbox has no wget: use " in known.stderr
     assert "hint" not in unknown.stderr
 
 

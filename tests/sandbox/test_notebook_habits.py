@@ -77,8 +77,8 @@ async def test_each_spelling_reaches_the_real_pip_if_that_can_run(node, subproce
 
 
 async def test_missing_command_gets_an_alternative(run):
-    result = await run("import subprocess; subprocess.run(['curl'])")
-    assert "instead of curl, use " in result.stderr.partition("\nhint: ")[2]
+    result = await run("import subprocess; subprocess.run(['wget'])")
+    assert "instead of wget, use " in result.stderr.partition("\nhint: ")[2]
     assert "wetware/" not in result.stderr
 
 

@@ -6,7 +6,7 @@ static const struct {
     const char *commands, *advice;
 } hints[] = {
     {" hg svn gh ", "use git"},
-    {" curl wget ", "use Python's urllib.request, which reaches the sites that the sandbox was granted"},
+    {" wget ", "use `curl -LO`"},
     {" uv conda poetry ", "use pip"},
     {" apt apt-get apk yum dnf brew ", "programs cannot be installed; `ls /usr/bin` lists the commands"},
     {" sudo su ", "there is only one user, so run the command directly"},

@@ -241,6 +241,7 @@ async def _send_error_and_close(guest: _GuestConnection, status: int, why: str) 
                 ("Content-Type", "text/plain; charset=utf-8"),
                 ("Content-Length", str(len(text))),
                 ("Connection", "close"),
+                ("Proxy-Status", "wetware"),  # RFC 9209; `curl` reports such a response as a failure
             ],
         )
     )

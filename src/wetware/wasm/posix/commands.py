@@ -36,7 +36,7 @@ MAX_NESTED_SCRIPTS: Final = 4
 _FIRST_LINE_BYTES: Final = 256
 _OTHER_COMMAND_FOLDERS: Final = ("/bin", "/usr/local/bin")
 _ADVICE: Final = {
-    **dict.fromkeys(("curl", "wget"), "use Python's urllib or requests, with a host that was granted"),
+    "wget": "use `curl -LO`",
     **dict.fromkeys(("apt", "apt-get", "sudo"), "system packages cannot be installed"),
 }
 
@@ -54,7 +54,7 @@ def hint_for(path: str) -> str:
     folder, name = posixpath.split(path)
     if folder not in ("", "/usr/bin", *_OTHER_COMMAND_FOLDERS):
         return ""
-    if name in PYTHON_COMMANDS or name in shell_commands():
+    if name in (*PYTHON_COMMANDS, "curl") or name in shell_commands():
         return f"{name} is in /usr/bin; add that folder to PATH"
     if name not in _ADVICE and not shell_commands():
         return (
@@ -84,7 +84,7 @@ def search_path(files: ProcessFiles, name: str, env: Sequence[bytes]) -> str:
     paths = (posixpath.join(folder, name) for folder in folders.split(":", MAX_PATH_ENTRIES) if name)
     for path in bounded_search(files, paths):
         try:
-            _open(files, path).release()
+            _open(files, path)[0].release()
         except FileError as error:
             errno = abi.EACCES if error.number == abi.EACCES else errno
         else:
@@ -101,7 +101,7 @@ def resolve(
     the path that could not be opened.
     """
     for _ in range(MAX_NESTED_SCRIPTS + 1):
-        file = _open(files, path)
+        file, path = _open(files, path)
         try:
             start = file.read_at(_FIRST_LINE_BYTES, 0)
             if start.startswith(b"\0asm"):
@@ -119,9 +119,10 @@ def resolve(
     raise FileError(abi.ELOOP)
 
 
-def _open(files: ProcessFiles, path: str) -> Description:
+def _open(files: ProcessFiles, path: str) -> tuple[Description, str]:
+    """Return a program's file, and the path by which a script's interpreter can open it."""
     try:
-        return files.open_executable(path)
+        return files.open_executable(path), path
     except FileError as error:
         folder, name = posixpath.split(path)
         # Snippets work in `/`, so a folder `bin` of their own would otherwise hide `/bin/sh`.

@@ -25,6 +25,14 @@ MAX_ENTRY_POINTS_BYTES: Final = 256 << 10
 """The most that is read of all `entry_points.txt` files of a program."""
 _ACTIVE_PYTHON: Final = "/usr/bin/env python3"
 """A virtual environment has the granted packages too, so their commands run in the active one."""
+_CURL_SCRIPT: Final = b"""#!/usr/bin/python3 -IS
+import sys
+try:
+    from wetware.guest.curl.command import main
+except ImportError:
+    sys.exit("curl: this sandbox was saved by a version without curl: start a new one, or use urllib")
+sys.exit(int(main(sys.argv[1:])))
+"""
 _FOLDER_INODE: Final = 1 << 38
 _FIRST_PACKAGE_INODE: Final = _FOLDER_INODE + (1 << 20)
 _PREFIX, _SUFFIX = b"#!/usr/bin/", b"\n# This command is built into the sandbox.\n"
@@ -61,8 +69,10 @@ def _script_node(inode: int, content: bytes) -> Node:
 
 
 def _command_nodes() -> dict[str, Node]:
-    names = enumerate(sorted({*PYTHON_COMMANDS, *shell_commands()}), _FOLDER_INODE + 1)
-    return {name: _script_node(inode, _PREFIX + name.encode() + _SUFFIX) for inode, name in names}
+    scripts = {name: _PREFIX + name.encode() + _SUFFIX for name in (*PYTHON_COMMANDS, *shell_commands())}
+    scripts["curl"] = _CURL_SCRIPT
+    names = enumerate(sorted(scripts), _FOLDER_INODE + 1)
+    return {name: _script_node(inode, scripts[name]) for inode, name in names}
 
 
 COMMAND_FOLDER: Final = Node(
