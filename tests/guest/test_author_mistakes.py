@@ -151,11 +151,6 @@ def test_fork_gets_a_hint(python):
     assert python("import os; os.fork()") == "hint: a guest cannot fork: use subprocess or multiprocessing"
 
 
-def test_scrypt_hint_suggests_pbkdf2(python):
-    hint = python("import hashlib; hashlib.scrypt(b'', salt=b'', n=2, r=8, p=1)")
-    assert hint.startswith("hint: a guest has no scrypt: hash passwords with PBKDF2")
-
-
 def test_signal_mask_gets_a_hint(python):
     assert python("import signal; signal.pthread_sigmask(0, [])") == (
         "hint: a guest cannot block signals or wait for particular ones: use signal.signal and signal.pause"

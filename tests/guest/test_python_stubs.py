@@ -1,7 +1,5 @@
 """Stubs for standard modules that guests lack: they can be imported, and fail when used."""
 
-import hashlib
-
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 
@@ -113,25 +111,3 @@ async def test_cmd_module_reads_commands_from_stdin_with_the_readline_stub(run_p
         print(readline.get_current_history_length(), readline.get_history_item(1))
     """
     assert await run_python(source, stdin=b"say hello\n") == (Exited(0), "hello\n1 one\n", "")
-
-
-async def test_key_derivation_matches_openssl(run_python):
-    asked = [
-        (name, password, salt, iterations, length)
-        for name in ("sha1", "sha256", "sha3_512")
-        for password, salt, iterations in ((b"", b"", 1), (b"a" * 200, b"salt", 3), (b"p", b"\0" * 99, 50))
-        for length in (None, 1, 100)
-    ]
-    source = f"""
-        from hashlib import pbkdf2_hmac
-        for each in {asked!r}:
-            print(pbkdf2_hmac(*each).hex())
-        for wrong in (("sha1", "", b"", 1), ("sha1", 5, b"", 1), ("sha1", b"", b"", 0), ("x", b"", b"", 1)):
-            try:
-                pbkdf2_hmac(*wrong)
-            except (TypeError, ValueError) as error:
-                print(type(error).__name__)
-    """
-    derived = [hashlib.pbkdf2_hmac(*each).hex() for each in asked]
-    said = "\n".join([*derived, "TypeError", "TypeError", "ValueError", "ValueError", ""])
-    assert await run_python(source) == (Exited(0), said, "")

@@ -84,11 +84,6 @@ _SIGNAL_HINTS: _HintByAudience = dict.fromkeys(
     _ALL_HINT_AUDIENCES,
     "a guest cannot block signals or wait for particular ones: use signal.signal and signal.pause",
 )
-_SCRYPT_HINTS: _HintByAudience = dict.fromkeys(
-    _ALL_HINT_AUDIENCES,
-    "a guest has no scrypt: hash passwords with PBKDF2 (hashlib.pbkdf2_hmac; Werkzeug's "
-    'generate_password_hash takes method="pbkdf2")',
-)
 _INPUT_HINTS: _HintByAudience = {
     "shell": "a program has no input by default: --stdin connects it to this terminal or pipe",
     "python": 'a program has no input by default: pass stdin=b"…", or stdin="inherit"',
@@ -470,11 +465,6 @@ def _nesting_hint(error: BaseException, _files: Collection[str]) -> str | None:
     return advice if is_parser_overflow(error) else None
 
 
-def _scrypt_hint(error: BaseException, files: Collection[str]) -> str | None:
-    missing = isinstance(error, AttributeError) and "'hashlib' has no attribute 'scrypt'" in str(error)
-    return _hint_for_audience(_SCRYPT_HINTS, files) if missing else None
-
-
 def _subprocess_hint(error: BaseException, files: Collection[str]) -> str | None:
     if commands := vars(error).get("refused_commands"):  # see `processes/spawning.py`
         from wetware.guest.runner.command_hints import alternatives
@@ -611,7 +601,6 @@ _HINT_FUNCTIONS: tuple[Callable[[BaseException, Collection[str]], str | None], .
     _thread_hint,
     _subprocess_hint,
     _signal_hint,
-    _scrypt_hint,
     _word_size_hint,
     _nesting_hint,
     _input_hint,

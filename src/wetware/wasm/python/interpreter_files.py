@@ -44,6 +44,7 @@ from wetware.wasm.python.interpreter_addresses import (
     find_interpreter_addresses,
 )
 from wetware.wasm.python.loaded_interpreter import InterpreterParts
+from wetware.wasm.python.password_hashes import add_password_hashes
 from wetware.wasm.python.slot_corrections import correct_type_slots
 from wetware.wasm.python.sqlite_corrections import correct_sqlite
 
@@ -98,6 +99,7 @@ def write_interpreter_files(
     module = CoreModule(merge_core_modules(code, shared, GilLayout(*find_gil(content))))
     correct_sqlite(module, content)
     correct_type_slots(module)
+    add_password_hashes(module)
     make_stack_growable(module)
     source = rewrite_handles_as_numbers(rewrite_with_fast_calls(module.encode_component()))
     if optimize is not None:
