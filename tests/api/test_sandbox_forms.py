@@ -9,9 +9,10 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 from tiny_wheels import make_wheel
 
-from wetware.errors import BrokenError, ClosedError, LocalError, RemoteError
+from wetware.errors import BrokenError, ClosedError, RemoteError
 from wetware.kept.records import SandboxBusyError, StateLostError
 from wetware.sandbox import installer
+from wetware.sandbox.snapshots.saved import NameInUseError
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.python.wheels import read_wheel
 
@@ -172,7 +173,7 @@ def test_install_adds_only_what_is_installable(sandbox, place, request, tmp_path
 def test_reopening_restores_no_grant(sandbox, name):
     with sandbox(name=name, capabilities={"secret": lambda: 1}) as box:
         assert box.run("x = await secret(); x").value == 1
-        with pytest.raises((LocalError, RemoteError), match="in use"):
+        with pytest.raises(NameInUseError):
             sandbox(name=name)
     with sandbox(name=name) as box:
         assert (box.run("x").value, box.run("await secret()").ok) == (1, False)
@@ -190,3 +191,30 @@ def test_reported_loss_is_not_reported_to_the_names_next_user(sandbox, name, sou
     box = sandbox(name=name)
     assert (box.files.read("f"), box.run("1").losses) == (b"1", ())
     box.kill()
+
+
+@pytest.mark.parametrize("form", ["blocking"])
+def test_dropped_or_closed_sandbox_can_be_opened_and_killed(sandbox, name):
+    sandbox(name=name).run("x = 1")
+    with sandbox(name=name) as box:
+        assert box.run("x").value == 1
+    for _ in range(2):
+        box.kill()
+    box = sandbox(name=name)
+    result = box.run("'x' in globals()")
+    assert (result.value, result.losses) == (False, ())
+    box.kill()
+
+
+@pytest.mark.parametrize("form", ["blocking"])
+def test_code_files_and_commands_start_in_the_same_directory(sandbox):
+    with sandbox(env={"PWD": "/home/user"}) as box:
+        box.files.write("sub/a", "1")
+        box.files.rename("sub/a", "sub/b")
+        assert box.run("open('sub/b').read()").value == "1"
+        assert box.commands.run(["python", "-c", "print(open('b').read())"], cwd="sub").stdout == "1\n"
+        assert [box.files.exists(each) for each in ("/home/user/sub/b", "sub/a", "/sub")] == [
+            True,
+            False,
+            False,
+        ]

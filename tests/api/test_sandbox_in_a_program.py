@@ -139,6 +139,32 @@ def test_named_sandbox_that_is_left_open_is_saved_at_exit_and_survives_ctrl_c(tm
 
 
 @pytest.mark.slow
+def test_named_sandbox_of_a_killed_program_reports_its_loss_once(tmp_path):
+    source = """
+        import os
+        with Sandbox(name="ada", values={"x": 1}) as box:
+            box.pause()
+            box.run("x = 2")
+            os._exit(0)
+    """
+    output_of(source, tmp_path)
+    source = """
+        for _ in range(2):
+            result = Sandbox(name="ada").run("x")
+            print(result.value, *(each.kept for each in result.losses))
+    """
+    assert output_of(source, tmp_path) == "1 last-save\n1\n"
+
+
+@pytest.mark.slow
+def test_template_finds_a_node_in_the_gateways_namespace(fleet):
+    fleet.start(
+        "--ns", "gateway", "--listen", "127.0.0.1:0", "--no-multicast", "--data", fleet.folder / "store"
+    )
+    assert output_of("print(Sandbox(template='').run('6 * 7').value)", fleet.folder) == "42\n"
+
+
+@pytest.mark.slow
 def test_only_an_unnamed_sandbox_is_deleted_and_no_other_account_reaches_one(cluster):
     async def listed():
         return {each.id for each in await cluster.ada.sandboxes.list()}

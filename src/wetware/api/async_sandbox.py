@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
 
@@ -15,14 +15,15 @@ from wetware.agents.async_session import StepInput, with_notice
 from wetware.api.backends import Backend, KeptBackend, SessionBackend
 from wetware.api.handles import AsyncCommands, SandboxFiles, streaming
 from wetware.api.placement import Cluster, Placement
-from wetware.api.shared_client import close_soon
+from wetware.api.shared_client import close_soon, wait_for_dropped
 from wetware.base.keyword_arguments import check_names
 from wetware.base.uninterrupted import uninterrupted
 from wetware.blocking import call_on, close_at_exit
-from wetware.errors import ClosedError, LocalError, RemoteError
-from wetware.kept.records import SandboxBusyError, check_key
+from wetware.errors import ClosedError, LocalError, RemoteError, WetwareError
+from wetware.kept.records import NoSandboxError, SandboxBusyError, check_key
 from wetware.sandbox.core.losses import notice_of
 from wetware.sandbox.interpreter_spec import InterpreterSpec, check_session_arguments
+from wetware.sandbox.snapshots.saved import NameInUseError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -113,6 +114,9 @@ class _Core:
             raise
         self._cancel_exit = close_at_exit(self.close)
 
+    def reopen(self) -> None:
+        self._is_closed = False
+
     async def close(self, *, delete: bool = False) -> None:
         if self.backend is not None:
             self.backend.refuse_own_function()
@@ -148,6 +152,8 @@ class AsyncSandbox:
         placement = Placement(options.get("cluster"), needs_cluster=is_kept)
         self.name = options.get("name")
         self._core = _Core(placement, partial(_start_backend, placement, options))
+        self._is_stored = self.name is not None or options.get("id") is not None
+        self._may_install = is_kept or bool(options.get("installable"))
 
     @property
     def id(self) -> str:
@@ -168,10 +174,11 @@ class AsyncSandbox:
         async def on_loop() -> _T:
             try:
                 return await work(await self._core.open())
-            except LocalError as error:  # a session's class is older than that of a kept sandbox
-                if error.error_code != SandboxBusyError.error_code:
-                    raise
-                raise SandboxBusyError(str(error)) from None
+            except WetwareError as error:  # its class depends on the node that has raised it
+                for kind in SandboxBusyError, NameInUseError:
+                    if error.error_code == kind.error_code:
+                        raise kind(str(error)) from None
+                raise
 
         if self._core.is_inherited:
             raise LocalError("this sandbox belongs to the parent process: create a new one after a fork")
@@ -211,6 +218,8 @@ class AsyncSandbox:
         Raises:
             RemoteError: The installation has failed; the message has pip's explanation.
         """
+        if not self._may_install:
+            raise LocalError('this sandbox may install nothing: create it with `installable`, such as ["*"]')
         result = await self.commands.run(["python", "-m", "pip", "install", *requirements], timeout=timeout)
         return _checked(result, f"cannot install {', '.join(requirements)}")
 
@@ -220,14 +229,14 @@ class AsyncSandbox:
 
     async def fork(self, *, force: bool = False) -> AsyncSandbox:
         """Return an independent, unnamed copy with the same variables, files and grants. See `pause`."""
-        copy = AsyncSandbox.__new__(AsyncSandbox)
 
-        async def fork(backend: Backend) -> None:
-            copy.name, copy._core = None, _Core(self._core.placement, partial(backend.fork, force=force))  # noqa: SLF001 - of this class
-            await copy._core.open()  # noqa: SLF001 - of this class
+        async def fork(backend: Backend) -> AsyncSandbox:
+            copy, core = AsyncSandbox(), _Core(self._core.placement, partial(backend.fork, force=force))
+            copy._core, copy._may_install = core, self._may_install
+            await core.open()
+            return copy
 
-        await self._use(fork)
-        return copy
+        return await self._use(fork)
 
     async def pause(self, *, force: bool = False) -> None:
         """Save it, and end its process. Its next use continues from there.
@@ -242,8 +251,13 @@ class AsyncSandbox:
             await call_on(self._core.placement.loop, self._core.close())
 
     async def kill(self) -> None:
-        """End it, and delete its saved state."""
-        await self._use(lambda _backend: self._core.close(delete=True))
+        """End it, and delete its saved state, even if it is closed."""
+        if self._is_stored:
+            self._core.reopen()
+            with suppress(NoSandboxError):
+                await self._use(lambda _backend: self._core.close(delete=True))
+            self._is_stored = False
+        await self.close()
 
     def __del__(self) -> None:
         core: _Core | None = getattr(self, "_core", None)
@@ -254,11 +268,12 @@ class AsyncSandbox:
 async def _start_backend(placement: Placement, options: SandboxOptions) -> Backend:
     name = options.get("name")
     if sandbox := options.get("id"):
-        backend = KeptBackend(placement.remote_node, sandbox, is_temporary=False)
-        await (await backend.handle()).info()
-        return backend
+        info = await (await placement.remote_node()).sandboxes[sandbox].info()
+        return KeptBackend(placement.remote_node, info, is_temporary=False)
     if (template := options.get("template")) is not None:
         return await KeptBackend.create(placement.remote_node, template, name, options.get("env"))
+    if name is not None:
+        await wait_for_dropped()
     return await SessionBackend.open(placement.node, name, options.get("expires"), _spec_of(options))
 
 

@@ -10,6 +10,7 @@ import codecs
 import contextlib
 import logging
 import math
+import time
 from contextvars import ContextVar
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, Literal, Protocol, Self, Unpack, cast
@@ -20,6 +21,7 @@ from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
 from wetware.sandbox.core.lifecycle import BUSY_WAIT_SECONDS
 from wetware.sandbox.core.losses import Loss, LossKind, notice_of
+from wetware.sandbox.snapshots.saved import NameInUseError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -28,6 +30,7 @@ if TYPE_CHECKING:
     from wetware.agents.options import SessionSpec
     from wetware.client.remote import RemoteNode
     from wetware.kept.client import KeptSandbox
+    from wetware.kept.records import SandboxInfo
     from wetware.node import Node
     from wetware.sandbox.commands import Commands
     from wetware.sandbox.files import Files
@@ -38,6 +41,8 @@ __all__ = ["Backend", "KeptBackend", "SessionBackend"]
 
 NAMED_IDLE_SECONDS: Final = 600.0
 _POLL_INTERVAL_SECONDS: Final = 0.01
+_LEASE_WAIT_SECONDS: Final = 30.0
+_LEASE_POLL_INTERVAL_SECONDS: Final = 0.2
 ORPHAN_SECONDS: Final = 3600.0
 """How long the cluster keeps an unnamed sandbox whose program has died."""
 
@@ -47,9 +52,10 @@ _ENCLOSING: Final[ContextVar[frozenset[asyncio.Timeout]]] = ContextVar("snippets
 
 
 class Backend(Protocol):
-    """See the methods of `AsyncSandbox`. `id` is empty for a session."""
+    """See the methods of `AsyncSandbox`. `id` is empty for a session. Relative paths start at `directory`."""
 
     id: str
+    directory: str
 
     async def run(self, source: str, **given: Unpack[StepInput]) -> Result: ...
 
@@ -81,6 +87,7 @@ class SessionBackend:
     ) -> None:
         self._find_node, self._node, self._python = find_node, node, python
         self._snippets: set[asyncio.Timeout] = set()
+        self.directory = python.modes.get("directory", "")
         python.supervise(before_request=self._raise_losses)
 
     @classmethod
@@ -108,7 +115,20 @@ class SessionBackend:
         if getattr(node, "session", None) is not getattr(self._node, "session", None):  # a failover
             await self._python.move_to(node)
             self._node = node
+            await self._wait_for_name()
         return self._python
+
+    async def _wait_for_name(self) -> None:
+        """Wait while the lost node still has the lease on its name."""
+        deadline = time.monotonic() + _LEASE_WAIT_SECONDS
+        while self._is_named:
+            try:
+                return await self._python.recover(wake=True)
+            except WetwareError as error:
+                if error.error_code != NameInUseError.error_code or time.monotonic() > deadline:
+                    raise
+            await asyncio.sleep(_LEASE_POLL_INTERVAL_SECONDS)
+        return None
 
     @property
     def _lost_state(self) -> list[Loss]:
@@ -209,9 +229,9 @@ class KeptBackend:
     """A kept sandbox, through the node that `find_node` returns. If it `is_temporary`, closing deletes it."""
 
     def __init__(
-        self, find_node: Callable[[], Awaitable[RemoteNode]], sandbox: str, *, is_temporary: bool
+        self, find_node: Callable[[], Awaitable[RemoteNode]], info: SandboxInfo, *, is_temporary: bool
     ) -> None:
-        self._find_node, self.id = find_node, sandbox
+        self._find_node, self.id, self.directory = find_node, info.id, info.directory
         self._handle: tuple[object, KeptSandbox] | None = None
         self._renewing = asyncio.create_task(self._renew()) if is_temporary else None
 
@@ -230,7 +250,7 @@ class KeptBackend:
             raise LocalError(
                 f"the sandbox {name!r} has the template {info.template!r}, not {template!r}: use another name"
             )
-        return cls(find_node, info.id, is_temporary=name is None)
+        return cls(find_node, info, is_temporary=name is None)
 
     async def handle(self) -> KeptSandbox:
         """Return its handle on the client's current connection."""
@@ -274,7 +294,7 @@ class KeptBackend:
     async def fork(self, *, force: bool) -> KeptBackend:
         info = await (await self.handle()).fork(force=force)
         await (await self._find_node()).sandboxes[info.id].set_timeout(ORPHAN_SECONDS)
-        return KeptBackend(self._find_node, info.id, is_temporary=True)
+        return KeptBackend(self._find_node, info, is_temporary=True)
 
     async def pause(self, *, force: bool) -> None:
         await (box := await self.handle()).pause(force=force)
@@ -290,7 +310,8 @@ class KeptBackend:
                 await box.kill()
         else:
             try:
-                with contextlib.suppress(SandboxBusyError):  # commands outlive clients, and its node saves it
+                # Commands outlive clients, and its node then saves it.
+                with contextlib.suppress(SandboxBusyError, NoSandboxError):
                     await RelayedSandbox(box).save()
             except StateLostError as error:  # it stays for the next user
                 _log.warning("a sandbox was closed with an unreported loss: %s", error.notice)

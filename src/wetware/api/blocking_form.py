@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 __all__ = ["Blocking", "blocking", "blocking_as", "blocking_iterator", "ready"]
 
 _A = TypeVar("_A")
+_A_co = TypeVar("_A_co", covariant=True)
 _R = TypeVar("_R")
 _B = TypeVar("_B")
 _P = ParamSpec("_P")
@@ -28,13 +29,13 @@ _P = ParamSpec("_P")
 _CALLBACKS: Final = ("on_output", "on_wait")
 
 
-class Blocking(Generic[_A]):
+class Blocking(Generic[_A_co]):
     """The blocking form of the object that `target` returns."""
 
-    def __init__(self, target: Callable[[], Awaitable[_A]]) -> None:
+    def __init__(self, target: Callable[[], Awaitable[_A_co]]) -> None:
         self._target = target
 
-    def _wait(self, use: Callable[[_A], Awaitable[_R]]) -> _R:
+    def _wait(self, use: Callable[[_A_co], Awaitable[_R]]) -> _R:
         async def work() -> _R:
             return await use(await self._target())
 

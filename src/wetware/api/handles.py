@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import inspect
 import os
+import posixpath
 from collections import deque
 from typing import TYPE_CHECKING, Final, Protocol, Self, TypeVar, Unpack
 
@@ -63,6 +64,13 @@ async def streaming(
             running.exception()  # the callback's own error is raised
 
 
+def _inside(backend: Backend, path: str | os.PathLike[str] | None) -> str | os.PathLike[str]:
+    """Resolve a path as the sandbox's code would at its start. A value of another type is refused later."""
+    if backend.directory and isinstance(path, str | os.PathLike | None):
+        return posixpath.join(backend.directory, path or "")
+    return "" if path is None else path
+
+
 class SandboxFiles(Files):
     """Sends each small step of a file operation to the sandbox's event loop."""
 
@@ -78,7 +86,8 @@ class SandboxFiles(Files):
         target: str | os.PathLike[str] = "",
     ) -> Sandbox_FileResults:
         async def call(backend: Backend) -> Sandbox_FileResults:
-            return await (await backend.files())._call(operation, path, offset, content, target)  # noqa: SLF001 - of the base class
+            old, new = _inside(backend, path), target and _inside(backend, target)
+            return await (await backend.files())._call(operation, old, offset, content, new)  # noqa: SLF001 - of the base class
 
         return await self._use(call)
 
@@ -192,6 +201,7 @@ class AsyncCommands:
         async def run(on_output: Callable[[str], object] | None) -> Result:
             async def on_loop(backend: Backend) -> Result:
                 inputs: CommandInput = {**given, "on_output": on_output}
+                inputs["cwd"] = _inside(backend, given.get("cwd"))
                 return await (await backend.commands()).run(command, **inputs)
 
             return await self._use(on_loop)
@@ -202,6 +212,7 @@ class AsyncCommands:
         """Start a command in the background, without a timeout; see `Commands.start`."""
 
         async def on_loop(backend: Backend) -> AsyncCommand:
+            options["cwd"] = _inside(backend, options.get("cwd"))
             return AsyncCommand(await (await backend.commands()).start(command, **options), self._use)
 
         return await self._use(on_loop)

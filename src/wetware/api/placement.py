@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Sequence
 from functools import cached_property, partial
-from typing import Protocol, TypeAlias
+from typing import TYPE_CHECKING, Protocol, TypeAlias
 
 from wetware.api.shared_client import SharedClient
 from wetware.blocking import background_loop, background_node
 from wetware.client.remote import RemoteNode
+from wetware.cluster.environment import EMBEDDED_NAMESPACE, default_peers
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import ClusterClient, connect
 from wetware.errors import LocalError
 from wetware.node import Node
+
+if TYPE_CHECKING:
+    from contextlib import AbstractAsyncContextManager
 
 __all__ = ["Cluster", "Placement", "is_async_client"]
 
@@ -31,6 +37,13 @@ def is_async_client(cluster: object) -> bool:
     return isinstance(cluster, ClusterClient | RemoteNode | Node)
 
 
+def _connect_to_sandboxes() -> AbstractAsyncContextManager[ClusterClient]:
+    """Like `ww sandbox`, prefer a local gateway's own node, unless the user has chosen a cluster."""
+    is_chosen = default_peers() or os.environ.get("WW_NS")
+    has_gateway = not is_chosen and RuntimeDirectory().entries(EMBEDDED_NAMESPACE)
+    return connect(ns=EMBEDDED_NAMESPACE if has_gateway else None)
+
+
 class Placement:
     """Where a sandbox and its forks run. With `needs_cluster`, the default is not this program."""
 
@@ -43,7 +56,7 @@ class Placement:
         elif isinstance(cluster, str | Sequence) and cluster:
             self._given = SharedClient(partial(connect, cluster))
         elif cluster is True or (cluster is None and needs_cluster):
-            self._given = SharedClient(connect)
+            self._given = SharedClient(_connect_to_sandboxes if needs_cluster else connect)
         elif cluster is not None and cluster is not False:
             raise LocalError(f"invalid cluster {cluster!r:.60}: use True, a node's address, or a client")
 

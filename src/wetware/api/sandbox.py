@@ -24,6 +24,7 @@ class BlockingFiles(Blocking[Files]):
     read_chunks = blocking_iterator(Files.read_chunks)
     write = blocking(Files.write)
     check_writable = blocking(Files.check_writable)
+    exists = blocking(Files.exists)
     stat = blocking(Files.stat)
     readlink = blocking(Files.readlink)
     list = blocking(Files.list)

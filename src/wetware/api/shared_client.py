@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from wetware.cluster_client import ClusterClient
 
-__all__ = ["SharedClient", "close_soon"]
+__all__ = ["SharedClient", "close_soon", "wait_for_dropped"]
 
 _log = logging.getLogger("wetware")
 _closing: set[asyncio.Task[None]] = set()
@@ -38,6 +38,12 @@ def close_soon(loop: asyncio.AbstractEventLoop, close: Callable[[], Awaitable[No
 
     with suppress(RuntimeError):  # the event loop is closed, and so is everything on it
         loop.call_soon_threadsafe(start)
+
+
+async def wait_for_dropped() -> None:
+    """Wait for this event loop's `close_soon`, so that the names of dropped sandboxes are free."""
+    if tasks := [each for each in [*_closing] if each.get_loop() is asyncio.get_running_loop()]:
+        await asyncio.wait(tasks)
 
 
 class SharedClient:

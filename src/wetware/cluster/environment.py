@@ -14,6 +14,7 @@ from wetware.errors import LocalError
 __all__ = [
     "DEFAULT_NAMESPACE",
     "DEFAULT_TIMEOUT",
+    "EMBEDDED_NAMESPACE",
     "default_namespace",
     "default_peers",
     "default_timeout",
@@ -21,6 +22,8 @@ __all__ = [
 ]
 
 DEFAULT_NAMESPACE: Final = "ww"
+EMBEDDED_NAMESPACE: Final = "gateway"
+"""That of a gateway's own node. In the default one, it would join the user's other nodes and their store."""
 DEFAULT_TIMEOUT: Final = 15.0
 
 

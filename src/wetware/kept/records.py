@@ -203,6 +203,7 @@ class SandboxInfo(JsonRecord):
         unsaved_since: When its oldest unsaved change was made, or 0. It appears within a few seconds.
         save_error: Why its last save failed, until one succeeds; usually empty.
         seconds_left: The rest of its timeout, if it has one and the node reports it.
+        directory: The `PWD` in its `env`, where its code starts; usually empty.
         key: The `key` of `KeptSandboxes.create`. It is empty for a fork, and if 0.2.0 has created it.
     """
 
@@ -224,6 +225,7 @@ class SandboxInfo(JsonRecord):
     seconds_left: float | None = field(default=None, compare=False)
     internet: bool = True
     key: str = ""
+    directory: str = ""
 
     def encode(self) -> bytes:
         """Return the JSON."""

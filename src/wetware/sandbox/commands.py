@@ -216,7 +216,7 @@ class Commands:
             LimitError: The session has too many commands.
             LocalError: An argument is invalid.
         """
-        check_names(options, CommandOptions, "a command")
+        check_names(options, CommandOptions, "commands.start")
         return await self._start(command, 0.0, **options)
 
     async def _start(
@@ -247,7 +247,9 @@ class Commands:
 
         The result has no value and no files. Its `cpu` is what the whole session has used meanwhile.
         """
-        check_names(given, CommandInput, "a command")
+        if "background" in given:
+            raise TypeError("commands.run() has no option 'background': use commands.start()")
+        check_names(given, CommandInput, "commands.run")
         stdin, timeout = as_bytes(given.get("stdin", b"")), given.get("timeout")
         seconds = None if timeout is None else to_seconds("timeout", timeout, maximum=math.inf)
         began, has_ended = time.monotonic(), False

@@ -102,6 +102,14 @@ class Files:
         """Describe a file or directory. A link is followed."""
         return _entries(await self._call("stat", path))[0]
 
+    async def exists(self, path: _Path) -> bool:
+        """Return whether a file or directory exists. A link is followed."""
+        try:
+            await self.stat(path)
+        except (FileNotFoundError, NotADirectoryError):
+            return False
+        return True
+
     async def readlink(self, path: _Path) -> str:
         """Return the target of a symbolic link, like `os.readlink`."""
         return text_of((await self._call("readlink", path)).content)

@@ -9,7 +9,7 @@ Invariants:
 2. Only one interpreter at a time can use a name: two would overwrite each other's snapshots.
 3. If an idle session cannot be saved, its process keeps running and a warning is logged.
 4. If the process ends unexpectedly, the next interpreter with this name gets its files, and the variables
-   of the last snapshot.
+   of the last snapshot. If this program does, the next one is told that it is back at that snapshot.
 """
 
 from __future__ import annotations
@@ -78,21 +78,32 @@ class NamedInterpreter(Interpreter):
     async def _take_name(self) -> Start | None:
         """Lock the name unless this interpreter has it, and return the session that is saved under it."""
         kept = await self._session_store.index()
+        was_unsaved, found = False, None
         if self._session_lock is None:
             self._session_lock = await asyncio.to_thread(kept.lock, self._name)
-        try:
+            was_unsaved = self._session_lock.was_unsaved
+        with contextlib.suppress(NoSessionError):
             found = await asyncio.to_thread(kept.find, self._name)
-        except NoSessionError:
+        if was_unsaved:
+            left, saved = (Kept.NOTHING, 0.0) if found is None else (Kept.LAST_SAVE, float(found.saved))
+            self._found = [Loss(LossKind.RESTART, left, "its program ended without closing it", saved)]
+        if found is None:
             return None
         self._renewed = found.forked
         return found.cid
 
+    def _mark(self, *, unsaved: bool) -> None:
+        if self._session_lock is not None:  # a node does this for a remote session
+            self._session_lock.mark(unsaved=unsaved)
+
     async def _store_under_name(self, taken: SavedSession) -> None:
         await self._session_store.keep(taken, self._name, expires=expiry_time(self._expires))
+        self._mark(unsaved=False)
 
     async def _delete_under_name(self) -> None:
         with contextlib.suppress(NoSessionError):  # it was never saved
             await self._session_store.remove(self._name)
+        self._mark(unsaved=False)
 
     async def _release_name(self) -> None:
         if self._session_lock is not None:
@@ -111,6 +122,7 @@ class NamedInterpreter(Interpreter):
             await super()._start_process()
             self._start, self._rescued = cid, (Rescue.LOST, False)  # or it would stay in memory while asleep
             self._streams.exit.add_done_callback(self._on_exit)
+            self._mark(unsaved=True)
         except BaseException:
             await self._release_name()
             raise
@@ -170,6 +182,7 @@ class NamedInterpreter(Interpreter):
                 return Rescue.UNSTORED, self._unsaved.has_memory
             _log.warning("session %s has lost its latest files: %s", self._name, error)
         if self._rescued[0] is Rescue.LOST:  # its lease may be gone too
+            self._mark(unsaved=False)  # this interpreter reports the loss
             await self._drop_files()
         return self._rescued
 

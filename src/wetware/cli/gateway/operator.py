@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, Literal, TypedDict, TypeVar
+from typing import TYPE_CHECKING, Literal, TypedDict, TypeVar
 
 import click
 
 from wetware.cli.connection_options import cluster_query
+from wetware.cluster.environment import EMBEDDED_NAMESPACE
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -18,7 +19,6 @@ if TYPE_CHECKING:
     from wetware.tokens.client import TokenAdmin
 
 __all__ = [
-    "EMBEDDED_NAMESPACE",
     "ClientOptions",
     "Report",
     "administer",
@@ -27,9 +27,6 @@ __all__ = [
 ]
 
 T = TypeVar("T")
-
-EMBEDDED_NAMESPACE: Final = "gateway"
-"""In the default namespace, an embedded node would join the user's other nodes and their store."""
 
 
 class ClientOptions(TypedDict):

@@ -23,7 +23,6 @@ from wetware.cli.options import (
     SIZE_TYPE,
     environment_options,
     pop_environment_options,
-    stdin_option,
 )
 from wetware.cli.render import note
 from wetware.cli.results import SilentResult, Text
@@ -171,7 +170,7 @@ class _Exited(SilentResult):
 @click.argument("words", metavar="COMMAND...", nargs=-1, type=click.UNPROCESSED)
 @click.option("--cwd", metavar="PATH", help="The command's working directory; by default /.")
 @environment_options
-@stdin_option
+@click.option("-i", "--stdin", is_flag=True, help="Let the program read this command's standard input.")
 @click.option("--raw-output", is_flag=True, help="Pass escape sequences through to the terminal.")
 @client_options
 @json_option

@@ -17,12 +17,13 @@ from wetware.cli.connection_options import (
     blob_store_option,
     client_options,
 )
-from wetware.cli.gateway.operator import EMBEDDED_NAMESPACE, ClientOptions, is_namespace_given
+from wetware.cli.gateway.operator import ClientOptions, is_namespace_given
 from wetware.cli.gateway.plan import Plan, automatic_process_count
 from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.options import DURATION_TYPE, SIZE_TYPE, TextParamType
 from wetware.cli.render import note
 from wetware.cli.results import SilentResult
+from wetware.cluster.environment import EMBEDDED_NAMESPACE
 from wetware.errors import LocalError
 from wetware.gateway.settings import Settings
 

@@ -22,6 +22,7 @@ from wetware.kv.client import HeldLease
 from wetware.kv.named_blobs import NOT_REPLICATED
 from wetware.sandbox.core.lifecycle import Lifecycle, Saving
 from wetware.sandbox.core.losses import Kept, Loss, LossKind, Receipt
+from wetware.sandbox.snapshots.saved import NameInUseError
 from wetware.schema import kept_capnp as wire
 from wetware.work.node.node_lease import LEASE_SECONDS
 
@@ -68,7 +69,7 @@ async def hold_session(access: Access, name: str) -> wire.Sandboxes_HoldResults_
         if entry is None:
             release(lease.capability)
     if entry is None:
-        raise LocalError(
+        raise NameInUseError(
             f"the session {name!r} is in use by another interpreter: close that one, or, if its node was "
             "lost or its last save waits for a bucket, try again later"
         )

@@ -277,6 +277,7 @@ class Entry(NamedTuple):
         left = self.seconds_left if math.isfinite(self.seconds_left) else None
         shared |= {"notice": record.losses.old_report, "losses": record.losses.pending}
         shared |= {"template": record.template_name, "internet": record.internet}
+        shared["directory"] = record.env.get("PWD", "")
         if record.key and new_id(self.address.account, "create", record.key) != self.address.id:
             shared["key"] = ""  # a fork copies its parent's record, also on a node of 0.2.0
         return SandboxInfo(id=self.address.id, awake=bool(self.holder), seconds_left=left, **shared)

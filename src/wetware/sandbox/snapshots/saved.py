@@ -20,7 +20,13 @@ if TYPE_CHECKING:
     from wetware.base.limit_table import LimitSpec, Values
     from wetware.process.handle import ProcessHandle
 
-__all__ = ["CurrentFiles", "SavedSession", "SessionLimits", "Sessions", "Start"]
+__all__ = ["CurrentFiles", "NameInUseError", "SavedSession", "SessionLimits", "Sessions", "Start"]
+
+
+class NameInUseError(LocalError):
+    """Another interpreter or sandbox has opened the session with this name. Try again once it is closed."""
+
+    error_code = "name-in-use"
 
 
 class SessionLimits(NamedTuple):

@@ -22,6 +22,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import time
 from dataclasses import dataclass
 from hashlib import blake2b
@@ -31,6 +32,7 @@ from wetware.base.locks import directory_lock, lock
 from wetware.base.secret_files import write_private
 from wetware.errors import LocalError
 from wetware.sandbox.snapshots.name_index import NameIndex
+from wetware.sandbox.snapshots.saved import NameInUseError
 from wetware.sandbox.snapshots.uptime import uptime
 from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -77,15 +79,24 @@ class SessionEntry:
 
 
 class SessionLock:
-    """An exclusive lock on a session name, held by the interpreter that uses it."""
+    """An exclusive lock on a session name, held by the interpreter that uses it.
+
+    Attributes:
+        was_unsaved: Whether its previous holder has ended, as by a signal, with unsaved changes.
+    """
 
     def __init__(self, path: Path, name: str) -> None:
-        self._file = path.open("wb")
+        self._file = path.open("ab", buffering=0)
         if not lock(self._file):
             self._file.close()
-            raise LocalError(
-                f"the session {name!r} is in use: close the interpreter that is using it, or fork the session"
+            raise NameInUseError(
+                f"the session {name!r} is in use: close or pause it in the program that has opened it"
             )
+        self.was_unsaved = os.fstat(self._file.fileno()).st_size > 0
+
+    def mark(self, *, unsaved: bool) -> None:
+        """Set `was_unsaved` for the next holder. The file stays sparse, so this works on a full disk."""
+        self._file.truncate(int(unsaved))
 
     def release(self) -> None:
         """Release the lock."""
