@@ -88,6 +88,10 @@ class World:
         self.is_full, self.healthy_since, self.refusals = False, 0.0, []
         self.writes, self.variables, self.crashes, self.told = [0.0], 0, 0, []
 
+    @property
+    def recorded_restarts(self):
+        return sum(each.kind is LossKind.RESTART for each in (*self.told, *self.record.losses.pending))
+
     async def delay(self):
         await asyncio.sleep(self.rng.choice([0, 0.01, 0.5]))
 
@@ -120,13 +124,17 @@ class World:
 
     def wake(self, start):
         claim, process = Claim(ADDRESS, 1), Process(self, start)
-        life = Lifecycle(Saving.CHECKPOINTS, self.idle, now())
+        life, losses_before = Lifecycle(Saving.CHECKPOINTS, self.idle, now()), self.recorded_restarts
         guard = ClaimGuard(self, self.lease, claim, life, lambda: None, None, lambda _: box.set_timer())
 
         def on_end():
             assert not (process.alive and life.uses and not box._stopping), "it sleeps while it is in use"
             guard.close()
             self.box = None
+            if process.ended == Exited(3) and self.recorded_restarts == losses_before:
+                # It has gone to sleep before its end was handled.
+                assert (self.saved.variables, self.saved.files) == (process.variables, process.files)
+                self.crashes -= 1
 
         async def restart(unstored, loss):
             self.record = self.record.with_losses(loss)
@@ -180,7 +188,8 @@ class World:
             self.variables = process.variables = process.variables + 1
             process.has_thread = self.rng.random() < 0.1
             process.has_connections = self.rng.random() < 0.1
-            self.write(process)
+            if self.rng.random() < 0.5:  # a changed file would hide a missed change of variables
+                self.write(process)
             await asyncio.sleep(self.rng.choice([0, 0.1, 5, 100]))
             self.receive((await box.losses_after_snippet()).pending)
 
