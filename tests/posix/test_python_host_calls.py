@@ -11,8 +11,8 @@ from wetware import Node
 pytestmark = PYTHON_GUESTS
 
 CALLS = r"""
-import contextlib, os, random, sys
-from wetware.base.process_calls import Operation
+import contextlib, os, random, socket, sys
+from wetware.base.process_calls import PASSED_PORT, Operation
 from wetware.guest import host
 from wetware.guest.runner.file_control import open_descriptor_by_command, run_command
 pick = random.Random(sys.argv[1]).choice
@@ -26,6 +26,10 @@ def control():
     operation = pick([*{*range(20)} - {Operation.ALARM, Operation.KILL_JOB}])  # these could end the program
     harmless = {Operation.WAIT: 1, Operation.ACQUIRE: 0, Operation.KILL: pick([0, -1, 65, 2**40])}
     host.control_process(operation, pick(numbers), harmless.get(operation, pick(numbers)))
+server = socket.create_server(("0.0.0.0", 0))
+def pass_port():
+    port = PASSED_PORT.pack(pick([0, 0, 1]), server.getsockname()[1], pick([0, 0, 1]), pick([0, 1]))
+    host.control_process(Operation.PASS_PORT, int.from_bytes(port), pick(numbers))
 def spawn():
     given = [pick(texts), pick(texts), pick(texts), pick([b"/", pick(texts)])]
     host.spawn_process(given, pick(numbers[:-2]), pick(numbers[:-2]), pick(numbers) % 2**64)
@@ -37,7 +41,7 @@ def receive():
     files.append(open_descriptor_by_command(" ".join(words)))
 for _ in range(600):
     with contextlib.suppress(OSError):
-        pick([control, control, spawn, send, receive, host.process_start])()
+        pick([control, control, pass_port, spawn, send, receive, host.process_start])()
 """
 IN_CHILD = f"import subprocess, sys\nsubprocess.run(['python', '-c', {CALLS!r}, sys.argv[1]], check=True)"
 

@@ -5,10 +5,12 @@ Saved sessions keep sending the numbers of their version, so a number never chan
 
 from __future__ import annotations
 
+import struct
 from enum import IntEnum
 from typing import Final
 
 __all__ = [
+    "PASSED_PORT",
     "POOL_PROCESSES_VARIABLE",
     "RUN_AS_COMMAND",
     "SAME_GROUP",
@@ -22,6 +24,8 @@ POOL_PROCESSES_VARIABLE: Final = "WW_POOL_PROCESSES"
 RUN_AS_COMMAND: Final = "-"
 """The argument `serve` of the export `run` that makes an interpreter act as the `python` command."""
 SAME_GROUP: Final = -1
+PASSED_PORT: Final = struct.Struct(">IH??")
+"""A bound socket in one argument: its address, its port, whether it uses IPv6, and whether it blocks."""
 
 SHARED_OFFSET_SHIFT: Final = 48
 SHARED_OFFSET: Final = 0x5A5A << SHARED_OFFSET_SHIFT
@@ -51,6 +55,8 @@ class Operation(IntEnum):
     CLOSE_SEMAPHORE = 14  # number
     ACQUIRE = 15  # number, timeout in nanoseconds (negative for none)
     RELEASE = 16  # number
+    PASS_PORT = 17  # `PASSED_PORT`; the next child's descriptor
+    JOIN_PORT = 18  # an inherited descriptor, whose port the next `bind` shares
 
 
 def is_shared_offset(offset: int) -> bool:

@@ -191,6 +191,7 @@ class ProcessStart(TypedDict):
     umask: int
     ignored: list[int]
     descriptors: list[tuple[int, bool, bool, bool]]
+    ports: list[tuple[int, tuple[str, int, bool, bool]]]
     has_data_files: bool
     linking_problem: str
 

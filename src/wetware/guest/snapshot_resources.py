@@ -18,7 +18,6 @@ Invariants:
 
 from __future__ import annotations
 
-import _socket
 import contextlib
 import errno
 import gc
@@ -32,6 +31,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 from wetware.guest import host
 from wetware.guest.loop import CONNECTION_LOST_MESSAGE
 from wetware.guest.processes import descriptors, signals, waiting
+from wetware.guest.processes.listeners import Listener, describe_listener, put_listener
 from wetware.guest.runner import command_view, file_control, os_functions
 from wetware.guest.session import forget_host
 
@@ -65,16 +65,8 @@ class _File(NamedTuple):
     version: tuple[int, int]  # its modification time and its size
 
 
-class _Listener(NamedTuple):
-    """A socket that listens on the sandbox's own loopback."""
-
-    family: int
-    address: tuple[object, ...]
-    blocking: bool
-
-
 _files: Final[list[_File]] = []
-_listeners: Final[dict[int, _Listener]] = {}
+_listeners: Final[dict[int, Listener]] = {}
 _lost: Final[dict[int, str]] = {}
 """The names of the resources that cannot be restored, by descriptor, for use in error messages."""
 _lost_files: Final[set[int]] = set()
@@ -115,7 +107,7 @@ def record_open_resources() -> Collection[str]:
             number = int(file_control.run_command(descriptor, "number"))
             details = state.st_ino, lock, blocking, number, (state.st_mtime_ns, state.st_size)
             _files.append(_File(descriptor, f"/{path}", flags, offset, *details))
-        elif is_socket and (listener := _describe_listener(descriptor)) is not None:
+        elif is_socket and (listener := describe_listener(descriptor)) and listener.is_listening:
             _listeners[descriptor] = listener
         elif is_socket:
             _lost[descriptor] = "a connection"
@@ -125,27 +117,17 @@ def record_open_resources() -> Collection[str]:
     return _lost.values()
 
 
-def _describe_listener(descriptor: int) -> _Listener | None:
-    blocking = os.get_blocking(descriptor)
-    try:
-        socket = _socket.socket(fileno=descriptor)
-    except OSError:  # it is not bound
-        return None
-    try:
-        os.set_blocking(descriptor, blocking)  # a default timeout has changed it
-        is_listening = socket.getsockopt(_socket.SOL_SOCKET, _socket.SO_ACCEPTCONN)
-        return _Listener(socket.family, socket.getsockname(), blocking) if is_listening else None
-    finally:
-        socket.detach()
-
-
-def _listen_again(descriptor: int, listener: _Listener) -> bool:
+def _listen_again(descriptor: int, restored: dict[Listener, int]) -> bool:
     """Put a listener in the place of a reserved descriptor. Return False if that is impossible."""
-    with contextlib.suppress(OSError), contextlib.closing(_socket.socket(listener.family)) as socket:
-        socket.bind(listener.address)
-        socket.listen()
-        socket.setblocking(listener.blocking)
-        return host.swap_descriptors(socket.fileno(), descriptor)
+    listener = _listeners[descriptor]
+    with contextlib.suppress(OSError):
+        if listener in restored:
+            copy = host.duplicate_descriptor(restored[listener])
+            host.swap_descriptors(copy, descriptor)
+            os.close(copy)
+        elif put_listener(descriptor, listener):
+            restored[listener] = descriptor
+        return listener in restored
     return False
 
 
@@ -164,8 +146,9 @@ def restore_resources(loop: GuestLoop | None) -> None:
         sys.modules[_SEMAPHORES_MODULE].restore_values()
     if _files or _lost or _lost_files or _listeners:
         spare, missing = _reopen(_files)
-        for descriptor, listener in _listeners.items():
-            if descriptor in spare and _listen_again(descriptor, listener):
+        restored: dict[Listener, int] = {}
+        for descriptor in _listeners:
+            if descriptor in spare and _listen_again(descriptor, restored):
                 spare.remove(descriptor)
             else:
                 _lost[descriptor] = "a listening socket"

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import errno
 import os
+import stat
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -32,6 +34,8 @@ class OfferedDescriptor:
 
 def offer(descriptor: int) -> OfferedDescriptor:
     """Offer a descriptor to the sandbox's other processes."""
+    if stat.S_ISSOCK(os.fstat(descriptor).st_mode):
+        raise OSError(errno.ENOTSUP, "a running process cannot receive a socket: pass a listener to Process")
     return OfferedDescriptor(f"{os.getpid():x} {int(run_command(descriptor, 'offer')):x}")
 
 

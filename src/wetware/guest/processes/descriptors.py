@@ -20,11 +20,12 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.process_calls import SHARED_OFFSET, Operation
 from wetware.guest import host
+from wetware.guest.processes.listeners import Listener, describe_listener, pass_listener, put_listener
 from wetware.guest.runner import output
 from wetware.guest.runner.file_control import open_descriptor_by_command, run_command
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
 __all__ = [
     "descriptor_upper_bound",
@@ -49,8 +50,8 @@ _ANY_INODE: Final = -1
 _highest_duplicate = 0
 _streams: Final = {0: 0, 1: 1, 2: 2}
 """Which standard stream a descriptor is, if it is one."""
-_inheritable: Final = {0: 0, 1: 0, 2: 0}
-"""The inode of each inheritable descriptor. It shows whether the number has since gone to another file."""
+_inheritable: Final[dict[int, object]] = {0: 0, 1: 0, 2: 0}
+"""The identity of each inheritable descriptor. It shows whether the number has since gone to another file."""
 
 
 def descriptor_upper_bound() -> int:
@@ -78,11 +79,11 @@ def reset_standard_streams() -> None:
 
 
 def dup(fd: int, /) -> int:
-    """Return a new descriptor for a file, a pipe or a standard stream. The two share offset and flags."""
+    """Return a new descriptor for anything but a directory. The two share offset and flags."""
     global _highest_duplicate  # noqa: PLW0603 - it is state of the process
     state = os.fstat(fd := operator.index(fd))
-    if stat.S_ISDIR(state.st_mode) or stat.S_ISSOCK(state.st_mode):
-        raise OSError(errno.ENOTSUP, "a guest cannot duplicate the descriptor of a directory or a socket")
+    if stat.S_ISDIR(state.st_mode):
+        raise OSError(errno.ENOTSUP, "a guest cannot duplicate the descriptor of a directory")
     new = host.duplicate_descriptor(fd)
     _highest_duplicate = max(_highest_duplicate, new)
     _inheritable.pop(new, None)
@@ -145,14 +146,21 @@ def _duplicate_to_free_numbers(descriptor: int, wanted: set[int]) -> None:
             os.close(number)
 
 
+def _identity(descriptor: int, state: os.stat_result) -> object:
+    """Return a descriptor's inode, or a listener's address, because all sockets have the inode 0."""
+    listener = describe_listener(descriptor) if stat.S_ISSOCK(state.st_mode) else None
+    return state.st_ino if listener is None else (listener.address, listener.port)
+
+
 def get_inheritable(fd: int, /) -> bool:
     """Return whether children inherit a descriptor."""
-    return _inheritable.get(fd) in (os.fstat(fd).st_ino, _ANY_INODE)
+    state = os.fstat(fd)  # its inode also matches a socket that was made inheritable before it was bound
+    return _inheritable.get(fd) in (state.st_ino, _identity(fd, state), _ANY_INODE)
 
 
 def set_inheritable(fd: int, inheritable: bool, /) -> None:
     """Set whether children inherit a descriptor."""
-    _inheritable[fd] = os.fstat(fd).st_ino
+    _inheritable[fd] = _identity(fd, os.fstat(fd))
     if not inheritable:
         del _inheritable[fd]
 
@@ -170,8 +178,8 @@ def pass_to_child(descriptor: int, number: int) -> None:
     """Make a descriptor the next child's descriptor `number`. Raises `OSError`."""
     state = os.fstat(descriptor)
     if stat.S_ISSOCK(state.st_mode):
-        raise OSError(errno.ENOTSUP, "a socket cannot be passed to a subprocess: let it connect by itself")
-    if is_standard_stream(state):
+        pass_listener(descriptor, number)
+    elif is_standard_stream(state):
         host.control_process(Operation.PASS_STREAM, _streams[descriptor], number)
     elif not stat.S_ISREG(state.st_mode):
         run_command(descriptor, "pass", number, False)
@@ -185,20 +193,29 @@ def pass_to_child(descriptor: int, number: int) -> None:
                 os.lseek(descriptor, offset, os.SEEK_SET)
 
 
-def inherit(given: Sequence[tuple[int, bool, bool, bool]]) -> None:
-    """Open a subprocess's descriptors. Each has a number, and whether it reads, writes and has an offset."""
+def inherit(
+    given: Sequence[tuple[int, bool, bool, bool]], ports: Mapping[int, tuple[str, int, bool, bool]]
+) -> None:
+    """Open a subprocess's descriptors. Each has a number, and whether it reads, writes and has an offset.
+
+    `ports` has the fields of a `Listener` for each number that is a socket.
+    """
     numbers = {number for number, *_ in given}
     # All at once: at its first `close`, libc takes free numbers for its directories.
     _duplicate_to_free_numbers(2, further := numbers - {0, 1, 2})
     if further and 3 not in further:  # `close` needs descriptor 3 (`wasm/component/libc_corrections.py`)
         os.open("/", os.O_RDONLY)
+    for number, fields in ports.items():
+        host.control_process(Operation.JOIN_PORT, number)
+        put_listener(number, Listener(*fields))
     for number, reads, writes, has_offset in given:
         flags = os.O_RDWR if reads and writes else os.O_WRONLY if writes else os.O_RDONLY
         # Pipes are in append mode too (`os_functions.pipe`).
         opened = open_descriptor_by_command(f"inherit {number:x}", flags | (0 if has_offset else os.O_APPEND))
         if has_offset:
             os.lseek(opened, SHARED_OFFSET, os.SEEK_SET)
-        host.swap_descriptors(opened, number)
+        if number not in ports:  # otherwise `opened` has only kept the port bound until now
+            host.swap_descriptors(opened, number)
         os.close(opened)
         set_inheritable(number, True)
     for number in {0, 1, 2} - numbers:

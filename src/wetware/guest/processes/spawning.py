@@ -9,6 +9,7 @@ import contextlib
 import errno
 import os
 import signal
+import socket
 import stat
 import subprocess
 import sys
@@ -279,6 +280,7 @@ def install() -> None:
         setsid=partial(_change, Operation.SET_GROUP, 0, 0),
         system=system,
     )
+    vars(socket)["dup"] = vars(sys.modules["_socket"])["dup"] = descriptors.dup
     vars(sys).update(executable=EXECUTABLE, _base_executable=EXECUTABLE)
     native = sys.modules["_posixsubprocess"] = ModuleType("_posixsubprocess")
     vars(native)["fork_exec"] = fork_exec

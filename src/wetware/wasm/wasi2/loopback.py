@@ -5,7 +5,8 @@ Invariants:
 1. Each sandbox has its own table of ports. Nothing here uses a socket of the host.
 2. Ports, connections and unread bytes are charged to the sandbox's root, because they can outlive a writer.
 3. One lock guards a loopback. It is not the sandbox's lock, which can be held during calls to the disk.
-4. A socket belongs to one process, and each change wakes only that process.
+4. A connection's end belongs to one process, and each change wakes only that process.
+5. A port stays bound until its last holder closes it. A connection belongs to the holder that accepts it.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from __future__ import annotations
 import errno
 import os
 import threading
-from collections import deque
+from collections import Counter, deque
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.wasi.abi import FILETYPE_SOCKET_STREAM
@@ -65,12 +66,14 @@ class SocketEvents:
 
     Attributes:
         is_awaited: Whether the process has found a socket not ready since it was last woken.
+        joins: An inherited port, which the process's next `bind` may share.
     """
 
-    __slots__ = ("_has_activity", "_lock", "_waker", "is_awaited")
+    __slots__ = ("_has_activity", "_lock", "_waker", "is_awaited", "joins")
 
-    def __init__(self, waker: Waker, loopback: Loopback) -> None:
-        self._waker: Waker | None = waker
+    def __init__(self, waker: Waker | None, loopback: Loopback) -> None:
+        self._waker = waker
+        self.joins: Port | None = None
         self._lock = loopback.lock
         self._has_activity = self.is_awaited = False
 
@@ -90,7 +93,7 @@ class SocketEvents:
 
     def close(self) -> None:
         """Forget the process, which has ended. The peers of its connections still refer to this object."""
-        self._waker = None
+        self._waker = self.joins = None
 
 
 class Loopback:
@@ -108,6 +111,7 @@ class Loopback:
         self._root: Caller | None = root
         self._ports: dict[tuple[int, int], dict[Address, Port]] = {}  # by IP version and number
         self._clients = 0
+        self._unaccepted_events = SocketEvents(None, self)
 
     def charge(self, more: int) -> bool:
         """Charge or release memory. Return False if a limit refuses it. Requires the lock."""
@@ -124,11 +128,20 @@ class Loopback:
             self._clients += 1
             return CLIENT_PORTS[self._clients % len(CLIENT_PORTS)]
 
+    def find(self, address: Address, number: int) -> Port | None:
+        """Return the port that is bound to exactly this address, or None."""
+        with self.lock:
+            return self._ports.get((address.version, number), {}).get(address)
+
     def bind(self, events: SocketEvents, address: Address, number: int) -> Port:
         """Reserve a port, or any free one for 0. Raises `SocketError`."""
         with self.lock:
             number = number or self._free_port(address.version)
             taken = self._ports.get((address.version, number), {})
+            inherited, events.joins = events.joins, None
+            if inherited is not None and inherited is taken.get(address):
+                inherited.hold(events)
+                return inherited
             if address in taken or type(address)(0) in taken or (taken and address.is_unspecified):
                 raise SocketError("address-in-use")
             if not self.charge(_OBJECT_BYTES):
@@ -168,47 +181,71 @@ class Loopback:
                 raise SocketError("connection-refused")
             if not self.charge(2 * _OBJECT_BYTES):
                 raise SocketError("out-of-memory")
-            there, back = _Queue(self, events, port.events), _Queue(self, port.events, events)
+            server = self._unaccepted_events
+            there, back = _Queue(self, events, server), _Queue(self, server, events)
             port.unaccepted.append(End(there, back, remote, local))
-            port.events.notify()
+            port.notify()
             return End(back, there, local, remote)
 
 
 class Port:
-    """A bound port, and the server ends of the connections that wait at it."""
+    """A bound port, and the server ends of the connections that wait at it.
 
-    __slots__ = ("_loopback", "address", "events", "is_listening", "number", "unaccepted")
+    Attributes:
+        holders: The number of sockets of each process. None stands for descriptors on their way to a child.
+    """
+
+    __slots__ = ("_loopback", "address", "holders", "is_listening", "number", "unaccepted")
 
     def __init__(self, loopback: Loopback, events: SocketEvents, address: Address, number: int) -> None:
-        self._loopback, self.events, self.address, self.number = loopback, events, address, number
+        self._loopback, self.address, self.number = loopback, address, number
+        self.holders: Counter[SocketEvents | None] = Counter([events])
         self.is_listening = False
         self.unaccepted: deque[End] = deque()
 
-    def is_ready(self) -> bool:
+    def hold(self, events: SocketEvents | None) -> None:
+        """Add a holder."""
+        with self._loopback.lock:
+            self.holders[events] += 1
+
+    def notify(self) -> None:
+        """Tell all holders of a change. Requires the lock."""
+        for events in filter(None, self.holders):
+            events.notify()
+
+    def is_ready(self, events: SocketEvents) -> bool:
         """Return whether `accept` need not wait. Otherwise the process will be woken."""
         with self._loopback.lock:
             is_ready = bool(self.unaccepted) or not self.is_listening
-            self.events.is_awaited |= not is_ready
+            events.is_awaited |= not is_ready
             return is_ready
 
-    def accept(self) -> End | None:
-        """Return the oldest connection, or None."""
+    def accept(self, events: SocketEvents) -> End | None:
+        """Give the oldest connection to a process. Return None if there is none."""
         with self._loopback.lock:
-            return self.unaccepted.popleft() if self.unaccepted else None
+            if not self.unaccepted:
+                return None
+            end = self.unaccepted.popleft()
+            end.assign(events)
+            return end
 
     def stop_listening(self) -> None:
         """Refuse further connections, and reset those that were not accepted."""
         with self._loopback.lock:
             self.is_listening = False
-            self.events.notify()
+            self.notify()
             while self.unaccepted:
                 self.unaccepted.pop().close(resets=True)
 
-    def close(self) -> None:
-        """Free the port."""
+    def close(self, events: SocketEvents | None) -> None:
+        """Remove a holder, and free the port after the last one."""
         with self._loopback.lock:
-            self.stop_listening()
-            self._loopback.unbind(self)
+            self.holders[events] -= 1
+            if not self.holders[events]:
+                del self.holders[events]
+            if not self.holders:
+                self.stop_listening()
+                self._loopback.unbind(self)
 
 
 class _Queue:
@@ -341,6 +378,10 @@ class End:
     ) -> None:
         self._incoming, self._outgoing, self.local, self.remote = incoming, outgoing, local, remote
         self.reader, self.writer = _Reader(incoming), _Writer(outgoing)
+
+    def assign(self, events: SocketEvents) -> None:
+        """Give this end to a process. Requires the lock."""
+        self._incoming.reader = self._outgoing.writer = events
 
     def close(self, *, resets: bool = False) -> None:
         """Discard the unread bytes. The peer can still read those that were sent. Call this once."""

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.streams.waker import Waker
-    from wetware.wasm.wasi2.loopback import Address, End, Loopback, Port
+    from wetware.wasm.wasi2.loopback import Address, End, Loopback, Port, SocketEvents
 
 __all__ = [
     "ERRNO_TAG",
@@ -94,12 +94,12 @@ class _Socket:
     """
 
     __slots__ = (
-        *("connecting", "end", "failed", "family", "is_interrupted", "is_to_own_port", "keep_alive"),
-        *("local", "loopback", "memory", "output", "port", "remote", "state", "streams"),
+        *("connecting", "end", "events", "failed", "family", "is_interrupted", "is_to_own_port"),
+        *("keep_alive", "local", "loopback", "memory", "output", "port", "remote", "state", "streams"),
     )
 
-    def __init__(self, family: str, memory: HostMemory, loopback: Loopback) -> None:
-        self.family, self.memory, self.loopback = family, memory, loopback
+    def __init__(self, family: str, memory: HostMemory, loopback: Loopback, events: SocketEvents) -> None:
+        self.family, self.memory, self.loopback, self.events = family, memory, loopback, events
         self.state = _State.UNBOUND
         self.keep_alive = self.is_interrupted = self.is_to_own_port = False
         self.failed = 0
@@ -124,7 +124,7 @@ class _Socket:
     def ready(self, waker: Waker) -> bool:
         """Return False if `accept` or `finish-connect` would have to wait."""
         if self.state is _State.LISTENING and self.port is not None:
-            return self.port.is_ready()
+            return self.port.is_ready(self.events)
         return self.connecting is None or self.connecting.ready(waker)
 
     def on_interrupted(self) -> None:
@@ -132,9 +132,10 @@ class _Socket:
         self.is_interrupted = True
 
     def drop(self) -> None:
-        for each in (self.port, self.end):
-            if each is not None:
-                each.close()
+        if self.port is not None:
+            self.port.close(self.events)
+        if self.end is not None:
+            self.end.close()
         if self.connecting is not None:
             self.connecting.close()
             if self.connecting.channel is not None:  # a stream or a pollable may outlive the socket
@@ -318,7 +319,7 @@ def _is_plain_unicast(address: IPv4Address | IPv6Address) -> bool:
 def _create_socket(caller: Caller, family: str) -> tuple[bool, _Socket | str]:
     if (loopback := loopback_of(caller)) is None:
         return False, "access-denied"
-    return True, _Socket(family, caller.handles.memory, loopback)
+    return True, _Socket(family, caller.handles.memory, loopback, caller.handles.socket_events)
 
 
 def _deny_access(_caller: Caller, *_arguments: Any) -> tuple[bool, str]:
@@ -326,7 +327,7 @@ def _deny_access(_caller: Caller, *_arguments: Any) -> tuple[bool, str]:
 
 
 def _begin_bind(
-    caller: Caller, socket: _Socket, _network: object, address: tuple[str, object]
+    _caller: Caller, socket: _Socket, _network: object, address: tuple[str, object]
 ) -> tuple[bool, str | None]:
     if socket.state is _State.BINDING:
         return False, "concurrency-conflict"
@@ -339,7 +340,7 @@ def _begin_bind(
     if not (ip.is_unspecified or ip.is_loopback):
         return False, "address-not-bindable"
     try:
-        socket.port = socket.loopback.bind(caller.handles.socket_events, ip, port)
+        socket.port = socket.loopback.bind(socket.events, ip, port)
     except SocketError as error:
         return False, str(error)
     socket.local, socket.state = (ip, socket.port.number), _State.BINDING
@@ -375,7 +376,7 @@ def _start_connect(
     if remote[0].is_loopback:
         local = own if local[0].is_unspecified else local[0], local[1]
         try:
-            socket.end = loopback.connect(caller.handles.socket_events, local, remote)
+            socket.end = loopback.connect(socket.events, local, remote)
         except SocketError as error:
             return False, str(error)
     if socket.end is None:
@@ -426,9 +427,9 @@ def _accept(_caller: Caller, socket: _Socket) -> tuple[bool, str | tuple[_Socket
     if socket.port is None or not socket.port.is_listening:
         return False, "invalid-argument" if socket.state is _State.LISTENING else "invalid-state"
     is_interrupted, socket.is_interrupted = socket.is_interrupted, False
-    if (end := socket.port.accept()) is None:
+    if (end := socket.port.accept(socket.events)) is None:
         return False, "timeout" if is_interrupted else "would-block"
-    accepted = _Socket(socket.family, socket.memory, socket.loopback)
+    accepted = _Socket(socket.family, socket.memory, socket.loopback, socket.events)
     accepted.end, accepted.local, accepted.remote = end, end.local, end.remote
     accepted.keep_alive = socket.keep_alive
     return True, (accepted, *accepted.establish(end.reader, end.writer))

@@ -18,6 +18,7 @@ from wetware.wasm.posix.core.signals import SIGKILL
 from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS
 from wetware.wasm.posix.process import MAX_ARGUMENT_BYTES
 from wetware.wasm.posix.process_files import ProcessFiles
+from wetware.wasm.posix.python.ports import PassedPort, join_port, passed_port
 from wetware.wasm.posix.python.state import FIRST_SPARE_DESCRIPTOR, PythonState, signals_in, state_of
 from wetware.wasm.posix.python_child import linking_problem
 from wetware.wasm.wasi import abi
@@ -162,6 +163,11 @@ def describe_start(caller: Caller) -> str:
                 (number, each.reads, each.writes, each.filetype == abi.FILETYPE_REGULAR and not each.append)
                 for number, each in opened.items()
             ],
+            "ports": [
+                (number, each.describe())
+                for number, each in opened.items()
+                if isinstance(each, PassedPort) and number >= FIRST_SPARE_DESCRIPTOR
+            ],
             "has_data_files": files.sandbox.tree.has_data_files,
             "linking_problem": linking_problem(caller),
         }
@@ -210,6 +216,10 @@ def _perform(state: PythonState, operation: int, first: int, second: int) -> int
             state.clear_passed()
         case Operation.PASS_STREAM:
             state.pass_to_child(_checked_number(second), state.standard_stream(first))
+        case Operation.PASS_PORT:
+            state.pass_to_child(_checked_number(second), passed_port(state, first))
+        case Operation.JOIN_PORT:
+            join_port(state, first)
         case Operation.HOLD_OUTPUT:
             state.hold_output(holds=bool(first))
         case _:
