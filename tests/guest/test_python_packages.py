@@ -99,6 +99,27 @@ PROGRAMS = {
         """,
         "6",
     ),
+    "trio anyio httpx": (
+        """
+        import anyio, anyio.abc, httpx, trio
+        async def answer(stream):
+            async with stream:
+                await stream.receive()
+                await stream.send(b"HTTP/1.1 200 OK\\r\\ncontent-length: 1\\r\\n\\r\\n7")
+        async def main():
+            listener = await anyio.create_tcp_listener(local_host="127.0.0.1", local_port=8000)
+            async with listener, anyio.create_task_group() as tasks, httpx.AsyncClient() as client:
+                tasks.start_soon(listener.serve, answer)
+                text = (await client.get("http://localhost:8000")).text
+                with anyio.move_on_after(0.01):
+                    await anyio.sleep_forever()
+                tasks.cancel_scope.cancel()
+            assert (await anyio.run_process(["python", "-c", "print(1)"])).stdout == b"1\\n"
+            return await anyio.to_thread.run_sync(int, text)
+        print(trio.run(main), anyio.run(main, backend="asyncio"))
+        """,
+        "7 7",
+    ),
     "pydantic": (
         """
         import pydantic

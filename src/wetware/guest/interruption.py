@@ -44,6 +44,7 @@ _UNINTERRUPTIBLE_MODULE_PREFIXES: Final = ("wetware.", "asyncio.")
 _BLOCKING_CALL_MODULES: Final = (
     *("wetware.guest.pip_command", "wetware.guest.pools", "wetware.guest.runner.file_control"),
     *("wetware.guest.processes.", "wetware.guest.multiprocess.", "wetware.guest.script"),
+    "wetware.guest.runner.trio_support",
     *("wetware.guest.notebook.", "wetware.guest.outcome"),  # they run the snippet's code
 )
 """Modules that replace blocking calls of the standard library. They may never return unless interrupted."""

@@ -191,7 +191,7 @@ from wetware.guest.runner import (  # noqa: E402
 from wetware.guest.runner.ending import end_program  # noqa: E402
 from wetware.guest.runner.module_compiler import MAGIC  # noqa: E402
 from wetware.guest.runner.output import flush_output, open_output  # noqa: E402
-from wetware.guest.runner.package_patches import MODULE_PATCHES, STANDARD_LIBRARY_PATCHES  # noqa: E402
+from wetware.guest.runner.package_patches import STANDARD_LIBRARY_PATCHES, has_patch, patching  # noqa: E402
 from wetware.guest.runner.report import is_out_of_memory, report, watch_warnings  # noqa: E402
 from wetware.guest.runner.seeding import seed_generators  # noqa: E402
 
@@ -294,9 +294,8 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
     def exec_module(self, module: ModuleType) -> None:
         assert module.__spec__ is not None
         name = module.__spec__.name
-        exec(self.get_code(name), module.__dict__)  # noqa: S102 - this is what importing is
-        if name in MODULE_PATCHES:
-            MODULE_PATCHES[name](module)
+        with patching(name, module) if has_patch(name) else contextlib.nullcontext():
+            exec(self.get_code(name), module.__dict__)  # noqa: S102 - this is what importing is
 
     def get_data(self, path: str) -> bytes:
         """Read a file of the program, for `pkgutil.get_data`."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import contextvars
 import os
 import sys
@@ -12,26 +13,47 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import display
-from wetware.guest.runner import figures
+from wetware.guest.runner import figures, trio_support
 from wetware.guest.runner.float_errors import warn_of_error_modes
 from wetware.guest.runner.integer_width import warn_of_32_bit_numpy
 from wetware.guest.runner.linear_algebra import patch_linalg_to_raise_errors
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
     from types import ModuleType, SimpleNamespace
 
-__all__ = ["MODULE_PATCHES", "STANDARD_LIBRARY_PATCHES", "patch_when_executed", "remove_stream_patches"]
+__all__ = [
+    "MODULE_PATCHES",
+    "STANDARD_LIBRARY_PATCHES",
+    "has_patch",
+    "patch_when_executed",
+    "patching",
+    "remove_stream_patches",
+]
+
+
+def has_patch(name: str) -> bool:
+    """Return whether a module must be executed within `patching`."""
+    return name in MODULE_PATCHES or name in trio_support.IMPORT_CONTEXTS
+
+
+@contextlib.contextmanager
+def patching(name: str, module: ModuleType) -> Iterator[None]:
+    """Apply a module's patches before and after the block, which executes it."""
+    with trio_support.IMPORT_CONTEXTS.get(name, contextlib.nullcontext)():
+        yield
+    if name in MODULE_PATCHES:
+        MODULE_PATCHES[name](module)
 
 
 def patch_when_executed(spec: ModuleSpec) -> None:
     """Make the loader of a source file apply the module's patch, if there is one."""
-    loader, patch = spec.loader, MODULE_PATCHES.get(spec.name)
-    if patch is not None and isinstance(loader, SourceFileLoader):
+    loader = spec.loader
+    if has_patch(spec.name) and isinstance(loader, SourceFileLoader):
 
         def exec_module(module: ModuleType) -> None:
-            type(loader).exec_module(loader, module)
-            patch(module)
+            with patching(spec.name, module):
+                type(loader).exec_module(loader, module)
 
         vars(loader)["exec_module"] = exec_module
 
@@ -204,6 +226,7 @@ STANDARD_LIBRARY_PATCHES: Final = {
 
 MODULE_PATCHES: Final[dict[str, Callable[[Any], object]]] = {
     **figures.MODULE_PATCHES,
+    **trio_support.MODULE_PATCHES,
     "_pytest.assertion.rewrite": _hide_data_from_pytest_cache,
     "_pytest.capture": _make_pytest_capture_at_sys_level,
     "_pytest.faulthandler": _disable_fault_handler,

@@ -9,7 +9,7 @@ from importlib.machinery import ModuleSpec, PathFinder
 from typing import TYPE_CHECKING, Final
 
 from wetware.guest.runner.library_path import LIBRARY
-from wetware.guest.runner.package_patches import MODULE_PATCHES, patch_when_executed
+from wetware.guest.runner.package_patches import has_patch, patch_when_executed
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -69,7 +69,7 @@ class _SitePackagesFinder:
             # This import does not see the finders that a `.pth` file has just added.
             later = sys.meta_path[sys.meta_path.index(self) + 1 :]
             spec = next(filter(None, (each.find_spec(name, path, target) for each in later)), None)
-        if name in MODULE_PATCHES:
+        if has_patch(name):
             spec = spec or PathFinder.find_spec(name, path, target)
             if spec is not None and "/site-packages/" in (spec.origin or ""):  # a checkout stays as it is
                 patch_when_executed(spec)
