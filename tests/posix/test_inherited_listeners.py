@@ -154,6 +154,21 @@ errors + [error_of(host.control_process, Operation.JOIN_PORT, 5)]"""
 
 
 @pytest.mark.slow
+async def test_ports_on_their_way_to_a_child_are_limited_and_released(node):
+    source = """
+from wetware.base.process_calls import Operation
+from wetware.guest import host
+from wetware.guest.processes.listeners import pass_listener
+server, address = listener()
+pipes = [os.pipe() for _ in range(5)]  # they count towards the same limit
+full = error_of(lambda: [pass_listener(server.fileno(), max(3, each)) for each in range(1024)])
+host.control_process(Operation.CLEAR_PASSED)
+server.close()
+[full, is_free(address)]"""
+    assert await value_of(node, HELPERS + source) == ["EMFILE", True]
+
+
+@pytest.mark.slow
 async def test_saved_session_keeps_a_duplicated_listener_and_shares_it_with_no_other(node):
     async with node.interpreter() as python:
         source = "server, address = listener(); copy = server.dup(); child = start(server, 'original')"

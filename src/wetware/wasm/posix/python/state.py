@@ -95,7 +95,10 @@ class PythonState:
 
     def pass_to_child(self, number: int, description: Description) -> None:
         """Keep a description, whose reference this takes over, for the next child. Raises `FileError`."""
+        replaced = self.passed.get(number)
         self.passed[number] = self.process.files.add(description, FIRST_SPARE_DESCRIPTOR)
+        if replaced is not None:
+            self.process.files.close(replaced)
 
     def clear_passed(self) -> None:
         """Close the descriptions of `pass_to_child`. Raises `FileError` if another process has taken one."""
