@@ -11,9 +11,9 @@ Invariants:
 from __future__ import annotations
 
 import json
-import time
 import zlib
 from dataclasses import asdict, dataclass, replace
+from datetime import UTC, datetime
 from enum import StrEnum
 from itertools import islice
 from typing import TYPE_CHECKING, Final, NamedTuple, Self
@@ -104,7 +104,7 @@ class Loss:
             return "with its files, but without its variables and imports"
         if self.kept is Kept.FILES_AND_SAVED_VARIABLES:
             return "with its files, and the variables of its last saved state"
-        when = time.strftime(", of %Y-%m-%d %H:%M:%S UTC", time.gmtime(self.saved)) if self.saved else ""
+        when = f", of {datetime.fromtimestamp(self.saved, UTC):%Y-%m-%d %H:%M:%S} UTC" if self.saved else ""
         older = " (its variables are older, or missing)" if self.kept is Kept.LAST_SAVE_OF_FILES else ""
         return f"from its last saved state{when}{older}"
 
