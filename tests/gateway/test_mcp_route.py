@@ -188,13 +188,13 @@ async def test_sessions_and_resources_are_reached_through_another_gateway_and_no
 async def test_disconnecting_stops_the_code_and_keeps_only_a_named_session(gateway, version, caplog):
     async with gateway.client() as http:
         request = post(http, version, "run_python", source=SLEEP)
-        await until(lambda: any(box.uses for box in awake(gateway)))
+        await until(lambda: any(box.life.uses for box in awake(gateway)))
         request.cancel()
         await until(lambda: not awake(gateway))
 
         await post(http, version, "run_python", source="x = 'ke'", session="s")
         request = post(http, version, "run_python", source=SLEEP, session="s")
-        await until(lambda: awake(gateway)[0].uses)
+        await until(lambda: awake(gateway)[0].life.uses)
         request.cancel()
         assert "kept" in (await post(http, version, "run_python", source="x + 'pt'", session="s")).text
     assert not caplog.records
@@ -213,14 +213,14 @@ async def test_notification_cancels_only_the_call_of_its_own_client(gateway, cap
         http.headers[header] = own
         source = "import os, time\nwhile not os.path.exists('go'): time.sleep(0.01)\nx = 'ke' + 'pt'; x"
         request = post(http, LEGACY, "run_python", source=source, session="s")
-        await until(lambda: any(box.uses for box in awake(gateway)))
+        await until(lambda: any(box.life.uses for box in awake(gateway)))
         await send(stranger, *cancel, {header: own})
         await send(http, *cancel, {header: sibling})
         await awake(gateway)[0].python.files.write("go", "")
         assert "kept" in (await request).text
 
         request = post(http, LEGACY, "run_python", source=SLEEP, session="s")
-        await until(lambda: awake(gateway)[0].uses)
+        await until(lambda: awake(gateway)[0].life.uses)
         await send(http, *cancel)
         assert "result" not in (await request).text
         assert "kept" in (await post(http, LEGACY, "run_python", source="x", session="s")).text
@@ -233,11 +233,11 @@ async def test_notification_cancels_only_the_call_of_its_own_client(gateway, cap
 async def test_revoking_a_token_ends_its_mcp_call_and_its_code(gateway, version, tool):
     async with gateway.client() as http:
         request = post(http, version, tool, source=SLEEP, command="sleep 1000", session="s")
-        await until(lambda: any(box.commands if tool == "run_shell" else box.uses for box in awake(gateway)))
+        await until(lambda: any(box.commands if tool == "run_shell" else box.life.uses for box in awake(gateway)))
         await gateway.admin.revoke(gateway.token_id)
         with contextlib.suppress(httpx2.RemoteProtocolError):  # the guard cuts a stream that is slow to end
             assert "revoked" in (await request).text
-        await until(lambda: not any(box.uses for box in awake(gateway)))
+        await until(lambda: not any(box.life.uses for box in awake(gateway)))
         assert (await post(http, version, tool)).status_code == 401
 
 

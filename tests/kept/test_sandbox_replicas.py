@@ -94,7 +94,7 @@ async def test_stuck_sandboxes_of_one_account_do_not_keep_others_from_a_backup(t
         stuck, other = keeper.awake.values()
         async with stuck.lock:
             saving = asyncio.create_task(keeper.save_for_backup(600))
-            await until(lambda: other._changed_at is None)
+            await until(lambda: other.life.changed_at is None)
         assert await saving == 0
 
 

@@ -522,7 +522,7 @@ async def test_awake_sandbox_goes_on_while_the_bucket_hangs_or_fails(s3, tmp_pat
                 await box.pause()
         s3.failure = 500, "InternalError"
         s3.responding.set()
-        await until(lambda: "bucket is unavailable" in running.save_error)
+        await until(lambda: "bucket is unavailable" in running.life.save_error)
         assert (await box.run("n += 1; n")).value == 5
         assert "cannot be saved" in box.notice
 

@@ -1,6 +1,7 @@
 """The subprocesses of a sandbox in the process table, and under the sandbox's limits."""
 
 import asyncio
+import re
 
 import pytest
 from isolated_node import BOTH_WAYS
@@ -151,7 +152,7 @@ os.chmod("bin/tool", 0o755)
         ("f() { f | f & }; f; while :; do :; done", "fork: Cannot allocate memory"),
         ("yes > file", "No space left"),
         ("yes > /tmp/file", "No space left"),
-        ("cat /dev/zero | sort", "sort: memory exhausted"),
+        ("cat /dev/zero | sort", "sort: memory exhausted|cat: write error"),  # the pipe needs memory too
     ],
 )
 async def test_runaway_command_ends_at_a_limit_while_others_go_on(node, isolation, command, message):
@@ -161,7 +162,7 @@ async def test_runaway_command_ends_at_a_limit_while_others_go_on(node, isolatio
         runaway = asyncio.ensure_future(node.run(source, limits=limits, isolation=isolation))
         while not (await asyncio.wait([runaway], timeout=0.05))[0]:
             assert (await other.run("1 + 1")).value == 2
-    assert message in f"{runaway.result().reason} {runaway.result().stderr}"
+    assert re.search(message, f"{runaway.result().reason} {runaway.result().stderr}")
     await until(lambda: not node.ps())
 
 
