@@ -233,7 +233,9 @@ async def test_notification_cancels_only_the_call_of_its_own_client(gateway, cap
 async def test_revoking_a_token_ends_its_mcp_call_and_its_code(gateway, version, tool):
     async with gateway.client() as http:
         request = post(http, version, tool, source=SLEEP, command="sleep 1000", session="s")
-        await until(lambda: any(box.commands if tool == "run_shell" else box.life.uses for box in awake(gateway)))
+        await until(
+            lambda: any(box.commands if tool == "run_shell" else box.life.uses for box in awake(gateway))
+        )
         await gateway.admin.revoke(gateway.token_id)
         with contextlib.suppress(httpx2.RemoteProtocolError):  # the guard cuts a stream that is slow to end
             assert "revoked" in (await request).text

@@ -15,7 +15,13 @@ def response(status, *headers, body=b"hello\n"):
 
 
 CHUNKED = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3;x=y\r\nabc\r\nA\r\n\r\n3456789\n\r\n"
-COOKIES = ("a=1; Path=/; HttpOnly", "b=2; Path=/private", "c=3; Domain=other.test", "d=4; Max-Age=0")
+COOKIES = (
+    "a=1; Path=/; HttpOnly",
+    "b=2; Path=/private",
+    "c=3; Domain=other.test",
+    "d=4; Max-Age=0",
+    "e=5; Domain=0.0.1",
+)
 RESPONSES = {
     "/missing": response("404 Not Found", body=b"no such page\n"),
     "/busy": response("503 Service Unavailable", body=b"busy\n"),
@@ -29,6 +35,7 @@ RESPONSES = {
     "/old": b"HTTP/1.0 200 OK\nServer: old\n\nto the end",
     "/early": b"HTTP/1.1 103 Early Hints\r\n\r\n" + response("200 OK"),
     "/none": b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n",
+    "/unchanged": b"HTTP/1.1 304 Not Modified\r\nConnection: close\r\n\r\n",
     "/empty": b"",
     **{f"/{status}": response(f"{status} Moved", "Location: /new?a=b") for status in (301, 303, 307)},
 }
@@ -47,8 +54,8 @@ class Handler(socketserver.StreamRequestHandler):
         path = first.split()[1].decode()
         if path == "/slow":
             self.rfile.read()
-        elif path == "/away":
-            self.wfile.write(response("302 Found", f"Location: http://localhost:{port}/"))
+        elif host := {"/away": "localhost", "/same": "127.0.0.1"}.get(path):
+            self.wfile.write(response("302 Found", f"Location: http://{host}:{port}/"))
         else:
             self.wfile.write(RESPONSES.get(path, response("200 OK", "Content-Type: text/plain")))
 

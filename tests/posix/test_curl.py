@@ -36,10 +36,14 @@ curl -H 'Transfer-Encoding: chunked' -d abc $U
 curl -F a=1 -F f=@text.txt -F 'g=@headers;type=text/csv;filename=x.csv' -F 'h=<text.txt' -F i=@headers $U
 curl --form-string 'a=@b;c' -F 'q="x;y"' -F 'j={"a": 1};type=application/json' -F 'k=b=c' $U
 curl -F a=1 -H 'Content-Type: multipart/form-data' $U
+curl -F 'q=name="tea"' -F 'r=a= b' -F 's= "x"' $U
 curl -F f=@absent $U
 curl -T text.txt -H Expect: $U/folder/
 curl -b 'a=1; b=2' -u ada:sécret $U
 curl http://ada:p%40ss@$U/
+curl http://:token@$U/
+curl -L http://a:b@$U/same $U/away
+echo old >cached; curl -o cached $U/unchanged; cat cached
 curl -L -c jar $U/login; grep -v '^# ' jar | sort
 curl -b jar $U/private/page $U/privateer
 curl -b jar -c jar $U/logout $U; grep -v '^# ' jar
@@ -117,7 +121,8 @@ async def test_requests_output_and_exit_codes_match_the_real_curl(tmp_path):
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_curl_reaches_only_granted_hosts_with_their_secret_headers(tmp_path, isolation):
     serves, trusts = certificate(tmp_path, "site.test")
-    async with WebServer({"/": "hello", "/no": (403, {}, "no")}, tls=serves) as web, Node() as node:
+    pages = {"/": "hello", "/no": (403, {"Proxy-Status": "wetware"}, "no")}
+    async with WebServer(pages, tls=serves) as web, Node() as node:
         hosts = [f"site.test={web.at}", f"wrong.test={web.at}"]
         http = Http(*hosts, tls=trusts, secrets={"site.test": {"X-Key": "secret"}})
         async with node.interpreter(http=http, isolation=isolation) as session:
@@ -146,6 +151,7 @@ async def test_curl_names_what_it_cannot_do():
             (["--http3", "site.test"], 2, "option --http3: is unknown"),
             (["-sZ", "site.test"], 2, "option -Z: is unknown"),
             (["site.test", "-H"], 2, "option -H: requires parameter"),
+            (["-T", "-", "site.test/a", "site.test/b"], 2, "takes one URL"),
             (["site.test/[1-3]"], 3, "URL patterns are not supported"),
             (["ftp://site.test"], 1, 'Protocol "ftp" not supported'),
             (["-s", "https://site.test"], 7, "grant"),

@@ -117,8 +117,8 @@ class _Transfer:
     def _read_head(self, server: Connection, output: _Output) -> None:
         while True:
             response = server.response()
-            if response.header("proxy-status") == "wetware":  # the node's proxy got no response
-                raise self._proxy_error(response)
+            if response.header("proxy-status") == "wetware" and response.status >= HTTPStatus.BAD_REQUEST:
+                raise self._proxy_error(response)  # the node's proxy got no response
             self.response = response
             self._times["time_starttransfer"] = time.monotonic() - self._began
             self._sizes["size_header"] += len(response.head)
@@ -144,7 +144,8 @@ class _Transfer:
         options, response = self._options, self.response
         failed = response.status >= HTTPStatus.BAD_REQUEST
         if not (failed and "fail" in options):
-            output.write(b"")
+            if response.status != HTTPStatus.NOT_MODIFIED:  # the file has the cached content
+                output.write(b"")
             if "head" not in options and response.status not in (204, 304):
                 encoding = response.header("content-encoding").lower() if "compressed" in options else ""
                 for chunk in decompressed(self._counted(server.body(response)), encoding):

@@ -69,6 +69,8 @@ class CookieJar:
 
                 expires = max(1, int(parsedate_to_datetime(settings["expires"]).timestamp()))
         host = url.hostname or ""
+        if domain not in ("", host) and host.split(".")[-1].isdecimal():  # an address has no subdomains
+            return
         cookie = _Cookie(
             _HTTP_ONLY * ("httponly" in settings) + (f".{domain}" if "." in domain else domain or host),
             str("." in domain).upper(),

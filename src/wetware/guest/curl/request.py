@@ -62,10 +62,10 @@ def _form_part(option: str, field: str) -> bytes:
     if option == "form":
         source = value[:1] if value.startswith(("@", "<")) else ""
         words = re.findall(
-            r';\s*(\w+=|)(?:"((?:\\.|[^"\\])*)"\s*(?=;|$)|([^;]*))', f";{value[len(source) :]}"
+            r';\s*(\w+=|)(?:"((?:\\.|[^"\\])*)"\s*(?=;|$)|([^;]*))', f";value={value[len(source) :].lstrip()}"
         )
         texts = [(key, re.sub(r'\\(["\\])', r"\1", quoted) or plain.strip()) for key, quoted, plain in words]
-        value, settings = "".join(texts[0]), dict(texts[1:])
+        value, settings = texts[0][1], dict(texts[1:])
         if "charset=" in settings and "type=" in settings:
             settings["type="] += f";charset={settings.pop('charset=')}"
         if settings.keys() - {"type=", "filename="}:
@@ -90,6 +90,8 @@ class Payload:
         posts = bool(data) and "get" not in options
         if posts + bool(form) + len(upload) + ("head" in options) > 1:
             raise CurlError(Exit.USAGE, "You can only select one of --data, --form, --head and one upload")
+        if upload and len(options.all("url")) > 1:
+            raise CurlError(Exit.USAGE, "option --upload-file takes one URL: run one command for each")
         self.method = "POST" if posts or form else "PUT" if upload else "HEAD" if "head" in options else "GET"
         content = b""
         for option, value in data:
@@ -153,7 +155,8 @@ class Request:
         """Return the request line and the headers. Credentials go only to the origin of the first URL."""
         options, payload, url, first = self._options, self._payload, self.url, self._first_url
         is_first = (url.scheme, url.hostname, port_of(url)) == (first.scheme, first.hostname, port_of(first))
-        user = unquote(f"{url.username}:{url.password or ''}") if url.username else ""
+        login = first if is_first and url.username is None else url
+        user = "" if login.username is None else unquote(f"{login.username}:{login.password or ''}")
         user = options.text("user", user) if is_first else user
         if user and ":" not in user:
             raise CurlError(Exit.USAGE, "option --user: there is no terminal to ask on; give USER:PASSWORD")

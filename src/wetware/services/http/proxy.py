@@ -42,6 +42,8 @@ CHUNK_BYTES: Final = 64 << 10
 MAX_INLINE_BODY_BYTES: Final = 1 << 20
 """The maximum size of a body that is sent inline with its request. Larger bodies are streamed."""
 _REASON_PHRASES: Final = {status.value: status.phrase.encode() for status in HTTPStatus}
+_PROXY_STATUS: Final = (b"proxy-status", b"wetware")
+"""Marks the proxy's own responses (RFC 9209), which `curl` reports as failures."""
 _HOP_BY_HOP_HEADERS: Final = frozenset(
     {b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding", b"upgrade"}
 )
@@ -206,7 +208,8 @@ async def _forward_response(
     guest: _GuestConnection, response: Requester_Response, request: h11.Request
 ) -> None:
     received = [(h.key.encode(), bytes(h.raw) or h.value.encode()) for h in response.headers]
-    headers = _end_to_end_headers(received)
+    # A server must not pose as this proxy.
+    headers = [each for each in _end_to_end_headers(received) if (each[0].lower(), each[1]) != _PROXY_STATUS]
     bodiless = request.method == b"HEAD" or response.status in (204, 304)
     known = any(key.lower() == b"content-length" for key, _ in headers)
     if not known and not response.rest and not bodiless:
@@ -241,7 +244,7 @@ async def _send_error_and_close(guest: _GuestConnection, status: int, why: str) 
                 ("Content-Type", "text/plain; charset=utf-8"),
                 ("Content-Length", str(len(text))),
                 ("Connection", "close"),
-                ("Proxy-Status", "wetware"),  # RFC 9209; `curl` reports such a response as a failure
+                _PROXY_STATUS,
             ],
         )
     )
