@@ -184,6 +184,11 @@ def test_only_an_unnamed_sandbox_is_deleted_and_no_other_account_reaches_one(clu
             assert not other.run("x").ok
         with pytest.raises(LocalError, match="has the template ''"):
             Sandbox(cluster=ada, template="other", name="n")
+        for _ in range(2):
+            Sandbox(cluster=ada, template="", name="e", env={"A": "1", "B": "2"}).close()
+        with pytest.raises(LocalError, match="other values of B, C:"):
+            Sandbox(cluster=ada, template="", name="e", env={"A": "1", "B": "3", "C": "4"})
+        Sandbox(cluster=ada, template="", name="e").kill()
         dropped = Sandbox(cluster=ada, template="").id
         gc.collect()
         cluster.wait(until_deleted(dropped))

@@ -66,6 +66,8 @@ def test_created_sandbox_has_its_key_metadata_variables_and_lifetime(shared):
     options = ["--key", "ada", "--env", "A=1", "--metadata", "team=a=b", "--timeout", "2m"]
     box = create(shared, "small", *options, "--lifetime", "10h", "--on-expiry", "pause")
     assert create(shared, "--key", "ada") == box
+    again = shared.ww("sandbox", "create", "--key", "ada", "--env", "A=2", code=0)
+    assert b"keeps its own values of A" in again.stderr
     shown = json.loads(shared.ww("sandbox", "show", box, "--json", code=0).stdout)
     assert (shown["key"], shown["metadata"], shown["on_timeout"]) == ("ada", {"team": "a=b"}, "pause")
     assert shown["expires"] > time.time() + 9 * 3600

@@ -50,8 +50,8 @@ class SandboxOptions(InterpreterSpec, total=False):
         cluster: Where it runs: True for the cluster that `wetware.connect()` finds, a node's address, or a
             client. By default, in this program.
         template: Makes it a kept sandbox, whose packages, grants and limits come from this template of the
-            cluster; "" is the default one. The only other options are then `name`, `cluster`, and the
-            `env` of a new one.
+            cluster; "" is the default one. The only other options are then `name`, `cluster` and
+            `env`, which cannot change later.
         id: Opens the kept sandbox with this id.
     """
 

@@ -250,6 +250,11 @@ class KeptBackend:
             raise LocalError(
                 f"the sandbox {name!r} has the template {info.template!r}, not {template!r}: use another name"
             )
+        if names := ", ".join(info.unapplied_env):
+            raise LocalError(
+                f"the sandbox {name!r} was created with other values of {names:.200}: leave out `env` and "
+                "set them in `os.environ`, or use another name"
+            )
         return cls(find_node, info, is_temporary=name is None)
 
     async def handle(self) -> KeptSandbox:

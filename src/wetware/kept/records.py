@@ -205,6 +205,7 @@ class SandboxInfo(JsonRecord):
         seconds_left: The rest of its timeout, if it has one and the node reports it.
         directory: The `PWD` in its `env`, where its code starts; usually empty.
         key: The `key` of `KeptSandboxes.create`. It is empty for a fork, and if 0.2.0 has created it.
+        unapplied_env: Only from `create`: the names in its `env` whose values the existing sandbox lacks.
     """
 
     id: str
@@ -226,6 +227,7 @@ class SandboxInfo(JsonRecord):
     internet: bool = True
     key: str = ""
     directory: str = ""
+    unapplied_env: Sequence[str] = field(default=(), compare=False)
 
     def encode(self) -> bytes:
         """Return the JSON."""

@@ -81,6 +81,8 @@ def create(
             )
 
     info = asyncio.run(interruptible(send))
+    if info.unapplied_env:
+        note(f"the sandbox exists, and keeps its own values of {', '.join(info.unapplied_env)}")
     return Report(Text(info.id), {name: value for name, value in vars(info).items() if name != "losses"})
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from wetware.schema import kept_capnp as wire
@@ -33,7 +34,8 @@ class SandboxesServer(wire.Sandboxes_Server):
         keeper, account = self._access.keeper(manage=True), self._access.account
         record = Record(**vars(SandboxOptions.from_client(options)), created=time.time(), key=key)
         entry = await keeper.create(Address(account, new_id(account, "create", key)), record)
-        return {"info": entry.info().encode()}
+        unapplied = sorted(name for name, _ in record.overrides.items() - entry.record.env.items())
+        return {"info": replace(entry.info(), unapplied_env=unapplied).encode()}
 
     async def list(
         self, *, after: str, limit: int, by_age: bool = False, newest_first: bool = False, context: object
