@@ -241,9 +241,9 @@ async def _send_error_and_close(guest: _GuestConnection, status: int, why: str) 
             status_code=status,
             reason=line.encode("ascii", "replace")[:500],
             headers=[
-                ("Content-Type", "text/plain; charset=utf-8"),
-                ("Content-Length", str(len(text))),
-                ("Connection", "close"),
+                (b"Content-Type", b"text/plain; charset=utf-8"),
+                (b"Content-Length", b"%d" % len(text)),
+                (b"Connection", b"close"),
                 _PROXY_STATUS,
             ],
         )
