@@ -25,7 +25,9 @@ import wetware, wetware.capnp, wetware.raft
 errors = {}
 for name in wetware.__all__:
     try:
-        getattr(wetware, name)
+        found = getattr(wetware, name)
+        if name == "run":  # its node starts with the first call
+            found("")
     except wetware.WetwareError as error:
         assert isinstance(error, ImportError)
         errors[name] = str(error)
