@@ -106,7 +106,8 @@ class Browser:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(cap):
                 while True:
-                    text = await self.run("document.body?.innerText ?? ''") or ""
+                    with contextlib.suppress(KeyError):  # see `wait_for_navigation`
+                        text = await self.run("document.body?.innerText ?? ''") or ""
                     if all(part in text for part in parts):
                         return text
                     await asyncio.sleep(0.05)
