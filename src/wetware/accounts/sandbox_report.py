@@ -37,7 +37,8 @@ async def _rows(store: InternalRecords, records: list[tuple[str, bytes]]) -> lis
         info = entry._replace(holder=node).info()
         state = "failing" if info.save_error else "awake" if node else "paused" if info.paused else "asleep"
         rows.append({**vars(info), "account": entry.address.account, "node": node, "state": state})
-        del rows[-1]["losses"], rows[-1]["directory"]  # operators read `notice`, and no part of `env`
+        # Operators read `notice`, and no part of `env`.
+        del rows[-1]["losses"], rows[-1]["directory"], rows[-1]["unapplied_env"]
         del rows[-1]["seconds_left"]  # only a ledger counts it, and null would mean that there is no timeout
     return rows
 
