@@ -147,6 +147,10 @@ class AsyncCommand:
 _collecting: set[asyncio.Task[None]] = set()
 
 
+def _size_of(output: Output) -> int:
+    return sum(map(len, output)) + _CHUNK_OVERHEAD_BYTES
+
+
 class _UnreadOutput:
     """Reads a command's output ahead. Otherwise a server would stop once its log had filled the pipe."""
 
@@ -163,15 +167,16 @@ class _UnreadOutput:
         try:
             async for output in command:
                 self._chunks.append(output)
-                self._size += sum(map(len, output)) + _CHUNK_OVERHEAD_BYTES
-                while self._size > MAX_UNREAD_BYTES:
+                self._size += _size_of(output)
+                # A chunk goes only if it is wholly beyond the limit: a large one has the newest output too.
+                while self._size - _size_of(self._chunks[0]) >= MAX_UNREAD_BYTES:
                     self._dropped += sum(map(len, self._take()))
                 self._changed.set()
         except WetwareError as error:
             self._failure = error
 
     def _take(self) -> Output:
-        self._size -= sum(map(len, self._chunks[0])) + _CHUNK_OVERHEAD_BYTES
+        self._size -= _size_of(self._chunks[0])
         return self._chunks.popleft()
 
     async def next(self) -> Output | None:
