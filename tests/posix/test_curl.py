@@ -2,6 +2,7 @@
 
 import asyncio
 import re
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -143,6 +144,29 @@ async def test_curl_reaches_only_granted_hosts_with_their_secret_headers(tmp_pat
             assert result.exit_code == 7
             assert "even with --insecure" in result.stderr
     assert len(web.asked) == 2
+
+
+async def test_connect_timeout_reaches_the_node_and_not_the_server():
+    # The only place in the listener's queue is taken, so the kernel answers no further connection.
+    with (
+        socket.create_server(("127.0.0.1", 0), backlog=0) as full,
+        socket.create_connection(full.getsockname()),
+    ):
+        async with WebServer({"/": "hello"}) as web, Node() as node:
+            http = Http(f"site.test={web.at}", f"full.test=127.0.0.1:{full.getsockname()[1]}")
+            async with node.interpreter(http=http) as session:
+
+                async def curl(*arguments):
+                    return await session.commands.run(["curl", "--connect-timeout", *arguments], timeout=280)
+
+                for more in [], ["-d", "a=1"], ["-d", "b", "-H", "Transfer-Encoding: chunked"]:
+                    assert (await curl("200", "site.test", *more)).stdout == "hello"
+                result = await curl("1", "full.test")
+    assert result.exit_code == 28
+    # On a busy machine, the second can pass before the request is sent.
+    assert re.search("no connection within 1 s|Operation timed out", result.stderr)
+    assert [each.body for each in web.asked] == [b"", b"a=1", b"b"]
+    assert not any("proxy-connect-timeout" in each.headers for each in web.asked)
 
 
 async def test_curl_names_what_it_cannot_do():

@@ -109,6 +109,10 @@ class _Transfer:
         lines = [*request.head(self._jar.cookies_for(request.url) if self._jar else []), ""]
         self._trace("*", [f"Connected to {request.url.hostname}"])
         self._trace(">", lines)
+        seconds = self._options.number("connect-timeout")
+        if seconds and request.url.hostname not in ("localhost", "127.0.0.1", "::1"):
+            # With an HTTP grant, the node connects only now (`services/http/proxy.py`).
+            lines.insert(-1, f"Proxy-Connect-Timeout: {min(max(1000 * seconds, 1), 1e9):.0f}")
         self._sizes["size_upload"] = len(body)
         if request.is_chunked and request.body is not None:
             body = (body and b"%x\r\n%s\r\n" % (len(body), body)) + b"0\r\n\r\n"

@@ -9,15 +9,18 @@ Invariants:
 3. The client follows redirects itself.
 4. A request that is not granted gets a 403 response whose reason phrase explains why. A failed request gets
    another status, such as 413, 502 or 504 (`permission.http_status_for_error`).
+5. The guest's socket connects at once, so a client states its connect timeout in `Proxy-Connect-Timeout`.
 
 Source: RFC 9112, section 3.2; RFC 2817, section 3.2.
 """
 
 from __future__ import annotations
 
+import asyncio
+import re
 from contextlib import suppress
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import h11
 
@@ -29,12 +32,14 @@ from wetware.services.http.core.urls import DEFAULT_PORTS
 from wetware.services.http.core.values import header_fields
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Awaitable, Callable, Iterable
 
     from wetware.schema.http_capnp import Requester, Requester_Response
     from wetware.services.tcp.channel_stream import ChannelStream
 
 __all__ = ["serve"]
+
+_T = TypeVar("_T")
 
 MAX_HEAD_BYTES: Final = 128 << 10
 """The maximum size of a request line and headers. A grant's own limit is lower."""
@@ -44,21 +49,26 @@ MAX_INLINE_BODY_BYTES: Final = 1 << 20
 _REASON_PHRASES: Final = {status.value: status.phrase.encode() for status in HTTPStatus}
 _PROXY_STATUS: Final = (b"proxy-status", b"wetware")
 """Marks the proxy's own responses (RFC 9209), which `curl` reports as failures."""
+_CONNECT_TIMEOUT: Final = b"proxy-connect-timeout"
+"""The header with the milliseconds that the node may take to connect."""
 _HOP_BY_HOP_HEADERS: Final = frozenset(
     {b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding", b"upgrade"}
+    | {_CONNECT_TIMEOUT}
 )
 
 
 class _StreamedRequestBody(ByteSource_Server):
     """A streamed request body. It yields the buffered bytes first, and then reads from the guest."""
 
-    __slots__ = ("_guest", "_waiting")
+    __slots__ = ("_guest", "_waiting", "connected")
 
     def __init__(self, guest: _GuestConnection, on_request: bytes) -> None:
         self._guest = guest
         self._waiting = on_request
+        self.connected = asyncio.Event()  # the requester first pulls when it has a connection
 
     async def pull(self, *, limit: int, context: Any) -> Any:
+        self.connected.set()
         content = self._waiting or await self._guest.body()
         self._waiting = content[limit:]
         return {"content": content[:limit]}
@@ -91,7 +101,7 @@ class _GuestConnection:
 
     async def body(self) -> bytes:
         """Return the next chunk of the request body, or b"" at the end."""
-        event = await self.next_event()
+        event = await self.next_event() if self.state.their_state is h11.SEND_BODY else None
         return bytes(event.data) if isinstance(event, h11.Data) else b""
 
     async def upgrade(self) -> None:
@@ -165,6 +175,27 @@ def _end_to_end_headers(headers: Iterable[tuple[bytes, bytes]]) -> list[tuple[by
     return [(name, value) for name, value in headers if name.lower() not in hops]
 
 
+def _connect_seconds(request: h11.Request) -> float:
+    value = next((value for name, value in request.headers if name == _CONNECT_TIMEOUT), b"0")
+    if not re.fullmatch(rb"[0-9]{1,12}", value):
+        raise h11.RemoteProtocolError("Proxy-Connect-Timeout must be a number of milliseconds")
+    return int(value) / 1000
+
+
+async def _if_connected_within(seconds: float, connected: asyncio.Event, pending: Awaitable[_T]) -> _T:
+    answer = asyncio.ensure_future(pending)
+    answer.add_done_callback(lambda _: connected.set())
+    try:
+        with suppress(TimeoutError):
+            await asyncio.wait_for(connected.wait(), seconds)
+        if not connected.is_set():
+            raise OverloadedError(f"no connection within {seconds:g} s")
+        return await answer
+    finally:
+        if not answer.cancel() and not answer.cancelled():
+            answer.exception()  # or asyncio would log an error that came too late
+
+
 async def _proxy_request(
     guest: _GuestConnection, requester: Requester, request: h11.Request, base: str
 ) -> None:
@@ -177,12 +208,15 @@ async def _proxy_request(
         if len(body) > MAX_INLINE_BODY_BYTES:
             source = _StreamedRequestBody(guest, bytes(body))
             break
+    headers = _end_to_end_headers(request.headers)
+    if (connect_seconds := _connect_seconds(request)) and source is None:
+        source = _StreamedRequestBody(guest, bytes(body))
+        if all(name != b"content-length" for name, _ in headers):
+            headers.append((b"content-length", b"%d" % len(body)))
     asked = {
         "method": request.method.decode("latin-1"),
         "url": target if target.lower().startswith(("http://", "https://")) else base + target,
-        "headers": [
-            header_fields(key.decode("latin-1"), value) for key, value in _end_to_end_headers(request.headers)
-        ],
+        "headers": [header_fields(key.decode("latin-1"), value) for key, value in headers],
         "redirects": 0,
         "reports": True,
         **({"body": bytes(body)} if source is None else {"source": source}),
@@ -190,7 +224,10 @@ async def _proxy_request(
     try:
         pending = requester.request(request=asked)  # type: ignore[arg-type]  # as the schema has it
         del asked, body  # two more copies of the body, while the request waits for a connection
-        response = (await pending).response
+        if source is not None and connect_seconds:
+            response = (await _if_connected_within(connect_seconds, source.connected, pending)).response
+        else:
+            response = (await pending).response
     except WetwareError as error:  # the capability is gone, or its node is too old for `reports`
         status = 502 if isinstance(error, DisconnectedError) else 403
         if isinstance(error, OverloadedError):
