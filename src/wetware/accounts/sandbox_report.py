@@ -15,6 +15,11 @@ if TYPE_CHECKING:
 __all__ = ["sandbox_page", "sandboxes_after"]
 
 _BATCH_ROWS: Final = 100
+_SHOWN_FIELDS: Final = (
+    *("id", "name", "template", "metadata", "on_timeout", "created", "expires", "saved", "paused", "awake"),
+    *("memory", "notice", "unsaved_since", "save_error", "internet", "key"),
+)
+"""The fields of `SandboxInfo` that operators see: no part of `env`, and nothing that only a ledger knows."""
 
 
 def _address_of(key: str) -> Address:
@@ -36,10 +41,8 @@ async def _rows(store: InternalRecords, records: list[tuple[str, bytes]]) -> lis
         node = held.get(entry.address.holder, b"").decode(errors="replace")
         info = entry._replace(holder=node).info()
         state = "failing" if info.save_error else "awake" if node else "paused" if info.paused else "asleep"
-        rows.append({**vars(info), "account": entry.address.account, "node": node, "state": state})
-        # Operators read `notice`, and no part of `env`.
-        del rows[-1]["losses"], rows[-1]["directory"], rows[-1]["unapplied_env"]
-        del rows[-1]["seconds_left"]  # only a ledger counts it, and null would mean that there is no timeout
+        shown = {name: vars(info)[name] for name in _SHOWN_FIELDS}
+        rows.append({**shown, "account": entry.address.account, "node": node, "state": state})
     return rows
 
 
