@@ -138,7 +138,10 @@ def test_hint_in_a_command_recommends_pip(guest, monkeypatch):
         (ModuleNotFoundError(name="duckdb"), "use sqlite3"),
         (ModuleNotFoundError(name="cv2"), "use pillow"),
         (ModuleNotFoundError(name="pdfplumber"), "use pypdf"),
-        (ImportError("Unable to find a usable engine; tried using: 'pyarrow', 'fastparquet'."), "use CSV"),
+        (
+            ImportError("Unable to find a usable engine; tried using: 'pyarrow', 'fastparquet'."),
+            "extra `data`",
+        ),
         (OSError("Cannot save file into a non-existent directory: '/no/such'"), "os.makedirs('/no/such')"),
         (FileNotFoundError(2, "No such file", "/no/such/a.txt"), "os.makedirs('/no/such')"),
     ],

@@ -120,7 +120,7 @@ async def test_nothing_is_installable_by_default(node, fetched):
     async with node.interpreter() as python:
         code, text = (await python.run(PIP + "pip(['install', 'tree'])")).value
     assert (code, fetched) == (1, [])
-    assert "installable=[...]" in text
+    assert "`installable`" in text
     assert "without internet" in text  # then the setting would not help
 
 

@@ -99,8 +99,9 @@ async def test_granted_package_has_its_command_and_yields_to_another_version(nod
     async with node.interpreter(packages=["leaf==1.0", index], installable=["*"]) as python:
         assert await sh(python, "leaf") == "leaf 1.0\n"
         assert "read-only" in await sh(python, "pip uninstall -y leaf", ok=False)
-        assert "snippets always import leaf 1.0" in (await python.run("%pip install leaf==2.0")).stderr
-        assert await sh(python, "pip install -q leaf==2.0 && leaf") == "leaf 2.0\n"
+        result = await python.run("%pip install -q leaf==2.0\nimport leaf; leaf.main()")
+        assert "if leaf 1.0 is already imported" in result.stderr
+        assert result.stdout == await sh(python, "leaf") == "leaf 2.0\n"
 
 
 @pytest.mark.parametrize("isolation", ["process", pytest.param("shared", marks=pytest.mark.nightly)])

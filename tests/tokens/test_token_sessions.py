@@ -194,6 +194,26 @@ async def test_packages_of_a_template_reach_runs_and_survive_sleep(world):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("extras")
+async def test_user_of_a_template_gets_own_modules_first_and_hints_without_options(world):
+    await world.admin.set_template("default", SHARED)
+    ada = await world.session_of("ada")
+    sandbox = ada.sandboxes[(await ada.sandboxes.create("code-interpreter-v1")).id]
+    await sandbox.run("import os; os.mkdir('numpy'); print('x = 1', file=open('scipy.py', 'w'))")
+    await sandbox.pause()
+    assert (await sandbox.run("import numpy, scipy; [numpy.x, scipy.x]")).value == [7, 1]
+    for source, hint in {
+        "import flask": "add it to the template",
+        "import lxml": "add it to the template",
+        "import torch": "is not available here",
+        "open('absent.csv')": "upload the file",
+        "import socket; socket.create_connection(('127.0.0.1', 9))": "`network = true`",
+    }.items():
+        said = (await sandbox.run(source)).stderr
+        assert (hint in said, "packages=" in said) == (True, False), said
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("extras")
 async def test_only_the_image_of_the_extras_is_shared_between_accounts(world):
     async def mark(session, template):
         sandbox = session.sandboxes[(await session.sandboxes.create(template)).id]

@@ -78,6 +78,7 @@ class Request(TypedDict, total=False):
     inline_figures: bool  # from now on, finish figures, log calls, and see the files as commands do
     survive_exit: bool  # `SystemExit` ends only the snippet; in a first request, this applies to all
     keep_modules: bool  # in a first request: changed modules are not imported again
+    from_template: bool  # in a first request: an operator's template has chosen the packages and grants
     script: bool  # these three are described in `guest/script.py`
     may_await: bool
     fetch: Sequence[str]

@@ -47,6 +47,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "RUN_PIP_SOURCE",
+    "STILL_IMPORTED",
     "NotInstallableError",
     "RefusedError",
     "Request",
@@ -60,9 +61,10 @@ __all__ = [
 
 RUN_PIP_SOURCE: Final = "import sys, wetware.guest.pip_command as it; sys.exit(it.main(sys.argv[1:]))"
 
+STILL_IMPORTED: Final = "if {} is already imported or preloaded, snippets keep it until you run `%restart`"
 _HOW_TO_GRANT: Final = (
-    "Only the operator grants packages: at the start of a session with packages=[...] (`ww mcp --package`), "
-    "or for pip with installable=[...] (in a template, or as `--installable` of `ww mcp` and `ww gateway`). "
+    "Only the operator grants packages: with the option `packages` or `installable` of the sandbox or its "
+    "template, or with `--installable` of `ww mcp` and `ww gateway`. "
     "A sandbox that was created without internet can install nothing. `pip list` shows what is here."
 )
 _NOT_UPGRADED: Final = (
@@ -266,12 +268,11 @@ def _install(requirements: list[str], *, replaces: bool, alone: bool) -> list[st
         if not marker_holds(marker):
             lines.append(f"Ignoring {name}: its condition does not hold here")
         elif package is not None and not version_matches(package.version, versions):
-            if is_granted:
-                raise LocalError(
-                    f"cannot install {text}: snippets always import {name} {package.version}, with which the "
-                    f"session has started. {_HOW_TO_GRANT}"
-                )
-            raise _UnsupportedError(f"cannot replace {name} {package.version} with {text}")
+            if not is_granted:
+                raise _UnsupportedError(f"cannot replace {name} {package.version} with {text}")
+            wanted[text] = normalized(name)
+            del present[normalized(name)]
+            lines.append(f"WARNING: {STILL_IMPORTED.format(f'{name} {package.version}')}")
         elif package is not None and (alone or not _lacks_extras(package, extras, present)):
             kept = f"Requirement already satisfied: {name} ({package.version})"
             if replaces and not is_granted:
@@ -344,8 +345,7 @@ def _check_dependencies(
                     continue
             except (LocalError, ValueError, KeyError):
                 continue
-            kind = LocalError if is_read_only(str(other.locate_file(""))) else _UnsupportedError
-            raise kind(
+            raise _UnsupportedError(
                 f"{package.name} {package.version} needs {name}{versions}, but {other.version} cannot be "
                 f"replaced: ask for another version of {package.name}, or add --no-deps"
             )

@@ -8,7 +8,7 @@ Invariants:
 2. With `--no-index` or another index, pip does not ask the host.
 3. A build environment uses the shipped back ends in place, with their bytecode.
 4. Granted packages are read-only: pip installs another version in front of them, and cannot uninstall them.
-   For a snippet, which would keep importing the granted version, it refuses instead.
+   A snippet is warned, because it may have imported the granted version.
 5. pip warns of each difference from Linux that the host reports for a package that it installs.
 6. If pip fails with a source archive whose package has an older wheel, it starts again with that wheel.
 
@@ -93,17 +93,12 @@ def _files_in(folder: Path, name: str) -> list[Path]:
     return [each for each in found if each.is_file()]
 
 
-def _refuse_to_shadow(factory: Factory, chosen: RequirementSet) -> None:
-    from pip._internal.exceptions import InstallationError
-
-    for name, wanted in chosen.requirements.items():
+def _warn_of_replaced(factory: Factory, chosen: RequirementSet) -> None:
+    for name in chosen.requirements:
         granted = factory._installed_dists.get(name)
         is_granted = granted is not None and pip_command.is_read_only(granted.installed_location or "")
-        if is_granted and wanted.original_link is None and sys.prefix == sys.base_prefix:
-            raise InstallationError(
-                f"cannot install {wanted.req}: snippets always import {granted}, with which the session has "
-                "started. Allow that version, or use a virtual environment."
-            )
+        if is_granted and sys.prefix == sys.base_prefix:
+            logging.getLogger("pip").warning("%s", pip_command.STILL_IMPORTED.format(granted))
 
 
 def _installed_dependents(wanted: InstallRequirement) -> Iterator[str]:
@@ -157,7 +152,7 @@ class _HostIndex:
                 logging.getLogger("pip").warning("%s", note["message"])
         is_installing = not self._resolutions and "target_dir" in self.options
         if is_installing and SNIPPET_VARIABLE in os.environ:
-            _refuse_to_shadow(resolver.factory, chosen)
+            _warn_of_replaced(resolver.factory, chosen)
         return chosen
 
     def dependencies(

@@ -42,9 +42,17 @@ from wetware.guest.host_objects import CALL_LOGS
 from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
 from wetware.guest.notebook import changed_modules, hooks
-from wetware.guest.processes import signals, spawning
+from wetware.guest.processes import preloaded_packages, signals, spawning
 from wetware.guest.relay import ACTIVE_RELAYS, Relay
-from wetware.guest.runner import command_view, figures, installed_modules, preload, time_zone
+from wetware.guest.runner import (
+    command_view,
+    figures,
+    hints,
+    installed_modules,
+    preload,
+    site_packages,
+    time_zone,
+)
 from wetware.guest.runner.ending import end_program, flush_files
 from wetware.guest.runner.output import flush_output, is_closed, open_output
 from wetware.guest.runner.report import is_out_of_memory, report, restore_emergency_memory_reserve
@@ -116,6 +124,7 @@ class SnippetRunner:
         if self.persistent:
             self._given_variables, self._packages = dict(os.environ), first.get("packages")
             installed_modules.note_start()
+            preloaded_packages.hide_if_replaced()
             self._interruption.install()
             self._detach_stdin()
             changed_modules.watch()
@@ -130,6 +139,8 @@ class SnippetRunner:
         """Apply the settings that a snapshot does not keep."""
         self._token, self._has_old_host = first["token"], "version" not in first
         self._survives_exit, self._keeps_modules = "survive_exit" in first, "keep_modules" in first
+        site_packages.FINDER.prefers_own = "from_template" in first
+        hints.FROM_TEMPLATE[0] = "from_template" in first or "script" in first
 
     # --- running
     def load_inputs(self, request: dict[str, Any]) -> None:

@@ -55,7 +55,8 @@ class GuestProtocol:
             request = old_guests.translate({**request, "inline_figures": True})
         if is_new and (directory := self._modes.get("directory")):
             self.start_action["directory"] = directory
-        return {**request, **dict.fromkeys(self._modes.keys() & {"survive_exit", "keep_modules"}, True)}
+        flags = self._modes.keys() & {"survive_exit", "keep_modules", "from_template"}
+        return {**request, **dict.fromkeys(flags, True)}
 
     def resume_with(self, program: str | None, arguments: Iterable[object], old_source: str) -> None:
         """Make the start give a resumed guest its new `sys.argv`."""

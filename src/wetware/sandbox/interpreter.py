@@ -143,8 +143,8 @@ class Interpreter(StepRunner):
         self._requirements = [
             each for each in (packages if isinstance(packages, Collection) else ()) if isinstance(each, str)
         ]
-        # Internal: before the start, its owner may set `survive_exit` and `keep_modules`, and for a new
-        # interpreter `inline_figures` and `directory`.
+        # Internal: before the start, its owner may set `survive_exit`, `keep_modules` and `from_template`,
+        # and for a new interpreter `inline_figures` and `directory`.
         self.modes: Request = {}
         self._start, self._renewed, self._is_start_given = start, renewed, start is not None
         if start is not None and getattr(start, "has_memory", True):

@@ -75,6 +75,8 @@ def install(snapshot: Snapshot, program: Program) -> None:
     """Set up `sys.path` without the script's folder, as the start of CPython and `site` do."""
     if _PROGRAM_ORDER in vars(sys)["_xoptions"]:
         FINDER.install()
+        FINDER.prefers_own = vars(sys)["_xoptions"][_PROGRAM_ORDER] == "own"
+        preloaded_packages.hide_if_replaced()
         if not sys.flags.no_site:
             use_site_packages()
             _run_sitecustomize()
@@ -101,7 +103,7 @@ def install(snapshot: Snapshot, program: Program) -> None:
 
 def options_for_child() -> list[str]:
     """Return the options with which a `python` command imports as this interpreter does."""
-    return [] if _installed else ["-X", _PROGRAM_ORDER]
+    return [] if _installed else ["-X", _PROGRAM_ORDER + "=own" * FINDER.prefers_own]
 
 
 def _enter_virtual_environment() -> None:

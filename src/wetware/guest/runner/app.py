@@ -170,7 +170,14 @@ import wetware.schema.host_object_capnp  # noqa: E402 - likewise
 from wetware.base.process_calls import RUN_AS_COMMAND  # noqa: E402
 from wetware.base.snippet_request import FILES_VARIABLE, JOB_VARIABLE  # noqa: E402
 from wetware.guest import host, host_objects, job, loop, threads, unstarted  # noqa: E402
-from wetware.guest.processes import import_order, pool_size, python_command, signals, spawning  # noqa: E402
+from wetware.guest.processes import (  # noqa: E402
+    import_order,
+    pool_size,
+    preloaded_packages,
+    python_command,
+    signals,
+    spawning,
+)
 from wetware.guest.runner import (  # noqa: E402
     cpu_clocks,
     extensions,
@@ -224,6 +231,7 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
 
     def __init__(self, files: dict[str, bytes], main: str, name: str) -> None:
         self.files = files
+        self.top_names = {path.partition("/")[0].partition(".")[0] for path in files}
         self.main = main
         self.name = name
         # With relative paths, a snippet's `os.chdir` would make packages lose their data files, or find
@@ -244,7 +252,9 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         for path, package in ((f"{base}/__init__.py", True), (f"{base}.py", False)):
             if path in self.files:
                 return path, package
-        if any(path.startswith(f"{base}/") for path in self.files):
+        if base.partition("/")[0] in self.top_names and any(
+            path.startswith(f"{base}/") for path in self.files
+        ):
             return "", True  # a namespace package
         return None
 
@@ -265,6 +275,11 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         found = self._path(fullname)
         if found is None:
             return None
+        top, dot, _ = fullname.partition(".")
+        if dot and top in site_packages.REPLACED:
+            return None
+        if not dot and top != "__main__" and (other := site_packages.FINDER.find_replacement(top)):
+            return other
         path, package = found
         spec = importlib.machinery.ModuleSpec(
             fullname, self, origin=self._display_path(path) if path else None, is_package=package
@@ -378,7 +393,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         sys.meta_path.remove(SNAPSHOT_IMPORTER)
         before = sys.meta_path.index(importlib.machinery.PathFinder)
         sys.meta_path[before:before] = [*loader.native_finders, loader, SNAPSHOT_IMPORTER]
-        own = {path.partition("/")[0].partition(".")[0] for path in contents}
+        own = loader.top_names
         ready_modules.enable_preimported_modules(
             sys.meta_path[: sys.meta_path.index(SNAPSHOT_IMPORTER) + 1], own.intersection
         )
@@ -403,6 +418,8 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         _loaded_programs.append(loader)
         if loader.runs_snippets:
             site_packages.FINDER.install()
+            site_packages.FINDER.granted = loader.root
+            preloaded_packages.PROGRAM[:] = [loader]
         if loader.main_code is not None and loader.main_code.co_names == _SNIPPET_RUNNER_NAMES:
             wetware.guest.snippets.prepare_snippet_runner()
         if imports:

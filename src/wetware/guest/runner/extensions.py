@@ -13,6 +13,8 @@ from collections.abc import Iterable, Sequence
 from types import ModuleType
 from typing import Any, Final
 
+from wetware.guest.runner.site_packages import REPLACED
+
 __all__ = ["native_module_finders"]
 
 SUFFIXES: Final = (".cpython-314-wasm32-wasi.so", ".abi3.so")
@@ -45,7 +47,7 @@ class Extensions(importlib.abc.MetaPathFinder, importlib.abc.Loader):
         self, fullname: str, path: Sequence[str] | None = None, _target: ModuleType | None = None
     ) -> importlib.machinery.ModuleSpec | None:
         library = self.libraries.get(fullname)
-        if library is None:
+        if library is None or fullname.partition(".")[0] in REPLACED:
             return None
         file = library.rpartition("/")[2]
         spec = importlib.machinery.ModuleSpec(fullname, self, origin=f"{path[0]}/{file}" if path else file)

@@ -26,7 +26,7 @@ from wetware.base.package_extras import EXTRAS
 from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError
 
-__all__ = ["AWAIT_HINT", "hint", "is_parser_overflow", "set_hint_audience"]
+__all__ = ["AWAIT_HINT", "FROM_TEMPLATE", "hint", "is_parser_overflow", "set_hint_audience"]
 
 AWAIT_HINT = "a coroutine runs only where it is awaited: await it, or asyncio.run(main()) at the top"
 
@@ -53,11 +53,13 @@ _DATABASE_ACCESS_ERROR_PATTERN = re.compile(
 _reader = ["shell", ""]
 """The audience of this process's hints, and a flag that is set if it has no standard input."""
 _in_subprocess = [False]
+FROM_TEMPLATE = [False]
+"""Whether the grants come from an operator's template, so that the reader has no option to change them."""
 
 # The hints, by audience: a shell user of `ww run` or `ww cluster run`, Python code that starts a program or a
-# snippet, or an agent. A missing entry means no hint, except that "cluster" falls back to "shell".
+# snippet, an agent, or a template's user. A missing entry means no hint, but "cluster" falls back to "shell".
 _HintByAudience = dict[str, str]
-_ALL_HINT_AUDIENCES = ("shell", "python", "snippet", "agent")
+_ALL_HINT_AUDIENCES = ("shell", "python", "snippet", "agent", "template")
 
 _NETWORK_MESSAGE = "can connect only to granted hosts, and to servers on the sandbox's own loopback"
 _NETWORK_HINTS: _HintByAudience = {
@@ -71,6 +73,8 @@ _NETWORK_HINTS: _HintByAudience = {
     ),
     "agent": f"snippets {_NETWORK_MESSAGE}: `ww mcp --http HOST` "
     "gives them HTTP, `ww mcp --connect HOST:PORT` any other connection",
+    "template": f"code {_NETWORK_MESSAGE}: the operator grants hosts with `--http HOST` or "
+    "`--connect HOST:PORT`, and `network = true` in the template",
 }
 _THREAD_LIMITS_MESSAGE = "each thread needs about 1 MiB of the memory limit, and a guest can have at most 512"
 _THREAD_HINTS: _HintByAudience = {
@@ -78,7 +82,9 @@ _THREAD_HINTS: _HintByAudience = {
     **dict.fromkeys(
         ("python", "snippet"), f"{_THREAD_LIMITS_MESSAGE}: start fewer threads, or raise Limits(memory=…)"
     ),
-    "agent": f"{_THREAD_LIMITS_MESSAGE}: start fewer threads, or use a ThreadPoolExecutor",
+    **dict.fromkeys(
+        ("agent", "template"), f"{_THREAD_LIMITS_MESSAGE}: start fewer threads, or use a ThreadPoolExecutor"
+    ),
 }
 _SIGNAL_HINTS: _HintByAudience = dict.fromkeys(
     _ALL_HINT_AUDIENCES,
@@ -89,6 +95,7 @@ _INPUT_HINTS: _HintByAudience = {
     "python": 'a program has no input by default: pass stdin=b"…", or stdin="inherit"',
     "snippet": 'there is no more input: stdin="…" gives it to the snippet',
     "agent": "there is no more input: the argument `stdin` gives it to the snippet",
+    "template": "there is no more input: nobody can type into a sandbox, so put the values into the code",
 }
 _TEMP_DIR_HINTS: _HintByAudience = {
     "shell": "a guest has no temporary directory of its own: give it one with --dir HOST:/tmp:rw",
@@ -103,6 +110,7 @@ _MISSING_FILE_HINTS: _HintByAudience = {
     'dirs=[Dir("HOST", "GUEST")] for a directory',
     "agent": "a snippet has only the files that it is given: the argument `files` has texts by name, and "
     "`ww mcp --dir HOST:GUEST` grants a directory",
+    "template": "a sandbox has none of your computer's files: upload the file first",
 }
 _READ_ONLY_HINTS: _HintByAudience = {
     "shell": "a granted directory is read-only unless it is given with :rw (--dir HOST:GUEST:rw), and no "
@@ -115,6 +123,7 @@ _READ_ONLY_HINTS: _HintByAudience = {
     ),
     "agent": "a granted directory is read-only unless `ww mcp --dir HOST:GUEST:rw` grants it, and no path "
     "leads out of it",
+    "template": "a volume is read-only unless the template makes it writable, and no path leads out of it",
 }
 _NOT_WRITABLE_HINTS: _HintByAudience = {
     "shell": "a program can write only to granted directories and a temporary /tmp: --dir HOST:/data:rw "
@@ -156,6 +165,7 @@ _CAPABILITY_HINTS: _HintByAudience = {
     "shell": "the spawner of this program must grant the capability: Node.spawn(capabilities={…}), or "
     "host.spawn(capabilities={…}) in a guest",
     **dict.fromkeys(("python", "snippet"), "capabilities={…} grants it capabilities"),
+    "template": "only the operator can grant it, in the template",
 }
 
 _PACKAGE_BY_MODULE = {
@@ -246,6 +256,9 @@ def _hint_for_audience(variants: _HintByAudience, files: Collection[str]) -> str
 
 
 def _current_hint_audience(files: Collection[str]) -> str:
+    # A command is not told of its template. Most of those on a server have one.
+    if not files and (FROM_TEMPLATE[0] or (_in_subprocess[0] and _reader[0] == "cluster")):
+        return "template"
     return _reader[0] if files or _reader[0] == "agent" else "snippet"
 
 
@@ -362,17 +375,19 @@ def _missing_package_hint(module: str, package: str, files: Collection[str]) -> 
         return f"{problem}; {ALTERNATIVES[package]}"
     if package in ALTERNATIVES:
         way = {
-            "agent": "is not available here",
+            **dict.fromkeys(("agent", "template"), "is not available here"),
             "snippet": f'runs here only from a wheel for WASI: packages=["{package}", Path("WHEELS")]',
         }
         default = "runs here only from a wheel for WASI: `ww build --find-links WHEELS` takes one"
         return f"{package} has native code, and {way.get(audience, default)}; {ALTERNATIVES[package]}"
-    if audience == "agent":
+    if audience in {"agent", "template"}:
         if _was_refused(module.lower().replace("_", "-") if package == "PACKAGE" else package):
             return f"pip could not install it, and has said why: do without {module}, or ask the operator"
         if _in_subprocess[0]:
             return f"use `pip install {package}` if it is installable"
         grant = f"`ww mcp --package {package}` gives snippets the package"
+        if audience == "template":
+            grant = "ask the operator to add it to the template"
         return f"use `%pip install {package}` if it is installable; otherwise {grant}"
     if audience == "snippet":
         return f'packages=["{package}"] gives the snippet the package'
@@ -412,7 +427,7 @@ def _chart_hint(error: BaseException, files: Collection[str]) -> str | None:
 
 def _parquet_hint(error: BaseException, files: Collection[str]) -> str | None:
     of_pandas = isinstance(error, ImportError) and "usable engine; tried using: 'pyarrow'" in str(error)
-    return _missing_package_hint("pyarrow", "pyarrow", files) if of_pandas else None
+    return _installation_advice("fastparquet", "fastparquet", files) if of_pandas else None
 
 
 def _network_hint(error: BaseException, files: Collection[str]) -> str | None:

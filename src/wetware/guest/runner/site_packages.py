@@ -15,7 +15,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from types import ModuleType
 
-__all__ = ["FINDER", "FORMER_SITE_PACKAGES", "SITE_PACKAGES", "use_site_packages"]
+    from _typeshed.importlib import MetaPathFinderProtocol
+
+__all__ = ["FINDER", "FORMER_SITE_PACKAGES", "REPLACED", "SITE_PACKAGES", "use_site_packages"]
 
 SITE_PACKAGES: Final = f"{LIBRARY}/site-packages"
 """Where pip installs, outside a virtual environment."""
@@ -24,6 +26,11 @@ FORMER_SITE_PACKAGES: Final = "/tmp/.local/site-packages"  # noqa: S108 - the sa
 
 _seen: Final[dict[str, int]] = {}
 """The modification times of the folders and `.pth` files that are in effect."""
+_installed: Final[set[str]] = set()
+"""pip's folders, and those of its editable projects."""
+_editable_finders: Final[list[MetaPathFinderProtocol]] = []
+REPLACED: Final[set[str]] = set()
+"""The top-level names of the granted packages for which another copy was imported."""
 
 
 def _has_changed(path: str) -> bool:
@@ -39,13 +46,26 @@ def use_site_packages() -> bool:
     """Extend `sys.path` by pip's folder and its new `.pth` files. Return whether the folder has changed."""
     changed = [each for each in (SITE_PACKAGES, FORMER_SITE_PACKAGES) if _has_changed(each)]
     for folder in filter(os.path.isdir, changed):
+        before, finders = sys.path[:], sys.meta_path[:]
         sys.path_importer_cache.pop(folder, None)
         if folder not in sys.path:
             sys.path.append(folder)
         for name in sorted(os.listdir(folder)):  # noqa: PTH208 - as above
             if name.endswith(".pth") and not name.startswith(".") and _has_changed(f"{folder}/{name}"):
                 site.addpackage(folder, name, None)
+        added = [each for each in sys.path if each not in before]
+        _installed.update([folder, *added])
+        later = sys.meta_path[sys.meta_path.index(PathFinder) :]
+        _editable_finders.extend(each for each in later if each not in finders)
+        if FINDER.granted in before:  # `importlib.metadata` must find the version that is imported
+            sys.path[:] = [each for each in sys.path if each in before]
+            sys.path[(at := sys.path.index(FINDER.granted)) : at] = added
     return bool(changed)
+
+
+def _patch_if_installed(spec: ModuleSpec | None) -> None:
+    if spec is not None and "/site-packages/" in (spec.origin or ""):  # a checkout stays as it is
+        patch_when_executed(spec)
 
 
 class _SitePackagesFinder:
@@ -53,9 +73,32 @@ class _SitePackagesFinder:
 
     Attributes:
         watches: Whether imports look for new installations. The `python` command looks only when it starts.
+        granted: The folder of the granted packages, once snippets can run.
+        prefers_own: Whether the sandbox's other files replace granted packages too, as for commands. The
+            user of a template has not chosen its packages, and may have a module of the same name.
     """
 
     watches = True
+    granted: str | None = None
+    prefers_own = False
+
+    def find_replacement(self, name: str) -> ModuleSpec | None:
+        """Return the copy of a granted top-level module that a snippet gets instead, if there is one."""
+        if self.granted not in sys.path or name in sys.stdlib_module_names:
+            return None
+        use_site_packages()
+        front = sys.path[: sys.path.index(self.granted)]
+        found = [
+            PathFinder.find_spec(name, [each for each in front if self.prefers_own or each in _installed])
+        ]
+        found += [each.find_spec(name, None) for each in _editable_finders]
+        spec = next((each for each in found if each is not None and each.loader is not None), None)
+        if spec is None:
+            REPLACED.discard(name)
+            return None
+        REPLACED.add(name)
+        _patch_if_installed(spec)
+        return spec
 
     def install(self) -> None:
         if self not in sys.meta_path:
@@ -71,8 +114,7 @@ class _SitePackagesFinder:
             spec = next(filter(None, (each.find_spec(name, path, target) for each in later)), None)
         if has_patch(name):
             spec = spec or PathFinder.find_spec(name, path, target)
-            if spec is not None and "/site-packages/" in (spec.origin or ""):  # a checkout stays as it is
-                patch_when_executed(spec)
+            _patch_if_installed(spec)
         return spec
 
     def find_distributions(self, *_context: object, **_named: object) -> tuple[()]:

@@ -132,7 +132,12 @@ class KeptInterpreter(Interpreter):
         )
         self.thawed = asyncio.Event()
         self.thawed.set()
-        self.modes = {"inline_figures": True, "survive_exit": True, "directory": spawner.env.get("PWD", "")}
+        self.modes = {
+            "inline_figures": True,
+            "survive_exit": True,
+            "from_template": True,
+            "directory": spawner.env.get("PWD", ""),
+        }
 
     def _limits_for_resumed_session(self, start: SavedSession) -> Limits:
         return self._limits  # the operator may have raised or lowered them
