@@ -34,11 +34,22 @@ class Source:
     snapshot: str = ""
     into: str = "."
     only: list[str] = field(default_factory=list)
+    omit: list[str] = field(default_factory=list, repr=False)  # not in the fingerprint of unpacked sources
 
     @property
     def file_name(self) -> str:
         """The name of the downloaded file."""
         return (self.pypi or self.debian).rpartition("/")[2]
+
+    @property
+    def is_repacked(self) -> bool:
+        """Whether a recipe of the kind "wheel" ships it without some files, as a pure-Python wheel."""
+        return bool(self.omit) or "linux" in self.pypi.rpartition("-")[2]
+
+    @property
+    def wheel_name(self) -> str:
+        """The name under which a recipe of the kind "wheel" ships it."""
+        return "-".join([*self.pypi.split("-")[:2], "py3-none-any.whl"]) if self.is_repacked else self.pypi
 
 
 @dataclass(frozen=True)
@@ -147,6 +158,8 @@ def _check(recipe: Recipe) -> None:
             raise ValueError("each source needs exactly one of the keys pypi, debian and local")
         if recipe.kind == "wheel" and not source.pypi.endswith(".whl"):
             raise ValueError('each source of kind = "wheel" must be a .whl file on PyPI')
+        if source.omit and (recipe.kind != "wheel" or "wasm32" in source.pypi):
+            raise ValueError('a source can have omit only with kind = "wheel", and without WebAssembly')
 
 
 def read_recipe(folder: Path) -> Recipe:

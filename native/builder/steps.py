@@ -26,6 +26,7 @@ from builder.system import (
 )
 from builder.wheel_file import file_stem, write_wheel
 from builder.workspace import Tree
+from wetware.wasm.python.accelerated import without_native_code, works_without_native_code
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -42,7 +43,7 @@ BUILD_FILES = ("*.pyi", "*.pyx", "*.pxd", "*.pxi", "*.h", "*.hpp", "*.c", "*.cpp
 def wheels_of(recipe: Recipe, workspace: Workspace) -> list[Path]:
     """Return the paths of the wheels that a recipe produces."""
     if recipe.kind == "wheel":
-        return [workspace.wheels / source.file_name for source in recipe.source]
+        return [workspace.wheels / source.wheel_name for source in recipe.source]
     stem = file_stem(recipe.name, recipe.version)
     return [workspace.wheels / f"{stem}-{GUEST_TAG}.whl"] if recipe.group and not recipe.program else []
 
@@ -94,12 +95,18 @@ def build(recipe: Recipe, recipes: Mapping[str, Recipe], workspace: Workspace) -
 
 
 def _copy_wheels(tree: Tree) -> None:
-    """Copy wheels of the index unchanged, and unpack them for recipes that need their headers."""
+    """Copy wheels of the index, and unpack them for recipes that need their headers."""
     staging = tree.root / "installing"
     shutil.rmtree(staging, ignore_errors=True)
     for source in tree.recipe.source:
         path = download(source, tree.workspace.root / "downloads")
-        write_if_changed(tree.workspace.wheels / path.name, path.read_bytes())
+        if source.is_repacked:
+            if not works_without_native_code(path):
+                raise BuildError(f"{path.name} needs its native code: write a recipe that compiles it")
+            tree.workspace.wheels.mkdir(parents=True, exist_ok=True)
+            without_native_code(path, tree.workspace.wheels, source.omit)
+        else:
+            write_if_changed(tree.workspace.wheels / path.name, path.read_bytes())
         with zipfile.ZipFile(path) as wheel:
             wheel.extractall(staging)
     mirror(files_in(staging), tree.install, tree.root / "install.files")

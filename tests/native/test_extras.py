@@ -72,6 +72,15 @@ def test_every_recipe_group_is_a_package_extra_and_install_hints_name_that_extra
         assert project["optional-dependencies"][group] == [f"wetware-{group}>=0.1"]
 
 
+def test_recipes_ship_every_package_of_the_e2b_interpreter():
+    recipes = [each for each in read_recipes().values() if each.group not in {"", "shell"}]
+    wheels = [
+        source.pypi.partition("-")[0] for each in recipes if each.kind == "wheel" for source in each.source
+    ]
+    shipped = {*map(data_package.package_name_of, wheels), *(each.name for each in recipes)}
+    assert data_package.INTERPRETER_PACKAGES.keys() <= shipped
+
+
 def test_the_base_group_is_always_built_and_unknown_groups_are_rejected():
     recipes = read_recipes()
     assert packing.chosen_groups([], recipes) == ["data"]

@@ -135,6 +135,25 @@ def test_applying_a_patch_modifies_only_the_files_that_it_names(tmp_path, worksp
     assert (tree.source / "two.c").stat().st_mtime == 1
 
 
+def test_linux_wheel_is_shipped_without_optional_native_code_and_omitted_files(workspace, tmp_path):
+    def built(name, *paths):
+        files, info = dict.fromkeys(paths, b""), {"METADATA": b""}
+        path = write_wheel(workspace.root / "downloads", f"{name}-1", "cp314-cp314-linux_x86_64", files, info)
+        digest = hashlib.sha256(path.read_bytes()).hexdigest()
+        source = f'[[source]]\npypi = "{path.name}"\nsha256 = "{digest}"\nomit = ["*/tests/*"]'
+        text = f'kind = "wheel"\nversion = "1"\ngroup = "data"\n{source}'
+        recipe = read_recipe(write(tmp_path / name, {"recipe.toml": text}))
+        build(recipe, {name: recipe}, workspace)
+        return *wheels_of(recipe, workspace), digest
+
+    path, digest = built("a", "a/fast.py", "a/fast.so", "a/tests/test.py")
+    with zipfile.ZipFile(path) as wheel:
+        assert [name for name in wheel.namelist() if name.startswith("a/")] == ["a/fast.py"]
+        assert (path.name, wheel.comment.decode()) == ("a-1-py3-none-any.whl", digest)
+    with pytest.raises(BuildError, match="needs its native code"):
+        built("b", "b/only.so")
+
+
 def test_record_file_of_a_wheel_lists_the_hash_and_size_of_every_file(tmp_path):
     path = write_wheel(tmp_path, "a-1", "py3-none-any", {"a/b,c.py": b"x"}, {"METADATA": b"Name: a\n"})
     with zipfile.ZipFile(path) as wheel:

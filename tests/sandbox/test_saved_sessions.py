@@ -16,12 +16,19 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Dir, Limits, Node
 from wetware.errors import LimitError, LocalError, RemoteError
+from wetware.sandbox.snapshots.session_files import SessionFiles
 from wetware.services.blobs.client import Blobs
 from wetware.wasm.isolation.messages import MessageError
 from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot, create_snapshot_file
 from wetware.wasm.memory import memory_image
 from wetware.wasm.memory.dirty_pages import PAGE_BYTES, OwnedFile
-from wetware.wasm.python.session_format import InvalidSessionError, SessionDescription, decode, encode
+from wetware.wasm.python.session_format import (
+    PROGRAM_PATH,
+    InvalidSessionError,
+    SessionDescription,
+    decode,
+    encode,
+)
 from wetware.wasm.wasi2.file_tree import FileTree, SavedFile, StorageSpace
 from wetware.wasm.wasi2.saved_files import SavedFiles
 
@@ -491,3 +498,22 @@ async def test_files_that_hold_session_memory_are_closed_without_garbage_collect
             gc.set_debug(0)
             gc.garbage.clear()
             gc.enable()
+
+
+@pytest.mark.slow
+async def test_sessions_that_wake_after_a_restart_read_and_unpack_their_program_once(tmp_path, monkeypatch):
+    async with Node(blob_dir=tmp_path) as node:
+        for name in "ab":
+            async with node.interpreter(keep=name) as python:
+                await python.run(f"x = {name!r}")
+    read, content = [], SessionFiles.content
+    monkeypatch.setattr(
+        SessionFiles, "content", lambda files, path: read.append(path) or content(files, path)
+    )
+    async with (
+        Node(blob_dir=tmp_path) as node,
+        node.interpreter(keep="a") as a,
+        node.interpreter(keep="b") as b,
+    ):
+        assert [(await each.run("x")).value for each in (a, b)] == ["a", "b"]
+    assert read.count(PROGRAM_PATH) == 1

@@ -372,6 +372,17 @@ async def test_folders_count_towards_the_size_of_loaded_programs(monkeypatch):
         assert node._parts[3].get_if_loaded(deep.cid) is None
 
 
+@NEEDS_PYTHON_GUESTS
+async def test_resident_program_neither_yields_to_others_nor_displaces_them(monkeypatch):
+    monkeypatch.setattr(loader, "MAX_IDLE_PROGRAM_BYTES", 100_000)
+    async with Node(runners=1) as node:
+        own = node._parts[3]
+        programs = [await node.load(create_archive({"__main__.py": b"#" * 200_000}))]
+        own.share(programs[0].cid)
+        programs += [await node.load(create_archive({"__main__.py": b"#" * (40_000 + n)})) for n in range(3)]
+        assert [own.get_if_loaded(each.cid) is each for each in programs] == [True, False, True, True]
+
+
 @pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 async def test_linking_happens_outside_the_node_and_failures_do_not_fill_the_cache(tmp_path, monkeypatch):

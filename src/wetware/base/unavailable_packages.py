@@ -7,7 +7,7 @@ from typing import Final
 __all__ = ["ALTERNATIVES"]
 
 _GROUPS: Final = {
-    "pyarrow fastparquet": "CSV (to_csv, read_csv), pickle or sqlite3",
+    "pyarrow": "pandas with fastparquet (read_parquet, to_parquet), CSV or sqlite3",
     "duckdb": "sqlite3 (with pandas: to_sql, read_sql)",
     "polars": "pandas",
     "h5py": "numpy.savez or CSV",

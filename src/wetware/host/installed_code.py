@@ -45,7 +45,7 @@ async def with_saved_modules(
     with _or_without_modules():
         modules = await asyncio.to_thread(saved_modules, files, limits.module_size, environments=False)
         if modules and isinstance(program, PythonProgram):
-            linked = await on_behalf_of(account, loader.link_installed(program, modules, replace=False))
+            linked = await on_behalf_of(account, loader.link_installed(program, modules))
             linked.initial_memory_charge(limits.memory)  # it raises if their static data does not fit
             return linked
     return program
@@ -64,7 +64,7 @@ async def prepare_worker(loader: Loader, plan: SpawnPlan, account: Hashable, *, 
             if modules := await asyncio.to_thread(
                 saved_modules, files, limits.module_size, environments=True
             ):
-                linked = await on_behalf_of(account, loader.link_installed(program, modules, replace=True))
+                linked = await on_behalf_of(account, loader.link_installed(program, modules))
                 other = await on_behalf_of(account, loader.worker_code_cache.get_or_compile(linked))
                 plan["isolated"] = code.with_interpreter_for_commands(other)
 

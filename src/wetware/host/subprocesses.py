@@ -90,7 +90,7 @@ class SandboxLinker:
         charge, budgets = root.executor.memory.charge, root.fiber.budgets
         before = compiler_payer.set(lambda seconds: charge(budgets, int(seconds * 1e9)))
         try:
-            return await for_account_of(root, self._loader.link_installed(program, modules, replace=True))
+            return await for_account_of(root, self._loader.link_installed(program, modules))
         finally:
             compiler_payer.reset(before)
 

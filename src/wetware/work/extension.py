@@ -141,7 +141,7 @@ class WorkExtension(Extension):
             cluster.serve,
             self._guests.blobs.ensure_open,
             cluster.members,
-            lambda cid: self._guests.loader.start_images.share(cid),  # noqa: PLW0108 - it is made on first use
+            self._guests.loader.share,
         )
         self._kv.store.backups.after_restore["secrets"] = self.secrets.check_after_restore
 

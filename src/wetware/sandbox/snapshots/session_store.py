@@ -84,6 +84,7 @@ if TYPE_CHECKING:
     from wetware.wasm.program import Program
     from wetware.wasm.python.program import PythonProgram
     from wetware.wasm.python.resumed import IdleProcessCapture
+    from wetware.wasm.python.runner import Runner
     from wetware.wasm.wasi2.file_nodes import SavedFile
 
 __all__ = ["LoadedSession", "SessionBlob", "SessionStore"]
@@ -171,6 +172,8 @@ class SessionStore:
         self._pages = SharedPages()
         self._copying = threading.Lock()  # or sandboxes that are saved together would each make a copy
         self._sources: WeakValueDictionary[Cid, OwnedFile] = WeakValueDictionary()
+        self._resident_source: set[OwnedFile] = set()  # or a first save would copy and hash all packages
+        self._program_cids: dict[str, Cid] = {}  # by the hash that blobs have for the same content
         self._hashed: WeakKeyDictionary[OwnedFile, Entry] = WeakKeyDictionary()
         self._verified: dict[tuple[str, int, int], None] = {}  # an ordered set, oldest first
         self._imported: WeakKeyDictionary[OwnedFile, list[PageRun]] = WeakKeyDictionary()
@@ -328,6 +331,7 @@ class SessionStore:
             blob = await asyncio.to_thread(self._make_blob, saved, source, shares, packs=packs)
         fetcher = await self._blobs.ensure_open()
         imported = {run.file for run in self._imported.get(state.image.file, ())} if state else set()
+        imported |= self._resident_source
 
         def pin_and_free_packs(cid: BlobCid) -> None:
             pin(cid)
@@ -343,6 +347,8 @@ class SessionStore:
         except NoBlobError:  # a pack is damaged, so every save that builds on it would fail too
             saved.files.mark_stored(None)
             self._imported.clear()
+            self._resident_source.clear()
+            self._sources.clear()
             raise
         saved.files.mark_stored(blob.packed)
         return LoadedSession(
@@ -362,9 +368,12 @@ class SessionStore:
                     file = self._sources[program.cid] = _memory_file(source)
                 return file
 
-        if (known := self._sources.get(program.cid)) is not None:
-            return known
-        return await asyncio.to_thread(copy_once, self._loader.source_of(program))
+        if (known := self._sources.get(program.cid)) is None:
+            known = await asyncio.to_thread(copy_once, self._loader.source_of(program))
+        if program.cid == self._loader.resident:
+            self._resident_source.clear()
+            self._resident_source.add(known)
+        return known
 
     async def index(self) -> SessionIndex:
         """Return the index of named sessions on this node."""
@@ -538,14 +547,25 @@ class SessionStore:
         interpreter = [files.entries[path] for path in (layout.COMPONENT_PATH, layout.IMAGE_PATH)]
         name = " ".join(entry.content.key for entry, _ in interpreter)
         runner = await self._loader.interpreters.from_snapshot(name, *(file for _, file in interpreter))
-        source = await asyncio.to_thread(files.content, layout.PROGRAM_PATH)
-        program = await self._loader.load_for_runner(runner, source)
+        program = await self._load_program(runner, files)
         state = await asyncio.to_thread(
             _load_state, files, program, found, await self._read_files(files, found)
         )
         return LoadedSession(
             state, found.limits, cid=cid, files_are_newer=bool(found.files_id), step_limits=found.step_limits
         )
+
+    async def _load_program(self, runner: Runner, files: SessionFiles) -> PythonProgram:
+        """Load a session's program. If that is in memory, its file is not read: its hash was verified."""
+        entry, _ = files.entries[layout.PROGRAM_PATH]
+        cid = self._program_cids.get(entry.content.key)
+        if cid is None or (program := self._loader.reuse_for_runner(runner, cid, entry.size)) is None:
+            source = await asyncio.to_thread(files.content, layout.PROGRAM_PATH)
+            program = await self._loader.load_for_runner(runner, source)
+            if len(self._program_cids) >= MAX_VERIFIED_FILES:
+                self._program_cids.clear()
+            self._program_cids[entry.content.key] = program.cid
+        return program
 
     async def _read_files(self, files: SessionFiles, found: SessionDescription) -> SavedFiles:
         if found.packed is None:

@@ -295,9 +295,11 @@ class WorkerCodeCache:
             else uninterrupted(self._component_worker_code(program))  # it only opens files, which would leak
         )
         self._code_by_cid[_cache_key(program)] = made
-        kept = self._code_by_cid.values()
+        kept = self._code_by_cid.items()
         while len(kept) > MAX_OPEN_PROGRAMS or (
-            len(kept) > 1 and sum(code.source_bytes for code in kept) > MAX_KEPT_SOURCE_BYTES
+            # All interpreters of a program share its sealed files.
+            len(kept) > 1
+            and sum({cid: code.source_bytes for (cid, _), code in kept}.values()) > MAX_KEPT_SOURCE_BYTES
         ):
             self._evict_oldest()
         return made

@@ -23,8 +23,8 @@ __all__ = ["DEFAULT_MAX_BYTES", "DEFAULT_MAX_CACHED_PROGRAMS", "BytecodeCache", 
 DEFAULT_MAX_CACHED_PROGRAMS = 4096
 """The default maximum number of programs. Each needs about 1 KB of bookkeeping."""
 
-DEFAULT_MAX_BYTES = 512 * 1024 * 1024
-"""The default maximum total size, which fits five copies of the largest known program (99 MB)."""
+DEFAULT_MAX_BYTES = 768 * 1024 * 1024
+"""The default maximum total size, a third of which can go to `Loader.resident`."""
 
 
 class NotCachedError(LocalError):

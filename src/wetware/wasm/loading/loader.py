@@ -24,6 +24,7 @@ from collections.abc import Callable, Hashable, Mapping
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar, cast
+from weakref import WeakValueDictionary
 
 from wetware.base.host_paths import open_host_path
 from wetware.base.text import NotTextError, strip_bom
@@ -111,6 +112,9 @@ class Loader:
         self._programs: OrderedDict[Cid, Program] = OrderedDict()
         self._by_file: OrderedDict[tuple[str, int, int, int, int, int], Cid] = OrderedDict()
         self._by_content: OrderedDict[Source, Cid] = OrderedDict()  # of short programs
+        self._files: WeakValueDictionary[Cid, ProgramFiles] = WeakValueDictionary()
+        self.resident: Cid | None = None
+        """A program of the node's own that stays loaded, beyond `MAX_IDLE_PROGRAM_BYTES`."""
         self._loaded_bytes = 0
         self._charged_bytes: dict[Cid, int] = {}
         self._loads: SharedLoads[Program] = SharedLoads()
@@ -316,18 +320,19 @@ class Loader:
         Raises `NotRunnableError`.
         """
         cid = await _cid_of(source, self.compiler)
-        # Otherwise each sandbox that wakes up would unpack and keep its own copy of the packages.
-        if (files := getattr(self._programs.get(cid), "files", None)) is not None:
-            return self._create_python_program(cid, len(source), files, runner)
-        return (await self._load_python_program(cid, source, runner))[0]
+        known = self.reuse_for_runner(runner, cid, len(source))
+        return known or (await self._load_python_program(cid, source, runner))[0]
 
-    async def link_installed(
-        self, program: PythonProgram, modules: Mapping[str, bytes], *, replace: bool
-    ) -> PythonProgram:
+    def reuse_for_runner(self, runner: Runner, cid: Cid, size: int) -> PythonProgram | None:
+        """Like `load_for_runner`, but return None unless the program's files are in memory."""
+        # Otherwise each sandbox that wakes up would unpack and keep its own copy of the packages.
+        files = self._files.get(cid)
+        return None if files is None else self._create_python_program(cid, size, files, runner)
+
+    async def link_installed(self, program: PythonProgram, modules: Mapping[str, bytes]) -> PythonProgram:
         """Return a program with the same files, whose interpreter also has the native modules of a sandbox.
 
-        With `replace`, they replace the program's own of the same names. That is for commands, which import
-        an installed package before a granted one; snippets do the opposite.
+        They replace the program's own of the same names, as an installed package replaces a granted one.
 
         Raises `LocalError` or `LimitError`.
         """
@@ -341,8 +346,7 @@ class Loader:
                 saved = program.state.source if isinstance(program, ResumedProgram) else None
                 source = self.source_of(program) if saved is None else await asyncio.to_thread(saved.read)
                 own = await unpack(self.compiler, program.cid, source)
-            both = {**own, **modules} if replace else {**modules, **own}
-            return await self.interpreters.get_with_native_modules(find_native_modules(both))
+            return await self.interpreters.get_with_native_modules(find_native_modules({**own, **modules}))
 
         # A session's turn is limited by CPU time, so that a busy node does not refuse a package.
         runner = await self.compiler.turns.run(link, sum(map(len, modules.values())), is_session=True)
@@ -375,7 +379,7 @@ class Loader:
             imports = b""
         encode = partial(ProgramFiles.of, files)
         encoded = await asyncio.to_thread(encode) if size > _MAX_INLINE_ENCODED_BYTES else encode()
-        program = self._create_python_program(cid, len(source), encoded, runner)
+        program = self._create_python_program(cid, len(source), self._files.setdefault(cid, encoded), runner)
         program.imports = program.pending_imports = imports
         if imports and libraries:
             scan = partial(native_variables, list(libraries.values()))
@@ -453,6 +457,11 @@ class Loader:
             self._start_images = StartImages(self.run_alone, self.memory)
         return self._start_images
 
+    def share(self, cid: Cid) -> None:
+        """Keep a trusted program loaded, and let all accounts use one image of its preloaded modules."""
+        self.resident = cid
+        self.start_images.share(cid)
+
     def forget_images(self, account: Hashable) -> None:
         """Drop the images with preloaded modules that were made for an account."""
         if self._start_images is not None:
@@ -508,10 +517,12 @@ class Loader:
         return self._worker_codes
 
     def _evict_idle_programs(self) -> None:
-        while len(self._programs) > MAX_IDLE_PROGRAMS or (
-            self._loaded_bytes > MAX_IDLE_PROGRAM_BYTES and len(self._programs) > 1
-        ):
-            self._evict(next(iter(self._programs)))
+        allowed = MAX_IDLE_PROGRAM_BYTES + (self._charged_bytes.get(self.resident, 0) if self.resident else 0)
+        for cid in list(self._programs)[:-1]:
+            if len(self._programs) <= MAX_IDLE_PROGRAMS and self._loaded_bytes <= allowed:
+                break
+            if cid != self.resident:
+                self._evict(cid)
 
     def _evict(self, cid: Cid) -> None:
         self._loaded_bytes -= self._charged_bytes.pop(cid)

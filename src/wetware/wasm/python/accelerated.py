@@ -12,6 +12,7 @@ Invariants:
 from __future__ import annotations
 
 import ast
+import fnmatch
 import hashlib
 import re
 import zipfile
@@ -21,7 +22,7 @@ from wetware.wasm.python.wheels import is_machine_code_file, normalize_package_n
 from wetware.wasm.python.zip_entries import read_entry
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
     from pathlib import Path
 
 __all__ = ["PACKAGES_WITH_PURE_FALLBACK", "native_files", "without_native_code", "works_without_native_code"]
@@ -100,12 +101,15 @@ def _tolerates_absence(handler: ast.ExceptHandler) -> bool:
     return bool(caught) and not gives_up
 
 
-def without_native_code(wheel: Path, into: Path) -> None:
-    """Repack a wheel into a directory, as a pure-Python wheel without its native code."""
+def without_native_code(wheel: Path, into: Path, omit: Iterable[str] = ()) -> None:
+    """Repack a wheel into a directory, as a pure-Python wheel without its native code.
+
+    Files that match a pattern in `omit` are left out too.
+    """
     name, version, *_ = wheel.name.split("-")
-    native = set(native_files(wheel))
     with zipfile.ZipFile(wheel) as old:
-        kept = (each for each in old.infolist() if not each.is_dir() and each.filename not in native)
+        dropped = set(native_files(wheel)).union(*(fnmatch.filter(old.namelist(), each) for each in omit))
+        kept = (each for each in old.infolist() if not each.is_dir() and each.filename not in dropped)
         files = {each.filename: read_entry(old, each) for each in kept}
     for inner in [each for each in files if each.endswith(".dist-info/WHEEL")]:  # for `pip check`
         files[inner] = re.sub(rb"(?m)^Tag:.*", b"Tag: py3-none-any", files[inner])

@@ -53,8 +53,8 @@ SHELL_SOURCE_PREFIX: Final = "from wetware.guest.processes.spawning import run_s
 """The start of a main file that only runs a shell command."""
 MAIN_FILE_NAME: Final = "__main__.py"
 MAX_FILES: Final = 20_000
-MAX_BUNDLE_BYTES: Final = 192 * 1024 * 1024
-"""The maximum size of a program. pandas with numpy and plotly takes 75 MiB."""
+MAX_BUNDLE_BYTES: Final = 250 * 1024 * 1024
+"""The maximum size of a program's files. With their headers, they fit the 256 MiB that a node loads."""
 MAX_INFLATED_BYTES: Final = 64 * 1024 * 1024
 """The maximum unpacked size of a compressed archive, because nodes account for a program by archive size."""
 MAX_NAME_LENGTH: Final = 1_000

@@ -59,9 +59,16 @@ INTERPRETER_PACKAGES: Final = {
     "pandas": "pandas",
     "matplotlib": "matplotlib.pyplot",
     "pillow": "PIL.Image",
-    "seaborn": "",
-    "scipy": "",
-    "scikit-learn": "",
+    # Those of E2B's own template that work in a sandbox.
+    **dict.fromkeys(
+        ("seaborn", "scipy", "scikit-learn", "aiohttp", "beautifulsoup4", "bokeh", "imageio"), ""
+    ),
+    **dict.fromkeys(
+        ("joblib", "nltk", "openpyxl", "plotly", "pytest", "python-docx", "pytz", "requests"), ""
+    ),
+    **dict.fromkeys(("sympy", "textblob", "tornado", "urllib3", "xarray", "xlrd"), ""),
+    # What pandas needs for Parquet, `read_html`, `style` and `to_markdown`.
+    **dict.fromkeys(("fastparquet", "html5lib", "lxml", "jinja2", "tabulate"), ""),
 }
 """The packages of the template `code-interpreter-v1`, each with the module to preload, if any."""
 INTERPRETER_HOMES: Final = ("", "/home/user")
@@ -111,10 +118,12 @@ def wheels() -> dict[str, Path]:
 
 def installed_requirements(packages: Iterable[str]) -> dict[str, frozenset[str]]:
     """Return those of the packages that need no download, each with the names of all its wheels."""
+    installed, dependencies = wheels(), _installed_wheel_dependencies()
+    names = {path: name for name, path in installed.items()}
     return {
-        name: frozenset(package_name_of(each.name.partition("-")[0]) for each in found)
+        name: frozenset(names[each] for each in found)
         for name in packages
-        if (found := resolve_to_installed_wheels([name]))
+        if (found := _resolve([name], installed, dependencies))
     }
 
 
@@ -136,7 +145,12 @@ def resolve_to_installed_wheels(requirements: Iterable[str]) -> list[Path] | Non
     Return None if pip must resolve the requirements instead. That is the case if a package is not installed,
     or if a requirement is more complex than `name` or `name>=version`.
     """
-    installed, dependencies = wheels(), _installed_wheel_dependencies()
+    return _resolve(requirements, wheels(), _installed_wheel_dependencies())
+
+
+def _resolve(
+    requirements: Iterable[str], installed: dict[str, Path], dependencies: dict[str, list[str]]
+) -> list[Path] | None:
     chosen: dict[str, Path] = {}
     pending = list(requirements)
     while pending:

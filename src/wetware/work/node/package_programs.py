@@ -93,7 +93,7 @@ class PackagePrograms:
 
     Args:
         open_blobs: Opens the node's blob store.
-        share: Lets all accounts share the preloaded modules of a program that has only the node's extras.
+        share: Lets all accounts share a program that has only the node's extras (`Loader.share`).
     """
 
     def __init__(
@@ -102,7 +102,7 @@ class PackagePrograms:
         share: Callable[[Cid], object] = lambda _cid: None,
     ) -> None:
         self._open_blobs, self._share = open_blobs, share
-        self._shared: set[Path] = set()
+        self._shared: dict[Path, Cid] = {}
         self._sharing = asyncio.Lock()
         self._builds: defaultdict[str, _Builds] = defaultdict(_Builds)
         self._builders = asyncio.Semaphore(MAX_CONCURRENT_BUILDS)
@@ -147,7 +147,8 @@ class PackagePrograms:
     async def _program_of_node(self, request: _Request) -> Path | None:
         """Return the program if it is one of invariant 5. Other lists would let an account fill the cache."""
         names = request.requirements
-        if not request.imports or request.imports.decode().split() != usual_imports(names):
+        is_usual = request.imports.decode().split() in ([], usual_imports(names))
+        if not (names and is_usual and INTERPRETER_PACKAGES.keys() >= set(names)):
             return None
         async with self._sharing:
             if set(names) != await asyncio.to_thread(_interpreter_packages, request.allowed):
@@ -155,8 +156,8 @@ class PackagePrograms:
             try:
                 path, is_new = await asyncio.to_thread(get_or_build_program, names, [], request.imports)
                 if is_new or path not in self._shared:
-                    self._share(await asyncio.to_thread(lambda: Cid.of(path.read_bytes())))
-                    self._shared.add(path)
+                    self._shared[path] = await asyncio.to_thread(lambda: Cid.of(path.read_bytes()))
+                self._share(self._shared[path])
             except OSError:  # the cache is read-only or full
                 return None
         return path
