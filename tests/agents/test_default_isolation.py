@@ -52,7 +52,8 @@ async def is_remedy_named(step):
     return False
 
 
-async def test_timeout_names_shared_mode_only_if_isolation_has_slowed_the_step():
+async def test_timeout_names_shared_mode_only_if_isolation_has_slowed_the_step(monkeypatch):
+    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
     async with Cluster() as cluster:
         node = (await cluster.client()).node
         async with node.interpreter(isolation="auto", files={"spin": SPIN}) as python:

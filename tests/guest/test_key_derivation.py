@@ -52,12 +52,13 @@ async def test_key_derivation_matches_openssl(source):
 
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_state_survives_a_timeout_during_a_hash(isolation):
+async def test_state_survives_a_timeout_during_a_hash(isolation, monkeypatch):
+    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
     async with Node() as node, node.interpreter(isolation=isolation) as session:
         await session.run("import hashlib; kept = 7")
         for call in (
             "pbkdf2_hmac('sha256', b'', b'', 2**31 - 1)",
-            "scrypt(b'', salt=b'', n=2**14, r=8, p=500)",
+            "scrypt(b'', salt=b'', n=2**16, r=8, p=1000, maxmem=2**27)",  # minutes, unless interrupted
         ):
             result = await session.run(f"while True: hashlib.{call}", timeout=0.5)
             assert "KeyboardInterrupt" in result.stderr

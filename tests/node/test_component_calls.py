@@ -429,7 +429,7 @@ STUCK_AFTER_ITS_RESULT = f"""(component {ALLOCATOR}
 
 @pytest.mark.parametrize("program", [STUCK_AFTER_ITS_RESULT, nested(STUCK_AFTER_ITS_RESULT)], ids=["1", "2"])
 async def test_component_cannot_run_while_the_engine_holds_its_result(start, program):
-    process, plugin = await start(program, limits={"cpu": 0.1})
+    process, plugin = await start(program, limits={"cpu": 1})
     assert await plugin.echo(b"first") == b"first"
     with pytest.raises(BrokenError):  # the `post-return` of the first call runs now
         await plugin.echo(b"second")

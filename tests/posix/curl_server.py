@@ -43,7 +43,8 @@ RESPONSES = {
 
 class Handler(socketserver.StreamRequestHandler):
     def handle(self):
-        first = self.rfile.readline()
+        if not (first := self.rfile.readline()):  # the client's time was up before it could send
+            return
         lines = sorted(iter(lambda: self.rfile.readline().rstrip(), b""))
         headers = dict(line.lower().partition(b": ")[::2] for line in lines)
         body = self.rfile.read(int(headers.get(b"content-length", 0)))

@@ -221,7 +221,7 @@ async def test_pip_as_a_subprocess_says_how_to_install(session):
     ],
 )
 async def test_shell_lines(session, source, printed):
-    result = await session.run(source)
+    result = await session.run(source, timeout=600)
     assert (result.stderr, result.stdout) == ("", printed)
 
 

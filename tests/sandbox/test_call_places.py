@@ -231,7 +231,7 @@ async def test_ended_run_returns_after_its_function_and_starts_no_further_one(is
 
 
 @pytest.mark.slow
-def test_interrupt_in_a_function_reaches_the_caller_and_the_session_continues(caplog):
+def test_interrupt_in_a_function_reaches_the_caller_and_the_session_continues(caplog, patient):
     def interrupt():
         raise KeyboardInterrupt
 

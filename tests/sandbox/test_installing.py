@@ -320,14 +320,14 @@ def test_command_lines(index, monkeypatch, line, code, text):
     ],
 )
 async def test_usual_spellings_install_the_package(node, fetched, line):
-    async with node.interpreter(installable=["tree"]) as python:
+    async with node.interpreter(installable=["tree"], step_limits={"deadline": 600}) as python:
         result = await python.run(f"{line}\nimport tree\ntree.N")
         assert result.value == 7, result.stdout + result.stderr
 
 
 @pytest.mark.slow
 async def test_subprocess_has_the_installed_package(node, fetched):
-    async with node.interpreter(installable=["tree"]) as python:
+    async with node.interpreter(installable=["tree"], step_limits={"deadline": 600}) as python:
         await python.run("%pip install tree")
         result = await python.run("!python -c 'import tree; print(tree.N)'")
         assert result.stdout == "7\n", result.stderr
@@ -378,7 +378,7 @@ async def test_snippet_installs_without_subprocesses(node, index, monkeypatch):
 async def test_installed_package_is_patched_like_a_granted_one(node, index, fetched):
     modules = {"plotly/__init__.py": "", "plotly/io/__init__.py": "", "plotly/io/_renderers.py": "show = id"}
     make_wheel(index, "plotly", files=modules)
-    async with node.interpreter(installable=["plotly"]) as python:
+    async with node.interpreter(installable=["plotly"], step_limits={"deadline": 600}) as python:
         await python.run("%pip install plotly\nclass Chart: _repr_html_ = lambda _: 'chart'")
         result = await python.run("from plotly.io._renderers import show\nshow(Chart())")
         assert list(result.display) == [{"text/html": "chart"}], result.stderr

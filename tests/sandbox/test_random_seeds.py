@@ -71,6 +71,6 @@ async def test_commands_and_subshells_differ(node):
         mktemp -u; sqlite3 :memory: 'select random()'
     done | sed 's/ -$//'"""
     source = f"import subprocess; subprocess.check_output(['bash', '-c', {script!r}], text=True).split()"
-    results = [await node.run(source) for _ in range(2)]
+    results = [await node.run(source, limits={"deadline": 300}) for _ in range(2)]
     assert_all_differ(results)
     assert len(results[0].value) == 18

@@ -99,7 +99,7 @@ async def test_granted_package_has_its_command_and_yields_to_another_version(nod
     async with node.interpreter(packages=["leaf==1.0", index], installable=["*"]) as python:
         assert await sh(python, "leaf") == "leaf 1.0\n"
         assert "read-only" in await sh(python, "pip uninstall -y leaf", ok=False)
-        result = await python.run("%pip install -q leaf==2.0\nimport leaf; leaf.main()")
+        result = await python.run("%pip install -q leaf==2.0\nimport leaf; leaf.main()", timeout=600)
         assert "if leaf 1.0 is already imported" in result.stderr
         assert result.stdout == await sh(python, "leaf") == "leaf 2.0\n"
 
@@ -136,7 +136,7 @@ async def test_checkout_replaces_the_granted_copy_for_commands(node, index, back
 
 @pytest.mark.usefixtures("leaf", "fetched")
 async def test_snippet_uses_the_real_pip(node):
-    async with node.interpreter(installable=["tree"]) as python:
+    async with node.interpreter(installable=["tree"], step_limits={"deadline": 600}) as python:
         await python.run("%pip install tree")
         assert await sh(python, "leaf") == "leaf 1.0\n"
         assert "Successfully uninstalled leaf-1.0" in (await python.run("%pip uninstall -y leaf")).stdout

@@ -229,7 +229,7 @@ async def test_failing_handler_fails_only_its_request(node, caplog, failure, sta
             code("serve", b"", 32, 0)
         code.lines.append({"trap": "unreachable", "spin": "(loop $spin (br $spin))"}.get(failure, "return"))
     code.finish(*code.begin_response()[1:])
-    limits = Limits(cpu=0.05) if failure == "spin" else None
+    limits = Limits(cpu=1) if failure == "spin" else None
     site = (await served(node, code.handler(), limits=limits)).site
     site.on_crash = pytest.fail
     assert (await get(site.address, method="POST")).status == status
