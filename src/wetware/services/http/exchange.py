@@ -173,7 +173,7 @@ class Exchange:
         headers, decompress = outgoing_headers(request, self._permit(request))
         head = request_head(request, headers)
         promised = body_length(headers) if request.streamed else None
-        is_repeatable = request.method in IDEMPOTENT_METHODS and not request.streamed
+        is_repeatable = request.method in IDEMPOTENT_METHODS and (not request.streamed or promised == 0)
         again = False
         while True:
             connection = await self._pool.acquire(request.url, fresh=again)
