@@ -104,7 +104,7 @@ def _copy_wheels(tree: Tree) -> None:
             if not works_without_native_code(path):
                 raise BuildError(f"{path.name} needs its native code: write a recipe that compiles it")
             tree.workspace.wheels.mkdir(parents=True, exist_ok=True)
-            without_native_code(path, tree.workspace.wheels, source.omit)
+            without_native_code(path, tree.workspace.wheels, source.omit, zipfile.ZIP_DEFLATED)
         else:
             write_if_changed(tree.workspace.wheels / path.name, path.read_bytes())
         with zipfile.ZipFile(path) as wheel:

@@ -42,6 +42,13 @@ def test_each_package_of_the_extras_can_be_resolved_without_pip_and_then_importe
     run(f"import {MODULES.get(package, package)}", packages=[package])
 
 
+def test_packages_of_the_e2b_interpreter_need_no_index_and_fit_into_one_program():
+    require("pandas")
+    names = data_package.INTERPRETER_PACKAGES.keys() & data_package.wheels().keys()
+    assert data_package.installed_requirements(names).keys() == names
+    assert run("import openpyxl; 1", packages=sorted(names)).value == 1
+
+
 def test_bz2_and_lzma_exchange_data_with_the_host():
     require(COMPRESSION)
     source = """

@@ -15,6 +15,17 @@ ROOT = Path(__file__).parent.parent.parent
 WORK = {
     "aiohttp": "from aiohttp import web; web.json_response({'a': 1}).text == '{\"a\": 1}'",
     "beautifulsoup4": "import bs4; bs4.BeautifulSoup('<p>tea</p>', 'html.parser').p.text == 'tea'",
+    "bokeh": "from bokeh import embed, plotting; 'doc' in embed.json_item(plotting.figure())",
+    "fastparquet": """
+import pandas as pd
+pd.DataFrame({"a": [7]}).to_parquet("p")
+pd.read_parquet("p").a[0] == 7""",
+    "html5lib": "import html5lib; ''.join(html5lib.parse('<p>tea').itertext()) == 'tea'",
+    "imageio": """
+import imageio.v3 as images, numpy
+images.imwrite("a.png", numpy.eye(2, dtype="u1"))
+images.imread("a.png").sum() == 2""",
+    "jinja2": "import jinja2; jinja2.Template('{{ a | e }}').render(a='<') == '&lt;'",
     "joblib": "from joblib import Parallel, delayed; Parallel()(delayed(abs)(n) for n in (-1, 2)) == [1, 2]",
     "lxml": "from lxml import etree; etree.fromstring('<a><b>tea</b></a>').xpath('b/text()') == ['tea']",
     "nltk": "from nltk.stem import PorterStemmer; PorterStemmer().stem('running') == 'run'",
@@ -53,6 +64,7 @@ pytz.timezone("Asia/Tokyo").utcoffset(datetime.datetime(2024, 1, 1)).seconds == 
 import requests
 requests.Request("GET", "http://a", params={"b": 1}).prepare().url == "http://a/?b=1" """,
     "sympy": "import sympy; str(sympy.integrate(sympy.Symbol('x') * 2)) == 'x**2'",
+    "tabulate": "from tabulate import tabulate; tabulate([[1, 2]], tablefmt='plain') == '1  2'",
     "textblob": "from textblob import TextBlob; TextBlob('What a great day').sentiment.polarity > 0",
     "tornado": "from tornado.template import Template; Template('{{ a }}').generate(a=1) == b'1'",
     "urllib3": "import urllib3; urllib3.util.parse_url('http://a:1/b').port == 1",
@@ -65,14 +77,14 @@ requests.Request("GET", "http://a", params={"b": 1}).prepare().url == "http://a/
 def listed():
     """Return each package in the table, with its documented status."""
     text = (ROOT / "docs" / "reference/packages.md").read_text()
-    table = re.search(r"\| packages \| in wetware \|\n\| --- \| --- \|\n((?:\|.*\n)+)", text)[1]
+    table = re.search(r"\| packages \| extra \|\n\| --- \| --- \|\n((?:\|.*\n)+)", text)[1]
     rows = [row.strip("| ").split(" | ") for row in table.splitlines()]
     return [(package, says) for packages, says in rows for package in packages.split(", ")]
 
 
 def test_table_lists_every_package():
-    assert len(listed()) == len(dict(listed())) == 31
-    assert {package for package, says in listed() if says.startswith("work")} == WORK.keys()
+    assert len(listed()) == len(dict(listed())) == 38
+    assert {package for package, says in listed() if not says.startswith("not supported")} == WORK.keys()
 
 
 @pytest.mark.nightly
@@ -84,7 +96,7 @@ async def test_package_behaves_as_documented(node, package, says):
         for place in data_package.installed_folders(data_package.INDEX_FOLDER)
         for path in place.iterdir()
     }
-    for extra in set(re.findall(r"the extra `(\w+)`", says)) - installed:
+    for extra in set(re.findall(r"^\[?`(\w+)`(?!;)", says)) - installed:
         pytest.skip(f"the extra {extra} is not installed: python3 make.py data {extra}")
     limits = Limits(memory="1GiB", deadline="1h")
     if package not in WORK:

@@ -17,15 +17,19 @@ VERSIONS = "import leaf.part, importlib.metadata as m; [leaf.N, leaf.part.N, int
 def options(tmp_path, monkeypatch):
     def leaf(number):
         files = {f"leaf/{name}.py": f"N = {number}" for name in ("__init__", "part", f"only_{number}")}
+        files |= {f"space/inner/{name}.py": f"N = {number}" for name in ("__init__", "part")}
         return make_wheel(tmp_path / str(number), "leaf", str(number), files=files)
 
-    monkeypatch.setattr(installer, "fetch_index_wheels", lambda *_, **__: [read_wheel(leaf(2))])
-    return {"packages": [leaf(1).parent], "installable": ["leaf"], "step_limits": {"deadline": 300}}
+    wheels = leaf(2), make_wheel(tmp_path, "tree", files={"tree.py": ""}, requires=["leaf>1"])
+    monkeypatch.setattr(installer, "fetch_index_wheels", lambda *_, **__: [*map(read_wheel, wheels)])
+    return {"packages": [leaf(1).parent], "installable": ["*"], "step_limits": {"deadline": 300}}
 
 
-async def test_first_import_gets_the_installed_version_and_nothing_of_the_granted_one(node, options):
+@pytest.mark.parametrize("wanted", ["leaf==2", "tree"])
+async def test_first_import_gets_the_installed_version_and_nothing_of_the_granted_one(node, options, wanted):
     async with node.interpreter(**options) as python:
-        assert (await python.run(INSTALL)).value == 0
+        assert (await python.run(INSTALL.replace("leaf==2", wanted))).value == 0
+        assert (await python.run("from space.inner import N, part; [N, part.N]")).value == [2, 2]
         assert (await python.run(VERSIONS)).value == [2, 2, 2]
         assert (await python.run("import leaf.only_1")).error.name == "ModuleNotFoundError"
 

@@ -12,6 +12,7 @@ from tiny_wheels import make_wheel
 
 from wetware import Cluster, Node, Policy, connect
 from wetware.base import plain_data
+from wetware.base.versions import OutdatedNodesError
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
@@ -178,6 +179,23 @@ async def test_e2b_interpreter_has_the_extras_unless_the_operator_decides_otherw
     assert await listed("base", "installable") == ["numpy"]
 
 
+@pytest.mark.usefixtures("extras")
+async def test_e2b_interpreter_has_only_the_core_packages_if_its_saves_must_stay_small(world, monkeypatch):
+    account = (await world.session_of("ada")).account
+    monkeypatch.setattr("wetware.tokens.templates.CORE_PACKAGES", {"numpy": ""})
+
+    async def listed(blobs):
+        world.cluster.use_policy(world.policy(ada=f'grant = "tenant"\nlimits = {{blobs = "{blobs}"}}'))
+        return (await world.node.features.tokens.sandbox_spec(account, "code-interpreter-v1"))["packages"]
+
+    def refuse(*_):
+        raise OutdatedNodesError("a node has 0.2.0")
+
+    assert [await listed("1GiB"), await listed("900MiB")] == [["numpy", "pandas", "scipy"], ["numpy"]]
+    monkeypatch.setattr("wetware.kv.operations.check_cluster_version", refuse)
+    assert await listed("1GiB") == ["numpy"]
+
+
 @pytest.mark.slow
 @pytest.mark.usefixtures("extras")
 async def test_packages_of_a_template_reach_runs_and_survive_sleep(world):
@@ -201,6 +219,8 @@ async def test_user_of_a_template_gets_own_modules_first_and_hints_without_optio
     await sandbox.run("import os; os.mkdir('numpy'); print('x = 1', file=open('scipy.py', 'w'))")
     await sandbox.pause()
     assert (await sandbox.run("import numpy, scipy; [numpy.x, scipy.x]")).value == [7, 1]
+    in_child = "import multiprocessing as m; (p := m.Process(target=exec, args=[code])).start(); p.join()"
+    assert (await sandbox.run(f"code = 'import scipy; print(scipy.x)'; {in_child}")).stdout == "1\n"
     for source, hint in {
         "import flask": "add it to the template",
         "import lxml": "add it to the template",

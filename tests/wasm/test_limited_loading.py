@@ -247,6 +247,10 @@ async def test_files_that_are_kept_for_workers_are_limited(monkeypatch):
         ]
         assert len(codes._code_by_cid) == 2
         assert 1000 < node._parts[3].memory.committed < 2000, "the first program still has its sealed files"
+        for name in "abcabc":
+            program = await node.load(create_archive({"__main__.py": b"", name: bytes(1000)}))
+            in_use.append(await codes.get_or_compile(program))
+        assert 3000 < node._parts[3].memory.committed < 4000, "each file is charged once"
         in_use.clear()
         gc.collect()
         await asyncio.sleep(0)
@@ -378,7 +382,8 @@ async def test_resident_program_neither_yields_to_others_nor_displaces_them(monk
     async with Node(runners=1) as node:
         own = node._parts[3]
         programs = [await node.load(create_archive({"__main__.py": b"#" * 200_000}))]
-        own.share(programs[0].cid)
+        own.share(programs[0].cid, 200_000)
+        own.share(Cid.of(b"smaller"), 7)
         programs += [await node.load(create_archive({"__main__.py": b"#" * (40_000 + n)})) for n in range(3)]
         assert [own.get_if_loaded(each.cid) is each for each in programs] == [True, False, True, True]
 

@@ -316,8 +316,10 @@ def _add(
     for name in renewed & sent.keys():
         if (old := present[name].version) != (new := sent[name].version):
             raise _UnsupportedError(f"cannot replace {name} {old} with {new}")
-    if not alone:
-        _check_dependencies(sent.values(), present)
+    if not alone and (old_name := _conflicting_granted(sent.values(), present)):
+        others = {name: each for name, each in present.items() if name != old_name}
+        warning = f"WARNING: {STILL_IMPORTED.format(f'{old_name} {present[old_name].version}')}"
+        return [warning, *_add(wanted, others, renewed, alone=alone)]
     names = sorted(f"{each.name}-{each.version}" for each in sent.values())
     _unpack(archive)
     for name, package in _present().items():
@@ -332,10 +334,10 @@ def _packages_in(archive: io.BytesIO) -> dict[str, metadata.Distribution]:
     return {normalized(each.name): each for each in map(metadata.PathDistribution, folders)}
 
 
-def _check_dependencies(
+def _conflicting_granted(
     added: Iterable[metadata.Distribution], present: dict[str, metadata.Distribution]
-) -> None:
-    """Raise `LocalError` if a present package does not suit a new one."""
+) -> str:
+    """Return a granted package that does not suit a new one, or "". Raise `LocalError` for another such."""
     for package in added:
         for text in package.requires or ():
             try:
@@ -345,10 +347,13 @@ def _check_dependencies(
                     continue
             except (LocalError, ValueError, KeyError):
                 continue
+            if is_read_only(str(other.locate_file(""))):
+                return normalized(name)
             raise _UnsupportedError(
                 f"{package.name} {package.version} needs {name}{versions}, but {other.version} cannot be "
                 f"replaced: ask for another version of {package.name}, or add --no-deps"
             )
+    return ""
 
 
 def _add_commands(package: metadata.Distribution) -> None:

@@ -42,7 +42,7 @@ from wetware.guest.host_objects import CALL_LOGS
 from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
 from wetware.guest.notebook import changed_modules, hooks
-from wetware.guest.processes import preloaded_packages, signals, spawning
+from wetware.guest.processes import signals, spawning
 from wetware.guest.relay import ACTIVE_RELAYS, Relay
 from wetware.guest.runner import (
     command_view,
@@ -124,7 +124,6 @@ class SnippetRunner:
         if self.persistent:
             self._given_variables, self._packages = dict(os.environ), first.get("packages")
             installed_modules.note_start()
-            preloaded_packages.hide_if_replaced()
             self._interruption.install()
             self._detach_stdin()
             changed_modules.watch()

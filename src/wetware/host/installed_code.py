@@ -21,7 +21,7 @@ from wetware.base.installation import INSTALLER_NAME
 from wetware.errors import WetwareError
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.turns import on_behalf_of
-from wetware.wasm.python.installed_modules import saved_modules
+from wetware.wasm.python.installed_modules import saved_modules, saved_package_names
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram
 
@@ -44,11 +44,17 @@ async def with_saved_modules(
     """Return the program for a new interpreter that gets these files. It has their modules, if possible."""
     with _or_without_modules():
         modules = await asyncio.to_thread(saved_modules, files, limits.module_size, environments=False)
-        if modules and isinstance(program, PythonProgram):
+        # The linked program preloads nothing, so it also serves if pip has replaced a preloaded package.
+        if isinstance(program, PythonProgram) and (modules or _replaces_granted_package(program, files)):
             linked = await on_behalf_of(account, loader.link_installed(program, modules))
             linked.initial_memory_charge(limits.memory)  # it raises if their static data does not fit
             return linked
     return program
+
+
+def _replaces_granted_package(program: PythonProgram, files: SavedFiles) -> bool:
+    granted = (name.partition(b"/")[0].decode() for name, _ in program.files.encoded)
+    return bool(program.imports) and not saved_package_names(files).isdisjoint(granted)
 
 
 async def prepare_worker(loader: Loader, plan: SpawnPlan, account: Hashable, *, may_load_code: bool) -> None:

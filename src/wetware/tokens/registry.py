@@ -8,7 +8,7 @@ from dataclasses import asdict
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base import plain_data
-from wetware.base.versions import TooNewError, readable_fields, with_version
+from wetware.base.versions import OutdatedNodesError, TooNewError, Version, readable_fields, with_version
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
@@ -28,6 +28,8 @@ if TYPE_CHECKING:
 __all__ = ["Registry"]
 
 TEMPLATE_CACHE_SECONDS: Final = 1.0
+MIN_BLOB_BYTES_FOR_ALL_EXTRAS: Final = 1 << 30
+"""Below this limit, packages that an account may never import would crowd out its saves."""
 _TOKENS: Final = "gateway/tokens/"
 _TEMPLATES: Final = "gateway/templates/"
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
@@ -133,7 +135,17 @@ class Registry:
     async def sandbox_template(self, account: str, name: str) -> Template:
         """Like `template`, with the limits that the account's sandboxes get on this node."""
         template, grant = await self.template(account, name), self._policy.decide(PeerId.parse(account))
+        if (core := template.with_core_extras()) != template and not await self._fit_all(grant.limits.blobs):
+            template = core
         return template.with_defaults(Limits.of(grant.limits.per_process))
+
+    async def _fit_all(self, blob_limit: int | None) -> bool:
+        """Return whether an account can save sandboxes with all extras, and each node can wake them."""
+        try:  # 0.2.0 loads no program of that size
+            await self._records.require_version(Version(0, 3), "a sandbox with all extras")
+        except OutdatedNodesError:
+            return False
+        return blob_limit is None or blob_limit >= MIN_BLOB_BYTES_FOR_ALL_EXTRAS
 
     async def _read_template(self, name: str) -> Template | None:
         if (table := await self._read_table(name)) is None:

@@ -14,6 +14,7 @@ from wetware.sandbox.step_limits import checked_step_limits
 from wetware.spawn.arguments import check_values
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.data_package import (
+    CORE_PACKAGES,
     INTERPRETER_PACKAGES,
     installed_requirements,
     package_name_of,
@@ -112,6 +113,10 @@ class Template:
     def with_extras(self, packages: Collection[str]) -> Template:
         """Return a copy that offers those of the packages that need no download."""
         return replace(self, extras=tuple(installed_requirements(packages).items()))
+
+    def with_core_extras(self) -> Template:
+        """Return a copy that offers only `CORE_PACKAGES`."""
+        return replace(self, extras=tuple(each for each in self.extras if each[0] in CORE_PACKAGES))
 
     def sandbox_spec_for(self, allowed: Collection[str] | None) -> Mapping[str, object]:
         """Return `sandbox_spec` for an account whose policy allows these packages; None allows all."""

@@ -76,7 +76,6 @@ def install(snapshot: Snapshot, program: Program) -> None:
     if _PROGRAM_ORDER in vars(sys)["_xoptions"]:
         FINDER.install()
         FINDER.prefers_own = vars(sys)["_xoptions"][_PROGRAM_ORDER] == "own"
-        preloaded_packages.hide_if_replaced()
         if not sys.flags.no_site:
             use_site_packages()
             _run_sitecustomize()

@@ -11,24 +11,20 @@ Invariants:
 
 from __future__ import annotations
 
-import os
 import sys
 import warnings
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Final
 
 from wetware.guest.runner.preload import USED_PACKAGES
-from wetware.guest.runner.site_packages import SITE_PACKAGES
 
 if TYPE_CHECKING:
     from types import ModuleType
 
     from wetware.guest.processes.import_order import Program
 
-__all__ = ["PROGRAM", "hide", "hide_if_replaced"]
+__all__ = ["hide"]
 
-PROGRAM: Final[list[Program]] = []
-"""The program that runs snippets, once it is loaded."""
 _hidden: Final[dict[str, dict[str, ModuleType]]] = {}
 """The modules of each top-level name."""
 _restored: Final[set[str]] = set()
@@ -52,16 +48,6 @@ def hide(program: Program) -> None:
     # Tracebacks and warnings skip frames of this file name.
     import_module.__code__ = import_module.__code__.replace(co_filename=find_and_load.__code__.co_filename)
     bootstrap["_find_and_load"] = import_module
-
-
-def hide_if_replaced() -> None:
-    """Let a restarted session import the versions that pip has installed in front of preloaded packages."""
-    try:
-        names = os.listdir(SITE_PACKAGES) if USED_PACKAGES else ()  # noqa: PTH208 - `Path` is slower
-    except OSError:
-        return
-    if any(name.removesuffix(".py") in USED_PACKAGES for name in names):
-        hide(PROGRAM[0])
 
 
 def _would_import(program: Program, package: str) -> bool:

@@ -170,14 +170,7 @@ import wetware.schema.host_object_capnp  # noqa: E402 - likewise
 from wetware.base.process_calls import RUN_AS_COMMAND  # noqa: E402
 from wetware.base.snippet_request import FILES_VARIABLE, JOB_VARIABLE  # noqa: E402
 from wetware.guest import host, host_objects, job, loop, threads, unstarted  # noqa: E402
-from wetware.guest.processes import (  # noqa: E402
-    import_order,
-    pool_size,
-    preloaded_packages,
-    python_command,
-    signals,
-    spawning,
-)
+from wetware.guest.processes import import_order, pool_size, python_command, signals, spawning  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
     cpu_clocks,
     extensions,
@@ -275,10 +268,15 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         found = self._path(fullname)
         if found is None:
             return None
-        top, dot, _ = fullname.partition(".")
-        if dot and top in site_packages.REPLACED:
+        if site_packages.is_in_replaced_package(fullname):
             return None
-        if not dot and top != "__main__" and (other := site_packages.FINDER.find_replacement(top)):
+        parts = fullname.split(".")  # an outermost package can be in a namespace, as `google.protobuf` is
+        is_inner = any("/".join([*parts[:end], "__init__.py"]) in self.files for end in range(1, len(parts)))
+        if (
+            not is_inner
+            and fullname != "__main__"
+            and (other := site_packages.FINDER.find_replacement(fullname))
+        ):
             return other
         path, package = found
         spec = importlib.machinery.ModuleSpec(
@@ -419,7 +417,6 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         if loader.runs_snippets:
             site_packages.FINDER.install()
             site_packages.FINDER.granted = loader.root
-            preloaded_packages.PROGRAM[:] = [loader]
         if loader.main_code is not None and loader.main_code.co_names == _SNIPPET_RUNNER_NAMES:
             wetware.guest.snippets.prepare_snippet_runner()
         if imports:

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from types import ModuleType
 from typing import Any, Final
 
-from wetware.guest.runner.site_packages import REPLACED
+from wetware.guest.runner.site_packages import is_in_replaced_package
 
 __all__ = ["native_module_finders"]
 
@@ -47,7 +47,7 @@ class Extensions(importlib.abc.MetaPathFinder, importlib.abc.Loader):
         self, fullname: str, path: Sequence[str] | None = None, _target: ModuleType | None = None
     ) -> importlib.machinery.ModuleSpec | None:
         library = self.libraries.get(fullname)
-        if library is None or fullname.partition(".")[0] in REPLACED:
+        if library is None or is_in_replaced_package(fullname):
             return None
         file = library.rpartition("/")[2]
         spec = importlib.machinery.ModuleSpec(fullname, self, origin=f"{path[0]}/{file}" if path else file)

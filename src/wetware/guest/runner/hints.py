@@ -352,7 +352,7 @@ def _installation_advice(module: str, package: str, files: Collection[str]) -> s
     """
     needed = _NATIVE_DEPENDENCIES.get(package, package)
     advice = _missing_package_hint(module, package, files)
-    if needed not in EXTRAS:
+    if needed not in EXTRAS or _current_hint_audience(files) == "template":
         return advice
     if _current_hint_audience(files) == "snippet" and not _in_subprocess[0]:
         advice = f'pass packages=["{package}"]'

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from _typeshed.importlib import MetaPathFinderProtocol
 
-__all__ = ["FINDER", "FORMER_SITE_PACKAGES", "REPLACED", "SITE_PACKAGES", "use_site_packages"]
+__all__ = ["FINDER", "FORMER_SITE_PACKAGES", "SITE_PACKAGES", "is_in_replaced_package", "use_site_packages"]
 
 SITE_PACKAGES: Final = f"{LIBRARY}/site-packages"
 """Where pip installs, outside a virtual environment."""
@@ -29,8 +29,8 @@ _seen: Final[dict[str, int]] = {}
 _installed: Final[set[str]] = set()
 """pip's folders, and those of its editable projects."""
 _editable_finders: Final[list[MetaPathFinderProtocol]] = []
-REPLACED: Final[set[str]] = set()
-"""The top-level names of the granted packages for which another copy was imported."""
+_replaced: Final[set[str]] = set()
+"""The granted packages for which another copy was imported."""
 
 
 def _has_changed(path: str) -> bool:
@@ -63,6 +63,11 @@ def use_site_packages() -> bool:
     return bool(changed)
 
 
+def is_in_replaced_package(name: str) -> bool:
+    """Return whether a granted module must stay hidden, because it would be mixed with another version."""
+    return bool(_replaced) and any(name.startswith(f"{each}.") for each in tuple(_replaced))
+
+
 def _patch_if_installed(spec: ModuleSpec | None) -> None:
     if spec is not None and "/site-packages/" in (spec.origin or ""):  # a checkout stays as it is
         patch_when_executed(spec)
@@ -83,20 +88,20 @@ class _SitePackagesFinder:
     prefers_own = False
 
     def find_replacement(self, name: str) -> ModuleSpec | None:
-        """Return the copy of a granted top-level module that a snippet gets instead, if there is one."""
+        """Return the copy of a granted package or module that a snippet gets instead, if there is one."""
         if self.granted not in sys.path or name in sys.stdlib_module_names:
             return None
         use_site_packages()
-        front = sys.path[: sys.path.index(self.granted)]
-        found = [
-            PathFinder.find_spec(name, [each for each in front if self.prefers_own or each in _installed])
-        ]
+        front = map(str, sys.path[: sys.path.index(self.granted)])
+        places = [each for each in front if self.prefers_own or each in _installed]
+        namespace = name.split(".")[:-1]
+        found = [PathFinder.find_spec(name, [os.path.join(each, *namespace) for each in places])]  # noqa: PTH118 - as above
         found += [each.find_spec(name, None) for each in _editable_finders]
         spec = next((each for each in found if each is not None and each.loader is not None), None)
         if spec is None:
-            REPLACED.discard(name)
+            _replaced.discard(name)
             return None
-        REPLACED.add(name)
+        _replaced.add(name)
         _patch_if_installed(spec)
         return spec
 

@@ -58,7 +58,7 @@ from wetware.wasm.memory.memory_image import (
 )
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
 from wetware.wasm.python import session_format as layout
-from wetware.wasm.python.installed_modules import has_saved_modules
+from wetware.wasm.python.installed_modules import saved_package_names
 from wetware.wasm.python.resumed import ProcessSnapshot, ResumedProgram, capture_when_idle
 from wetware.wasm.python.session_format import InvalidSessionError, SessionDescription
 from wetware.wasm.wasi2.saved_files import SavedFiles
@@ -494,8 +494,8 @@ class SessionStore:
         return await self.link_saved_modules(saved, await self._loader.load(program), limits)
 
     async def may_have_modules(self, saved: SavedSession) -> bool:
-        """Return False if a session's files are known to have no installed native modules."""
-        return not isinstance(saved, LoadedSession) or await asyncio.to_thread(has_saved_modules, saved.files)
+        """Return False if a session's files are known to have no installed packages."""
+        return not isinstance(saved, LoadedSession) or bool(saved_package_names(saved.files))
 
     async def link_saved_modules(self, saved: SavedSession, program: Program, limits: Limits) -> Program:
         """Like `program_for_files`, for a loaded program."""

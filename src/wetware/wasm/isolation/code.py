@@ -12,7 +12,7 @@ from collections import Counter, OrderedDict
 from dataclasses import replace
 from functools import partial
 from typing import IO, TYPE_CHECKING, Final, NamedTuple, cast
-from weakref import WeakValueDictionary, finalize, ref
+from weakref import WeakSet, WeakValueDictionary, finalize
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LocalError, WetwareError
@@ -212,6 +212,7 @@ class WorkerCodeCache:
     ) -> None:
         self._memory = memory
         self._sealed: WeakValueDictionary[Cid, OwnedFile] = WeakValueDictionary()
+        self._charged: WeakSet[OwnedFile] = WeakSet()
         self._commands = commands
         self._shell: asyncio.Task[dict[bytes, IO[bytes]]] | None = None
         self._interpreted: tuple[Engine, CommandLoader] | None = None
@@ -305,10 +306,14 @@ class WorkerCodeCache:
         return made
 
     def _evict_oldest(self) -> None:
-        evicted = ref(self._code_by_cid.popitem(last=False)[1])
-        # If it still exists, its processes keep the sealed files beyond this cache's bound.
-        if (code := evicted()) is not None and code.source_bytes > _FREE_SOURCE_BYTES:
-            charge_until_freed(self._memory, code, code.source_bytes)
+        key = next(iter(self._code_by_cid))
+        size = self._code_by_cid.pop(key).source_bytes
+        if size <= _FREE_SOURCE_BYTES or any(cid == key[0] for cid, _ in self._code_by_cid):
+            return
+        # If the sealed files still exist, processes keep them beyond this cache's bound.
+        if (sealed := self._sealed.get(key[0])) is not None and sealed not in self._charged:
+            self._charged.add(sealed)
+            charge_until_freed(self._memory, sealed, size)
 
     async def _core_module_worker_code(self, program: CoreModuleProgram) -> WorkerCode:
         source = self._bytecode.get(program.cid)

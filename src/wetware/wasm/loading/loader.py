@@ -115,7 +115,7 @@ class Loader:
         self._files: WeakValueDictionary[Cid, ProgramFiles] = WeakValueDictionary()
         self.resident: Cid | None = None
         """A program of the node's own that stays loaded, beyond `MAX_IDLE_PROGRAM_BYTES`."""
-        self._loaded_bytes = 0
+        self._loaded_bytes = self._resident_size = 0
         self._charged_bytes: dict[Cid, int] = {}
         self._loads: SharedLoads[Program] = SharedLoads()
         self._component_linkage: ComponentLinkage | None = None
@@ -457,9 +457,10 @@ class Loader:
             self._start_images = StartImages(self.run_alone, self.memory)
         return self._start_images
 
-    def share(self, cid: Cid) -> None:
-        """Keep a trusted program loaded, and let all accounts use one image of its preloaded modules."""
-        self.resident = cid
+    def share(self, cid: Cid, size: int) -> None:
+        """Let all accounts use one image of a trusted program. The largest such program stays loaded."""
+        if size >= self._resident_size:
+            self.resident, self._resident_size = cid, size
         self.start_images.share(cid)
 
     def forget_images(self, account: Hashable) -> None:

@@ -101,7 +101,9 @@ def _tolerates_absence(handler: ast.ExceptHandler) -> bool:
     return bool(caught) and not gives_up
 
 
-def without_native_code(wheel: Path, into: Path, omit: Iterable[str] = ()) -> None:
+def without_native_code(
+    wheel: Path, into: Path, omit: Iterable[str] = (), compression: int = zipfile.ZIP_STORED
+) -> None:
     """Repack a wheel into a directory, as a pure-Python wheel without its native code.
 
     Files that match a pattern in `omit` are left out too.
@@ -114,4 +116,4 @@ def without_native_code(wheel: Path, into: Path, omit: Iterable[str] = ()) -> No
     for inner in [each for each in files if each.endswith(".dist-info/WHEEL")]:  # for `pip check`
         files[inner] = re.sub(rb"(?m)^Tag:.*", b"Tag: py3-none-any", files[inner])
     origin = hashlib.sha256(wheel.read_bytes()).hexdigest()
-    (into / f"{name}-{version}-py3-none-any.whl").write_bytes(write_wheel(files, origin))
+    (into / f"{name}-{version}-py3-none-any.whl").write_bytes(write_wheel(files, origin, compression))

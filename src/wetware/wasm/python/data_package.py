@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "BYTECODE_FOLDER",
+    "CORE_PACKAGES",
     "INDEX_FOLDER",
     "INTERPRETER_HOMES",
     "INTERPRETER_PACKAGES",
@@ -54,19 +55,22 @@ NATIVE_CODE_FOLDER: Final = "code"
 BYTECODE_FOLDER: Final = "bytecode"
 PARTS_FOLDER: Final = "parts"
 
-INTERPRETER_PACKAGES: Final = {
+CORE_PACKAGES: Final = {
     "numpy": "numpy",
     "pandas": "pandas",
     "matplotlib": "matplotlib.pyplot",
     "pillow": "PIL.Image",
-    # Those of E2B's own template that work in a sandbox.
-    **dict.fromkeys(
-        ("seaborn", "scipy", "scikit-learn", "aiohttp", "beautifulsoup4", "bokeh", "imageio"), ""
-    ),
-    **dict.fromkeys(
-        ("joblib", "nltk", "openpyxl", "plotly", "pytest", "python-docx", "pytz", "requests"), ""
-    ),
-    **dict.fromkeys(("sympy", "textblob", "tornado", "urllib3", "xarray", "xlrd"), ""),
+    "seaborn": "",
+    "scipy": "",
+    "scikit-learn": "",
+}
+"""The part of `INTERPRETER_PACKAGES` that a sandbox gets if its saves must stay small."""
+INTERPRETER_PACKAGES: Final = {
+    **CORE_PACKAGES,
+    # The others of E2B's own template that work in a sandbox.
+    **dict.fromkeys(("aiohttp", "beautifulsoup4", "bokeh", "imageio", "joblib", "nltk", "openpyxl"), ""),
+    **dict.fromkeys(("plotly", "pytest", "python-docx", "pytz", "requests", "sympy", "textblob"), ""),
+    **dict.fromkeys(("tornado", "urllib3", "xarray", "xlrd"), ""),
     # What pandas needs for Parquet, `read_html`, `style` and `to_markdown`.
     **dict.fromkeys(("fastparquet", "html5lib", "lxml", "jinja2", "tabulate"), ""),
 }

@@ -30,10 +30,10 @@ __all__ = [
     "SITE_PACKAGES",
     "PackageFolder",
     "check_sizes",
-    "has_saved_modules",
     "linking_failure",
     "list_modules",
     "saved_modules",
+    "saved_package_names",
 ]
 
 SITE_PACKAGES: Final = "lib/python3.14/site-packages"
@@ -123,9 +123,9 @@ class _SavedFolder:
         return b"".join(chunks[: max_bytes // len(chunks[0]) + 1])[:max_bytes]
 
 
-def has_saved_modules(files: SavedFiles) -> bool:
-    """Return whether a new interpreter would get modules with these files."""
-    return bool(list_modules(_local_packages(files))[0])
+def saved_package_names(files: SavedFiles) -> set[str]:
+    """Return the top-level files and folders that pip has installed for snippets."""
+    return set(islice(_local_packages(files).names(), _MAX_LISTED_NAMES))
 
 
 def _local_packages(files: SavedFiles) -> _SavedFolder:

@@ -216,15 +216,15 @@ def with_record(files: Mapping[str, bytes]) -> dict[str, bytes]:
     return {**files, **dict.fromkeys(paths, text.getvalue().encode(errors="replace"))}
 
 
-def write_wheel(files: Mapping[str, bytes], origin: str = "") -> bytes:
-    """Return an uncompressed wheel that depends only on the arguments.
+def write_wheel(files: Mapping[str, bytes], origin: str = "", compression: int = zipfile.ZIP_STORED) -> bytes:
+    """Return a wheel that depends only on the arguments.
 
     `origin` is the SHA-256 hash of the wheel that it replaces, which a sandbox's pip compares with `--hash`.
     """
     with zipfile.ZipFile(content := io.BytesIO(), "w") as archive:
         archive.comment = origin.encode()
         for name, data in sorted(with_record(files).items()):
-            archive.writestr(zipfile.ZipInfo(name, _ZIP_EPOCH), data)
+            archive.writestr(zipfile.ZipInfo(name, _ZIP_EPOCH), data, compression)
     return content.getvalue()
 
 

@@ -67,7 +67,7 @@ class WorkAccounts:
         serve: Collection[str],
         open_blobs: Callable[[], Awaitable[BlobFetcher]],
         members: Callable[[], Iterable[Record]] = tuple,
-        share_imports: Callable[[Cid], object] = lambda _cid: None,
+        share_imports: Callable[[Cid, int], object] = lambda _cid, _size: None,
     ) -> None:
         self._share_imports = share_imports
         self._members = members

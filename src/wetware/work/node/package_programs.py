@@ -35,6 +35,7 @@ from wetware.services.blobs.upload import Upload
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES
 from wetware.wasm.python.data_package import (
+    CORE_PACKAGES,
     INTERPRETER_PACKAGES,
     installed_requirements,
     resolve_to_installed_wheels,
@@ -99,10 +100,10 @@ class PackagePrograms:
     def __init__(
         self,
         open_blobs: Callable[[], Awaitable[BlobFetcher]],
-        share: Callable[[Cid], object] = lambda _cid: None,
+        share: Callable[[Cid, int], object] = lambda _cid, _size: None,
     ) -> None:
         self._open_blobs, self._share = open_blobs, share
-        self._shared: dict[Path, Cid] = {}
+        self._shared: set[Path] = set()
         self._sharing = asyncio.Lock()
         self._builds: defaultdict[str, _Builds] = defaultdict(_Builds)
         self._builders = asyncio.Semaphore(MAX_CONCURRENT_BUILDS)
@@ -151,13 +152,15 @@ class PackagePrograms:
         if not (names and is_usual and INTERPRETER_PACKAGES.keys() >= set(names)):
             return None
         async with self._sharing:
-            if set(names) != await asyncio.to_thread(_interpreter_packages, request.allowed):
+            offered = await asyncio.to_thread(_interpreter_packages, request.allowed)
+            if set(names) not in (offered, offered & CORE_PACKAGES.keys()):
                 return None
             try:
                 path, is_new = await asyncio.to_thread(get_or_build_program, names, [], request.imports)
                 if is_new or path not in self._shared:
-                    self._shared[path] = await asyncio.to_thread(lambda: Cid.of(path.read_bytes()))
-                self._share(self._shared[path])
+                    cid = await asyncio.to_thread(lambda: Cid.of(path.read_bytes()))
+                    self._share(cid, path.stat().st_size)
+                    self._shared.add(path)
             except OSError:  # the cache is read-only or full
                 return None
         return path
