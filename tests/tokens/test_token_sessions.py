@@ -26,6 +26,7 @@ from wetware.tokens.credentials import Credential
 from wetware.tokens.errors import InvalidTokenError, NotFoundError, NotPermittedError
 from wetware.tokens.registry import Registry
 from wetware.tokens.templates import Template
+from wetware.wasm.python import data_package
 
 ENTRIES = {
     "operator": 'grant = "all"',
@@ -177,6 +178,14 @@ async def test_e2b_interpreter_has_the_extras_unless_the_operator_decides_otherw
     assert await listed("base", "installable") == ["NumPy>1"]
     await world.admin.set_template("base", {**SHARED, "installable": ["*"]})
     assert await listed("base", "installable") == ["numpy"]
+
+
+@pytest.mark.usefixtures("extras")
+def test_extra_that_does_not_fit_into_the_program_is_left_out_with_a_warning(monkeypatch, caplog):
+    sizes = {"numpy": 100 << 20, "pandas": 150 << 20, "scipy": 100 << 20}
+    monkeypatch.setattr(data_package, "_unpacked_bytes", lambda path: sizes[path.name.partition("-")[0]])
+    assert list(data_package.installed_requirements(sizes)) == ["numpy", "scipy"]
+    assert "lacks pandas" in caplog.text
 
 
 @pytest.mark.usefixtures("extras")

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import json
 import re
+from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -67,17 +68,19 @@ CORE_PACKAGES: Final = {
 """The part of `INTERPRETER_PACKAGES` that a sandbox gets if its saves must stay small."""
 INTERPRETER_PACKAGES: Final = {
     **CORE_PACKAGES,
-    # The others of E2B's own template that work in a sandbox.
-    **dict.fromkeys(("aiohttp", "beautifulsoup4", "bokeh", "imageio", "joblib", "nltk", "openpyxl"), ""),
-    **dict.fromkeys(("plotly", "pytest", "python-docx", "pytz", "requests", "sympy", "textblob"), ""),
-    **dict.fromkeys(("tornado", "urllib3", "xarray", "xlrd"), ""),
     # What pandas needs for Parquet, `read_html`, `style` and `to_markdown`.
     **dict.fromkeys(("fastparquet", "html5lib", "lxml", "jinja2", "tabulate"), ""),
+    # The others of E2B's own template that work in a sandbox, the most used first.
+    **dict.fromkeys(("openpyxl", "xlrd", "requests", "urllib3", "beautifulsoup4", "python-docx", "pytz"), ""),
+    **dict.fromkeys(("plotly", "sympy", "pytest", "aiohttp", "joblib", "imageio", "tornado", "nltk"), ""),
+    **dict.fromkeys(("xarray", "textblob", "bokeh"), ""),
 }
 """The packages of the template `code-interpreter-v1`, each with the module to preload, if any."""
 INTERPRETER_HOMES: Final = ("", "/home/user")
 """The values of `HOME` for which all accounts share that template's image: none, and that of E2B."""
 
+_RESERVED_BYTES: Final = 2 << 20
+"""The space for what a program has besides the listed packages, such as the compression modules."""
 _SIMPLE_REQUIREMENT_PATTERN: Final = re.compile(r"\s*([\w.-]+)\s*(?:>=\s*(\d+(?:\.\d+)*)\s*)?", re.ASCII)
 
 
@@ -121,14 +124,44 @@ def wheels() -> dict[str, Path]:
 
 
 def installed_requirements(packages: Iterable[str]) -> dict[str, frozenset[str]]:
-    """Return those of the packages that need no download, each with the names of all its wheels."""
+    """Return those of the packages that need no download, each with the names of all its wheels.
+
+    A package that would not fit into one program with the earlier ones is left out, with a warning.
+    """
+    from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES
+
     installed, dependencies = wheels(), _installed_wheel_dependencies()
     names = {path: name for name, path in installed.items()}
-    return {
-        name: frozenset(names[each] for each in found)
-        for name in packages
-        if (found := _resolve([name], installed, dependencies))
-    }
+    chosen, size, taken = {}, _RESERVED_BYTES, set[Path]()
+    for name in packages:
+        found = _resolve([name], installed, dependencies) or []
+        if size + (more := sum(map(_unpacked_bytes, set(found) - taken))) > MAX_BUNDLE_BYTES:
+            _warn_of_no_space(name)
+        elif found:
+            chosen[name], size = frozenset(names[each] for each in found), size + more
+            taken.update(found)
+    return chosen
+
+
+@cache
+def _unpacked_bytes(wheel: Path) -> int:
+    import zipfile
+
+    try:
+        with zipfile.ZipFile(wheel) as archive:
+            return sum(each.file_size for each in archive.infolist())
+    except (OSError, zipfile.BadZipFile):  # building the program reports it
+        return 0
+
+
+@cache
+def _warn_of_no_space(name: str) -> None:
+    import logging
+
+    logging.getLogger(__name__).warning(
+        "code-interpreter-v1 lacks %s, which does not fit beside the other packages: make it installable",
+        name,
+    )
 
 
 def usual_imports(packages: Iterable[str]) -> list[str]:
