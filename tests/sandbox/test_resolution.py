@@ -295,7 +295,8 @@ async def test_sandbox_works_with_the_installer_of_an_older_program(node, index,
 async def test_pip_installs_each_kind_and_names_the_differences(node, index):
     index.wheel("fast", files={"fast.cpython-314-wasm32-emscripten.so": LIBRARY}, tag=EMSCRIPTEN)
     index.wheel("pyyaml", files={"yaml.py": "", "_yaml.so": ELF}, tag=LINUX)
-    index.wheel("client", "1")
+    index.wheel("uvicorn", requires=['uvloop; extra == "standard"\nProvides-Extra: standard'])
+    index.wheel("client", "1", requires=["uvicorn[standard]"])
     index.wheel("client", "2", requires=["cipher"])
     index.source("oldie", "1", "print('built')", ["pyyaml"])
     async with node.interpreter(installable=["*"]) as python:
@@ -303,6 +304,7 @@ async def test_pip_installs_each_kind_and_names_the_differences(node, index):
         assert sorted(said.splitlines()) == [
             "WARNING: client 1 is used instead of 2, which needs cipher, and that has native code",
             "WARNING: pyyaml is used without its native code, which only makes it faster",
+            "WARNING: uvicorn 1 needs uvloop, which is left out: it is optional, and needs native code",
             "built",
         ]
         assert "Would install client-2" in await sh(python, "pip install --dry-run -U --no-deps client")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-__all__ = ["ALTERNATIVES"]
+__all__ = ["ALTERNATIVES", "DISPENSABLE"]
 
 _GROUPS: Final = {
-    "pyarrow": "pandas with fastparquet (read_parquet, to_parquet), CSV or sqlite3",
+    "pyarrow fastparquet": "pandas' read_parquet and to_parquet without `engine`, which need only arro3-io",
     "duckdb": "sqlite3 (with pandas: to_sql, read_sql)",
     "polars": "pandas",
     "h5py": "numpy.savez or CSV",
@@ -34,3 +34,10 @@ ALTERNATIVES: Final = {
     name: f"instead of {name}, use {text}" for names, text in _GROUPS.items() for name in names.split()
 }
 """The advice for each package that needs native code which no extra provides, by normalized name."""
+
+DISPENSABLE: Final = {
+    "fastapi": ("fastar",),
+    "fastapi-cli": ("fastapi-cloud-cli",),
+    "uvicorn": ("httptools", "uvloop", "watchfiles"),
+}
+"""The dependencies that pip leaves out: they need native code, and their package works without them."""

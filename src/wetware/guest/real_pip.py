@@ -35,6 +35,7 @@ from wetware.base.installation import (
     is_emscripten_wheel,
 )
 from wetware.base.package_extras import COMPRESSION
+from wetware.base.unavailable_packages import DISPENSABLE
 from wetware.base.wrapping import wrap_method
 from wetware.errors import WetwareError
 from wetware.guest import pip_command
@@ -184,11 +185,14 @@ class _HostIndex:
 
     def note_requirement(
         self,
-        original: Callable[..., _Result],
+        original: Callable[..., Iterable[object]],
         _factory: Factory,
         wanted: InstallRequirement,
         requested_extras: Iterable[str],
-    ) -> _Result:
+    ) -> Iterable[object]:
+        package = pip_command.normalized(getattr(wanted.comes_from, "name", None) or "")
+        if wanted.name in DISPENSABLE.get(package, ()):  # the host reports it
+            return ()
         # The host has resolved the dependencies of its own wheels, and may choose other versions of them.
         source = getattr(wanted.comes_from, "link", None)
         is_wheel = source is not None and source.is_file and source.is_wheel

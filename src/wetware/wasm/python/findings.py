@@ -30,6 +30,7 @@ class Kind(StrEnum):
     URL = "url"
     ACCELERATOR_REMOVED = "accelerator-removed"
     NATIVE_REMOVED = "native-removed"
+    LEFT_OUT = "left-out"
     BUILT = "built"  # `usable` is the version to try if that fails
     # For the following kinds, `detail` is the whole sentence.
     NOT_INSTALLABLE = "not-installable"
@@ -49,6 +50,7 @@ _PREDICATES: Final = {
     Kind.BUILT: "is built from its source archive",
     Kind.ACCELERATOR_REMOVED: "is used without its native code, which only makes it faster",
     Kind.NATIVE_REMOVED: "is used without its native code, which it treats as optional",
+    Kind.LEFT_OUT: "is left out: it is optional, and needs native code",
 }
 
 
@@ -94,7 +96,8 @@ class Finding:
     @property
     def is_note(self) -> bool:
         """Whether this describes a package that is delivered."""
-        return bool(self.chosen) or self.kind in {Kind.ACCELERATOR_REMOVED, Kind.NATIVE_REMOVED, Kind.BUILT}
+        notes = Kind.ACCELERATOR_REMOVED, Kind.NATIVE_REMOVED, Kind.LEFT_OUT, Kind.BUILT
+        return bool(self.chosen) or self.kind in notes
 
     @property
     def extra(self) -> str:

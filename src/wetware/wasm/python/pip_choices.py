@@ -30,7 +30,7 @@ from urllib.request import url2pathname
 
 from wetware.base.installation import SOURCE_SUFFIXES, WASI_PLATFORM_TAGS
 from wetware.base.package_extras import EXTRAS
-from wetware.base.unavailable_packages import ALTERNATIVES
+from wetware.base.unavailable_packages import ALTERNATIVES, DISPENSABLE
 from wetware.base.wrapping import wrap_method
 from wetware.wasm.python.accelerated import (
     PACKAGES_WITH_PURE_FALLBACK,
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from pip._internal.models.wheel import Wheel
     from pip._internal.operations.prepare import RequirementPreparer
     from pip._internal.req.req_install import InstallRequirement
-    from pip._internal.resolution.resolvelib.base import Candidate
+    from pip._internal.resolution.resolvelib.base import Candidate, Requirement
     from pip._internal.resolution.resolvelib.factory import Factory
     from pip._vendor.packaging.specifiers import SpecifierSet
     from pip._vendor.packaging.tags import Tag
@@ -207,13 +207,20 @@ class Chooser:
         return sorted(found, key=lambda each: -counts[each.package])[:1]
 
     def _try(
-        self, original: Callable[[Candidate], object], _provider: object, candidate: Candidate
+        self, original: Callable[[Candidate], Iterable[Requirement]], _provider: object, candidate: Candidate
     ) -> object:
         self._trying[candidate.project_name] = version = str(candidate.version)
         self._tried.add((candidate.project_name, version))
         if len(self._tried) - len(self._trying) > MAX_OLDER_RELEASES and (obstacles := self._obstacles()):
             self._give_up(f"{MAX_OLDER_RELEASES} older releases were tried in vain", obstacles)
-        return original(candidate)
+        return (each for each in original(candidate) if self._is_needed(each.project_name, candidate))
+
+    def _is_needed(self, name: str, by: Candidate) -> bool:
+        if name not in DISPENSABLE.get(by.project_name, ()):
+            return True
+        self._notes = [each for each in self._notes if each.package != name]  # of a version that failed
+        self._notes.append(Finding(Kind.LEFT_OUT, name, "", (f"{by.project_name} {by.version}",)))
+        return False
 
     def _required_by(self, wanted: InstallRequirement) -> tuple[str, ...]:
         chain: dict[str, str] = {}

@@ -266,5 +266,5 @@ def _read_entry(entry: Path) -> tuple[BlobCid, list[str]] | None:
 
 
 def _log_finding(finding: Finding) -> None:
-    if finding.chosen or finding.kind is Kind.NATIVE_REMOVED:
+    if finding.chosen or finding.kind in {Kind.NATIVE_REMOVED, Kind.LEFT_OUT}:
         _log.warning("%s", finding)
