@@ -1,6 +1,7 @@
 """A data analyst's first tasks in `code-interpreter-v1`, with the installed extras and without an index."""
 
 import asyncio
+from pathlib import Path
 
 import pytest
 from gateways import client_environment, running_gateway
@@ -14,9 +15,10 @@ pytestmark = [
 ]
 
 CLIENT = r"""
-import datetime, io
+import shutil
+from pathlib import Path
 from unittest import TestCase
-import pyarrow, pyarrow.parquet as parquet
+import parquet_cases
 from e2b_code_interpreter import Sandbox
 
 same = TestCase().assertEqual
@@ -50,29 +52,24 @@ for source, printed in {
 }.items():
     same(run(source), printed, source)
 
-rows = range(5000)
-table = pyarrow.table({
-    "large": [n * 2**33 - 7 for n in rows],
-    "real": [None if n % 7 == 0 else n / 3 for n in rows],
-    "text": [None if n % 5 == 0 else f"é{n % 300}" for n in rows],
-    "flag": [n % 3 == 0 for n in rows],
-    "time": [datetime.datetime(2040, 1, 1) + datetime.timedelta(seconds=n) for n in rows],
-})
-for codec in "snappy", "zstd", "gzip", None:
-    for version in "1.0", "2.0":
-        file = io.BytesIO()
-        parquet.write_table(table, file, compression=codec, row_group_size=2000, data_page_version=version)
-        box.files.write("in.parquet", file.getvalue())
-        run(f"pd.read_parquet('in.parquet').to_parquet('out.parquet', compression={codec!r})")
-        back = parquet.ParquetFile(io.BytesIO(box.files.read("out.parquet", format="bytes"))).read()
-        assert back.to_pydict() == table.to_pydict(), (codec, version)
+parquet_cases.write(Path("in"))
+for file in Path(parquet_cases.__file__), Path(shutil.make_archive("in", "zip", "in")):
+    box.files.write(file.name, file.read_bytes())
+run("import parquet_cases, pathlib, shutil; shutil.unpack_archive('in.zip', 'p')")
+run("parquet_cases.convert(pathlib.Path('p')); shutil.make_archive('out', 'zip', 'p')")
+Path("out.zip").write_bytes(box.files.read("out.zip", format="bytes"))
+shutil.unpack_archive("out.zip", "out")
+parquet_cases.check(Path("out"))
 print("done")
 """
 
 
 async def test_spreadsheets_charts_documents_and_parquet(tmp_path, monkeypatch):
-    python = await asyncio.to_thread(client_environment, "analyst", *ENVIRONMENTS["e2b"], "pyarrow==27.0.0")
+    python = await asyncio.to_thread(
+        client_environment, "analyst", *ENVIRONMENTS["e2b"], "pyarrow==27.0.0", "pandas==3.1.2"
+    )
     monkeypatch.setenv("PIP_NO_INDEX", "1")
     async with running_gateway(tmp_path) as gateway:
         await gateway.admin.remove_template("default")
-        assert await gateway.run_client(python, "-c", CLIENT) == "done\n"
+        here = str(Path(__file__).parent)
+        assert await gateway.run_client(python, "-c", CLIENT, cwd=tmp_path, PYTHONPATH=here) == "done\n"

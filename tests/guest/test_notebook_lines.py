@@ -140,7 +140,7 @@ def test_hint_in_a_command_recommends_pip(guest, monkeypatch):
         (ModuleNotFoundError(name="pdfplumber"), "use pypdf"),
         (
             ImportError("Unable to find a usable engine; tried using: 'pyarrow', 'fastparquet'."),
-            "extra `data`",
+            "arro3-io",
         ),
         (OSError("Cannot save file into a non-existent directory: '/no/such'"), "os.makedirs('/no/such')"),
         (FileNotFoundError(2, "No such file", "/no/such/a.txt"), "os.makedirs('/no/such')"),

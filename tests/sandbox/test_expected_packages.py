@@ -16,10 +16,7 @@ WORK = {
     "aiohttp": "from aiohttp import web; web.json_response({'a': 1}).text == '{\"a\": 1}'",
     "beautifulsoup4": "import bs4; bs4.BeautifulSoup('<p>tea</p>', 'html.parser').p.text == 'tea'",
     "bokeh": "from bokeh import embed, plotting; 'doc' in embed.json_item(plotting.figure())",
-    "fastparquet": """
-import pandas as pd
-pd.DataFrame({"a": [7]}).to_parquet("p")
-pd.read_parquet("p").a[0] == 7""",
+    "arro3-io": "import arro3.io; from arro3.core import *; Array([7], DataType.int8()).to_pylist() == [7]",
     "html5lib": "import html5lib; ''.join(html5lib.parse('<p>tea').itertext()) == 'tea'",
     "imageio": """
 import imageio.v3 as images, numpy
@@ -70,6 +67,7 @@ requests.Request("GET", "http://a", params={"b": 1}).prepare().url == "http://a/
     "urllib3": "import urllib3; urllib3.util.parse_url('http://a:1/b').port == 1",
     "xarray": "import xarray; xarray.DataArray([[1, 2], [3, 4]], dims=('a', 'b')).sum('a').values[1] == 6",
     "xlrd": "import xlrd; xlrd.xldate_as_datetime(45000, 0).year == 2023",
+    "xlsxwriter": "import xlsxwriter, os; xlsxwriter.Workbook('a').close(); os.path.getsize('a') > 0",
 }
 """For each working package, a snippet that uses it and evaluates to true."""
 
@@ -83,7 +81,7 @@ def listed():
 
 
 def test_table_lists_every_package():
-    assert len(listed()) == len(dict(listed())) == 38
+    assert len(listed()) == len(dict(listed())) == 39
     assert {package for package, says in listed() if not says.startswith("not supported")} == WORK.keys()
 
 

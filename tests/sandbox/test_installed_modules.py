@@ -120,10 +120,11 @@ async def test_interpreter_never_pairs_a_replaced_module_with_its_old_code(node,
             session, upgrade
         )
         assert await python(session) == "42\n"
-        await unpack(session, wat_to_wasm(b"(module (@dylink.0 (mem-info (memory 16 2))))"))
+        source = "from shapes import _area; [_area.area(6, 7), _area.__file__]"
+        assert "%restart" in (await session.run(source, timeout=900)).stderr
         await session.run("%restart")
-        granted = await session.run("from shapes._area import area; area(6, 7)", timeout=900)
-        assert granted.value == 42, granted.stderr
+        installed = await session.run(source, timeout=900)
+        assert installed.value == [42, f"{SITE}/{LIBRARY}"], installed.stderr
 
 
 async def test_links_are_bounded_in_number_and_charged_to_the_budget(node, module, monkeypatch):

@@ -110,7 +110,7 @@ _MISSING_FILE_HINTS: _HintByAudience = {
     'dirs=[Dir("HOST", "GUEST")] for a directory',
     "agent": "a snippet has only the files that it is given: the argument `files` has texts by name, and "
     "`ww mcp --dir HOST:GUEST` grants a directory",
-    "template": "a sandbox has none of your computer's files: upload the file first",
+    "template": "a sandbox has none of your computer's files: to read one, upload the file first",
 }
 _READ_ONLY_HINTS: _HintByAudience = {
     "shell": "a granted directory is read-only unless it is given with :rw (--dir HOST:GUEST:rw), and no "
@@ -427,7 +427,7 @@ def _chart_hint(error: BaseException, files: Collection[str]) -> str | None:
 
 def _parquet_hint(error: BaseException, files: Collection[str]) -> str | None:
     of_pandas = isinstance(error, ImportError) and "usable engine; tried using: 'pyarrow'" in str(error)
-    return _installation_advice("fastparquet", "fastparquet", files) if of_pandas else None
+    return _missing_package_hint("arro3", "arro3-io", files) if of_pandas else None
 
 
 def _network_hint(error: BaseException, files: Collection[str]) -> str | None:

@@ -68,8 +68,8 @@ CORE_PACKAGES: Final = {
 """The part of `INTERPRETER_PACKAGES` that a sandbox gets if its saves must stay small."""
 INTERPRETER_PACKAGES: Final = {
     **CORE_PACKAGES,
-    # What pandas needs for Parquet, `read_html`, `style` and `to_markdown`.
-    **dict.fromkeys(("fastparquet", "html5lib", "lxml", "jinja2", "tabulate"), ""),
+    # What pandas needs for Parquet, `read_html`, `style`, `to_markdown` and `to_excel`.
+    **dict.fromkeys(("arro3-io", "html5lib", "lxml", "jinja2", "tabulate", "xlsxwriter"), ""),
     # The others of E2B's own template that work in a sandbox, the most used first.
     **dict.fromkeys(("openpyxl", "xlrd", "requests", "urllib3", "beautifulsoup4", "python-docx", "pytz"), ""),
     **dict.fromkeys(("plotly", "sympy", "pytest", "aiohttp", "joblib", "imageio", "tornado", "nltk"), ""),
