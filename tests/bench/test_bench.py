@@ -241,7 +241,7 @@ async def test_guard_calls_for_a_timing_if_a_count_has_risen(tmp_path, monkeypat
 # --- the command
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_ww_bench_writes_an_html_report_and_a_json_report(tmp_path):
     done = subprocess.run(
         [

@@ -103,7 +103,7 @@ def test_python_program_builds_reproducibly_and_imports_its_bindings(ww, tmp_pat
     assert done.stdout == b"7\n", done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.skipif(find_go() is None, reason="no Go compiler")
 async def test_go_program_provides_an_interface_of_a_shared_schema(ww, tmp_path):
     project = tmp_path / "worker"

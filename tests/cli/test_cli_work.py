@@ -91,7 +91,7 @@ def test_no_job_is_lost_when_nodes_are_killed(fleet, count, pause):
     assert found == {str(number): str(2 * number) for number in range(count)}
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(10 * WAIT_SECONDS)
 def test_pipeline_completes_after_its_client_exits_and_nodes_die(fleet):
     """The client adds 600 jobs and exits, two nodes die, and then every result is read."""

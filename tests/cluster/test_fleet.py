@@ -327,6 +327,7 @@ def test_no_reachable_node_is_reported_with_a_hint(fleet):
 
 
 # --- large clusters ---
+@pytest.mark.nightly
 def test_ten_nodes_see_each_other(fleet):
     nodes = fleet.start_many(10)
     assert {row["peer"] for row in fleet.ask("ls")["nodes"]} == {node.peer for node in nodes}

@@ -53,6 +53,7 @@ def name_server(name, arrivals):
             server.shutdown()
 
 
+@pytest.mark.one_case
 @pytest.mark.parametrize(("entry", "keeper"), [("old", "new"), ("new", "old")])
 async def test_old_and_new_nodes_share_jobs_and_suspended_functions(entry, keeper, tmp_path):
     """Work is submitted through `entry`; `keeper` holds the store, and finishes the functions."""
@@ -94,6 +95,7 @@ async def test_old_and_new_nodes_share_jobs_and_suspended_functions(entry, keepe
         }
 
 
+@pytest.mark.one_case
 @pytest.mark.parametrize("client", ["old", "new"])
 def test_service_moves_between_old_and_new_nodes(client, tmp_path):
     envs = {

@@ -34,6 +34,7 @@ log.write(b'2'); nameless.seek(0)
 """
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("version", formats(first=4, last=7))
 async def test_open_files_fail_on_use_unless_they_append(version, tmp_path, monkeypatch):
     env = environment(checkout_or_skip(version), tmp_path)

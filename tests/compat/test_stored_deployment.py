@@ -169,7 +169,7 @@ async def check_e2b_code(sandbox):
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)  # the old commit builds its own interpreter
-@pytest.mark.parametrize("version", [*formats(first=8), *formats(first=6, last=7)])  # with and without packs
+@pytest.mark.parametrize("version", formats(first=6))
 async def test_kept_sandboxes_wake_with_their_variables_and_files(version, tmp_path):
     old, words = environment(checkout_or_skip(version), tmp_path), ["--data", tmp_path / "node", *LOOPBACK]
     with NodeProcess(old, *words) as node:

@@ -21,6 +21,7 @@ TEMPLATE = 'accounts = "all"\nisolation = "shared"\nenv = { MODE = "template" }\
 PRINT_MODE = ["python", "-c", "import os; print(os.environ['MODE'], end='')"]
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("version", formats(first=9, last=9))
 async def test_old_node_cannot_start_a_sandbox_without_internet_and_its_own_keep_their_rule(
     version, tmp_path

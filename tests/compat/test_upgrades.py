@@ -73,6 +73,7 @@ async def check_old_work(client, addresses, sandboxes):
         assert not sandbox.notice
 
 
+@pytest.mark.nightly
 async def test_stopped_cluster_of_the_first_release_starts_with_all_its_work_and_sandboxes(start, tmp_path):
     _, written = start_old_cluster(6, start, tmp_path)
     ww(environment(ROOT, tmp_path), "stop", "--all")

@@ -74,6 +74,7 @@ def request(url, content=None):
         return None
 
 
+@pytest.mark.nightly
 def test_application_survives_the_loss_of_a_node(cluster):
     def ask(*words):
         return json.loads(cluster.ww(*words, "--json", code=0).stdout)

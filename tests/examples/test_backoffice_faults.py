@@ -126,6 +126,7 @@ async def visit(page, name, *texts):
         await page.pictures(Path(folder), name)
 
 
+@pytest.mark.nightly
 async def test_each_of_five_injected_faults_raises_an_alert_that_links_to_its_cause(cluster):
     anna, _, chen = cluster.nodes
     before = await scrape_when(anna, lambda found: found.get("wetware_store_voters_reachable") == 3)

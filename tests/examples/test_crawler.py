@@ -188,7 +188,7 @@ async def test_crawl_is_complete_after_a_node_is_killed(program, tmp_path):
     assert "bert is killed" in (tmp_path / "timeline.svg").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_killing_a_node_in_a_large_crawl_refetches_at_most_one_percent(program, tmp_path):
     code, twice = await demo(tmp_path, "--pages", "2400", cap=1000)
     assert code == 0

@@ -22,7 +22,7 @@ def cluster(tmp_path, monkeypatch):
         yield cluster
 
 
-@pytest.mark.one_case
+@pytest.mark.nightly
 @pytest.mark.parametrize("mover", HOMES)
 async def test_every_page_is_found_although_a_worker_changes_its_address(cluster, tmp_path, mover):
     site, elsewhere = Site(400, silent=0), cluster.internet.home(**HOMES[mover])

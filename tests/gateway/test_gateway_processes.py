@@ -153,7 +153,7 @@ def test_gateway_fails_if_a_process_cannot_start(fleet):
     assert b"or `auto`" in fleet.ww(*words, "0", code=2).stderr
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_frozen_process_holds_up_neither_new_connections_nor_the_saves_of_the_first(fleet):
     with gateway_process(fleet.env, "--processes", 2, "--metrics", "127.0.0.1:0") as gateway:
         client = Client(gateway)

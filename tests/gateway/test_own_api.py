@@ -95,7 +95,7 @@ async def test_token_reaches_only_the_work_and_the_approvals_of_its_account(gate
             )
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_responses_to_generated_requests_match_the_description(gateway, owner, tmp_path):
     await (await owner.jobs("q")).use("item")
     (tmp_path / "schemathesis.toml").write_text('[parameters]\n"path.queue" = "q"\n')

@@ -408,7 +408,8 @@ async def test_random_use_loses_no_files(fleet, seed, rounds):
     await play(fleet, 1, seed, [CHANGES, LIFECYCLE] * rounds + [RARE] * 2)
 
 
+@pytest.mark.nightly
 @pytest.mark.seeds(range(1, 11))
-@pytest.mark.parametrize("rounds", [1, pytest.param(3, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize("rounds", [1, 3])
 async def test_faults_on_three_nodes_lose_only_unsaved_changes_and_report_them(fleet, seed, rounds):
     await play(fleet, 3, seed, [CHANGES, LIFECYCLE, RARE, FAULTS] * rounds)

@@ -186,6 +186,7 @@ async def test_all_work_continues_after_every_node_is_replaced_under_load(machin
     assert "all referenced blobs are in s3://blobs/a/prefix" in await machines.ww("doctor")
 
 
+@pytest.mark.nightly
 async def test_running_cluster_moves_to_the_bucket_and_back(machines):
     for name in "ab":
         await machines.start(name, *machines.etcd)

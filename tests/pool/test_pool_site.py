@@ -83,6 +83,7 @@ async def test_startup_failure_is_raised_with_its_output(tmp_path):
         assert node.ps() == []
 
 
+@pytest.mark.one_case
 @pytest.mark.slow
 @pytest.mark.parametrize("fresh", [False, True])
 @pytest.mark.parametrize("restarts", [3, pytest.param(8, marks=pytest.mark.nightly)])

@@ -68,9 +68,9 @@ async def test_counter_is_correct_after_leaders_are_killed():
     assert acknowledged == counter > 0
 
 
+@pytest.mark.nightly
 @pytest.mark.timeout(900)  # the first Python guest builds the interpreter
 @NEEDS_PYTHON_GUESTS
-@pytest.mark.slow
 async def test_counter_is_correct_after_processes_and_nodes_are_killed():
     program, *options = next(words for words in commands() if words[0].endswith("cluster.py"))
     process, told, wrong = await run(program, *options, cap=800)

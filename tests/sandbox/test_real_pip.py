@@ -61,6 +61,7 @@ def leaf(index):  # noqa: F811 - a fixture
         *(pytest.param(each, "", "old", marks=pytest.mark.nightly) for each in BACK_ENDS),
     ],
 )
+@pytest.mark.one_case
 async def test_local_project_installs_without_a_grant(node, back_end, option, printed):
     async with node.interpreter(files=project(back_end)) as python:
         said = await sh(

@@ -97,7 +97,7 @@ async def test_remote_sessions_can_be_saved_forked_and_resumed(tmp_path):
             await one.sessions.find(str(saved))
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(600)
 async def test_forked_session_resumes_after_its_node_is_killed(tmp_path):
     """An agent's session with a numpy table resumes on another node."""
