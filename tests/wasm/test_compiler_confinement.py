@@ -21,6 +21,7 @@ from wetware.wasm.loading.compiler import Compiler
 from wetware.wasm.loading.module import ModuleTooLargeError
 from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.memory.dirty_pages import OwnedFile
+from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES
 from wetware.wasm.python.session_format import PackList, SessionDescription
 from wetware.wasm.python.unpacking import unpack
 from wetware.wasm.wasi2.file_nodes import SavedFile
@@ -101,7 +102,7 @@ async def test_oversized_reply_is_refused_before_it_is_read(compiler, code, erro
 
 async def test_forged_index_cannot_multiply_an_archive():
     async def call(*_call, **_options):
-        return {str(number): slice(1, 1 << 30) for number in range(50)}
+        return {str(number): slice(1, 1 << 30) for number in range(MAX_BUNDLE_BYTES // (4 << 20))}
 
     with pytest.raises(LocalError, match="unpacks to more than"):
         await unpack(SimpleNamespace(call=call), None, bytes(5 << 20))
