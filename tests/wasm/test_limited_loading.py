@@ -253,6 +253,7 @@ async def test_files_that_are_kept_for_workers_are_limited(monkeypatch):
         assert 3000 < node._parts[3].memory.committed < 4000, "each file is charged once"
         in_use.clear()
         codes._code_by_cid.clear()  # a file that has returned to the cache stays charged until it is freed
+        await asyncio.sleep(0)  # the future that has woken this task still has the last result
         gc.collect()
         await asyncio.sleep(0)
         assert node._parts[3].memory.committed == 0
