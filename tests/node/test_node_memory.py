@@ -161,7 +161,7 @@ def test_default_limit_follows_the_cgroup_limit(tmp_path, monkeypatch):
     deep = root / "system.slice" / "node.service"
     deep.mkdir(parents=True)
     own.write_text("0::/system.slice/node.service\n")
-    containers = node_memory._cgroup_memory_limits
+    containers = node_memory.memory_limits
     assert containers(root, own) == []
     (deep / "memory.max").write_text("max\n")
     assert containers(root, own) == []
@@ -174,8 +174,8 @@ def test_default_limit_follows_the_cgroup_limit(tmp_path, monkeypatch):
     (old / "memory.limit_in_bytes").write_text(str(2 * MIB))
     assert min(containers(root, own)) == 2 * MIB
     assert containers(Path("/nowhere"), Path("/nowhere")) == []
-    monkeypatch.setattr(node_memory, "_cgroup_memory_limits", lambda: [4 * MIB, 8 * MIB])
+    monkeypatch.setattr(node_memory, "memory_limits", lambda: [4 * MIB, 8 * MIB])
     assert node_memory.default_node_memory_limit() == 3 * MIB
-    monkeypatch.setattr(node_memory, "_cgroup_memory_limits", list)
+    monkeypatch.setattr(node_memory, "memory_limits", list)
     monkeypatch.setattr(node_memory, "_physical_memory", lambda: None)
     assert node_memory.default_node_memory_limit() == 3 << 30

@@ -2,11 +2,21 @@
 
 from __future__ import annotations
 
+import math
 import os
+from functools import cache
+
+from wetware.base.control_groups import cpu_quotas
 
 __all__ = ["usable_cpus"]
 
 
 def usable_cpus() -> int:
-    """Return the number of CPUs on which this process may run. In a cpuset, the machine has more."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    """Return the number of CPUs that this process may use, within its cpuset and its container's quota."""
+    count = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return math.ceil(min(count, _quota()))
+
+
+@cache
+def _quota() -> float:
+    return min(cpu_quotas(), default=math.inf)

@@ -20,9 +20,9 @@ from __future__ import annotations
 
 import os
 import threading
-from pathlib import Path
 from typing import TYPE_CHECKING, Final, Protocol
 
+from wetware.base.control_groups import memory_limits
 from wetware.base.units import format_size
 from wetware.errors import LimitError
 from wetware.process.budget import charge_cpu, charge_memory
@@ -198,7 +198,7 @@ class SharedCharge:
 
 def default_node_memory_limit() -> int:
     """Return three quarters of the memory of this machine, or of the container if that has less."""
-    found = [limit for limit in (_physical_memory(), *_cgroup_memory_limits()) if limit]
+    found = [limit for limit in (_physical_memory(), *memory_limits()) if limit]
     total = min(found, default=FALLBACK_MACHINE_MEMORY_BYTES)
     return total - total // _RESERVED_MEMORY_DIVISOR
 
@@ -207,29 +207,4 @@ def _physical_memory() -> int | None:
     try:
         return os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     except (OSError, ValueError, AttributeError):
-        return None
-
-
-def _cgroup_memory_limits(
-    root: Path = Path("/sys/fs/cgroup"), own: Path = Path("/proc/self/cgroup")
-) -> list[int]:
-    """Return the memory limits of this process's control groups, for both cgroup v1 and v2."""
-    files = [root / "memory.max", root / "memory" / "memory.limit_in_bytes"]
-    try:
-        for line in own.read_text(encoding="utf-8").splitlines():
-            _, controllers, path = line.split(":", 2)
-            if not controllers:
-                places = [Path(path.lstrip("/")), *Path(path.lstrip("/")).parents]
-                files += [root / place / "memory.max" for place in places]
-            elif "memory" in controllers.split(","):
-                files.append(root / "memory" / path.lstrip("/") / "memory.limit_in_bytes")
-    except (OSError, ValueError):
-        pass
-    return [limit for limit in map(_read_limit, files) if limit]
-
-
-def _read_limit(path: Path) -> int | None:
-    try:
-        return int(path.read_text(encoding="ascii"))
-    except (OSError, ValueError):  # missing, or "max"
         return None
