@@ -167,7 +167,7 @@ with open("/data/own", "a+") as own:
     assert [result.stderr for result in results] == [""] * 3
 
 
-async def test_oversized_result_value_or_output_is_reported_as_an_exceeded_limit(node):
+async def test_oversized_result_value_or_output_is_reported_as_an_exceeded_limit(node, patient):
     number = 10**5000
     result = await node.run("[-(10 ** 5000), {1: 10 ** 5000}]")
     assert (result.value, result.ok) == ([-number, {1: number}], True)
@@ -176,6 +176,9 @@ async def test_oversized_result_value_or_output_is_reported_as_an_exceeded_limit
     assert (result.reason.which, result.reason.used) == ("value", 5_000_002)
     async with node.interpreter(limits=Limits(output="1KiB")) as python:
         result = await python.run("print('x' * 5000)")
-        assert (len(result.stdout), result.reason) == (1024, Limit("output", 5001, 1024))
+        # A worker may be interrupted before the snippet ends. Then the traceback is part of the output.
+        assert len(result.stdout_bytes + result.stderr_bytes) == 1024
+        assert result.stdout.startswith("x" * 100)
+        assert result.reason in [Limit("output", used, 1024) for used in (5000, 5001)]
         assert (await python.run("'x' * 5_000_000")).reason.which == "value"
         assert (await python.run("1")).value == 1
