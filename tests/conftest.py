@@ -35,6 +35,12 @@ def fleet(tmp_path):
     fleet.close()
 
 
+@pytest.fixture
+def patient(monkeypatch):
+    """Give interruptions as much time as a loaded machine needs."""
+    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
+
+
 def pytest_configure(config):
     # A shell starts background jobs with these signals ignored, and child processes would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:

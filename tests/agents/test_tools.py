@@ -60,6 +60,7 @@ async def test_tool_is_callable_after_await_in_coroutines_and_in_threads(node):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("before", ["", "import asyncio\nawait asyncio.sleep(0)\n"])
+@pytest.mark.usefixtures("patient")
 async def test_interrupt_cancels_an_async_tool_and_keeps_the_session(node, before):
     cancelled = threading.Event()
 

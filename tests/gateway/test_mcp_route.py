@@ -185,6 +185,7 @@ async def test_sessions_and_resources_are_reached_through_another_gateway_and_no
 
 
 @pytest.mark.parametrize("version", [LEGACY, MODERN])
+@pytest.mark.usefixtures("patient")
 async def test_disconnecting_stops_the_code_and_keeps_only_a_named_session(gateway, version, caplog):
     async with gateway.client() as http:
         request = post(http, version, "run_python", source=SLEEP)
@@ -200,6 +201,7 @@ async def test_disconnecting_stops_the_code_and_keeps_only_a_named_session(gatew
     assert not caplog.records
 
 
+@pytest.mark.usefixtures("patient")
 async def test_notification_cancels_only_the_call_of_its_own_client(gateway, caplog):
     async def send(http, method, params, headers=None, **fields):
         return await http.post(

@@ -35,7 +35,9 @@ async def test_agent_keeps_its_files_through_a_timeout_and_an_exit(node, isolati
     ) as session:
         await session.run("import os; v = 2; os.remove('a'); open('b', 'w').write('1')")
         await session.with_files(lambda files: files.write("c", "2"))
-        step = await session.run("sum(range(10**12))", timeout=0.05)
+        for seconds in 0.05, 0.5, 5:  # until the snippet is inside `sum`, it can be interrupted
+            if (step := await session.run("sum(range(10**12))", timeout=seconds)).notice:
+                break
         assert "with its files, but without its variables" in step.notice
         await session.run(f"open('d', 'w').write('3'); {EXIT}")
         step = await session.run(f"{LIST}, v")

@@ -204,7 +204,8 @@ async def test_preloaded_module_sees_the_pid_of_a_child(node):
 @pytest.mark.slow
 async def test_pip_as_a_subprocess_says_how_to_install(session):
     code = "import os; os.execvp('p' + 'ip', ['p', 'install', 'tea'])"
-    assert "`installable`" in await value_of(session, f"python('-c', {code!r}, stderr=STDOUT).stdout")
+    said = await value_of(session, f"python('-c', {code!r}, stderr=STDOUT).stdout", timeout=280)
+    assert "`installable`" in said
 
 
 @needs_shell

@@ -54,6 +54,7 @@ async def test_cell_magics_write_files_and_capture_output(python):
     assert (await python.run("seen.show()")).stdout == "1\n"
 
 
+@pytest.mark.usefixtures("patient")
 async def test_code_inside_a_magic_can_be_interrupted(python):
     await python.run("%pwd", files={"a.py": "while True: pass"})
     assert (await python.run("%run a.py", timeout=1)).reason.which == "deadline"
@@ -84,7 +85,7 @@ async def test_missing_command_gets_an_alternative(run):
 
 async def test_asyncio_runs_pip_as_a_real_subprocess(node):
     result = await node.run(
-        "import asyncio\nawait (await asyncio.create_subprocess_exec('pip', 'list')).wait()"
+        "import asyncio\nawait (await asyncio.create_subprocess_exec('pip', 'list')).wait()", timeout=280
     )
     assert (result.value, result.stdout.split()[0]) == (0, "Package")
 

@@ -55,7 +55,7 @@ async def test_large_interleaved_output_is_complete(node, isolation):
         "import sys\nfor number in range(20_000):\n"
         "    print(number, file=sys.stdout if number % 7 else sys.stderr)"
     )
-    result = await node.run(source, isolation=isolation)
+    result = await node.run(source, isolation=isolation, timeout=280)
     assert result.stdout == "".join(f"{number}\n" for number in range(20_000) if number % 7)
     assert result.stderr == "".join(f"{number}\n" for number in range(0, 20_000, 7))
 

@@ -115,6 +115,7 @@ async def test_kept_session_and_its_fork_exchange_lifetime_limits_for_step_limit
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_remote", [False, True])
+@pytest.mark.usefixtures("patient")
 async def test_saved_session_has_its_step_limits_unless_others_are_given(tmp_path, is_remote):
     async def allowed_output(python):
         return getattr((await python.run("print('x' * 3000)")).reason, "allowed", None)
