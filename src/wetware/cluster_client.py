@@ -28,6 +28,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import defaultdict
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from wetware.base.backoff import ExponentialBackoff
@@ -60,12 +61,13 @@ if TYPE_CHECKING:
     from wetware.client.node_search import NodeLogin
     from wetware.client.reconnecting import ReconnectingProcess
     from wetware.client.remote import RemoteNode
+    from wetware.client.routing import Router
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import NodeKey
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
     from wetware.kept.client import KeptSandboxes
     from wetware.kv.client import Store
-    from wetware.pool.core.placement import Condition
+    from wetware.pool.core.placement import Candidate, Condition
     from wetware.pool.pool import Pool
     from wetware.schema.cluster_capnp import View_Record
     from wetware.schema.core_capnp import Session
@@ -126,6 +128,8 @@ class ClusterClient(RemoteWorkMethods):
         self._others: dict[PeerId, NodeLogin | None] = {}
         self._connect_locks: defaultdict[PeerId, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._pacer = DialPacer()
+        self._records: list[View_Record] = []
+        self._members: list[Candidate] | None = None
         self._timeout = timeout
         self.request_timeout: float | None = None
         self._attempts: dict[asyncio.Timeout, Connection] = {}
@@ -148,10 +152,26 @@ class ClusterClient(RemoteWorkMethods):
         )
         records = collected.records
         if not query:
+            self._records, self._members = records.copy(), None
             trust.record_accepted((record.peer for record in records), only=listed.restricts_nodes)
         if self._search is not None and not query:
             self._search.update_members(records, address)
         return records
+
+    @property
+    def members(self) -> Sequence[Candidate]:
+        """The latest result of `nodes`, which a client that reconnects refreshes regularly."""
+        if self._members is None:
+            from wetware.pool.core.placement import Candidate
+
+            self._members = [Candidate.of_record(each) for each in self._records]
+        return self._members
+
+    @cached_property
+    def _router(self) -> Router:
+        from wetware.client.routing import Router
+
+        return Router(self)
 
     async def unaccepted_members(self) -> list[View_Record]:
         """Return the members that get no work, because they lack `peering` or are too old."""
@@ -259,13 +279,14 @@ class ClusterClient(RemoteWorkMethods):
 
     @property
     def sandboxes(self) -> KeptSandboxes:
-        """The account's kept sandboxes. After a failover, `sandboxes[id]` returns a handle on the new node.
+        """The account's kept sandboxes. They spread over the nodes, and their handles survive a failover.
 
         Raises `LocalError` if they were not granted.
         """
         from wetware.client.failover_sandboxes import FailoverSandboxes
 
-        return FailoverSandboxes(lambda: self._remote_node(self.session))
+        _ = self._remote_node(self.session).sandboxes  # raises now if they were not granted
+        return FailoverSandboxes(self._router, "", self.at, lambda: self._remote_node(self.session))
 
     async def process(self, address: str) -> ReconnectingProcess:
         """Return a process by its address, `pid@peer id`. The handle survives a failover of this client.

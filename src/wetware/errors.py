@@ -27,6 +27,7 @@ __all__ = [
     "LimitError",
     "LocalError",
     "NodeLostError",
+    "NodeStoppingError",
     "NotRunnableError",
     "OutcomeUnknownError",
     "RemoteError",
@@ -103,6 +104,17 @@ class ClosedError(WetwareError):
 
 class BrokenError(WetwareError):
     """The operation failed for an external reason, such as a lost connection or a dead node."""
+
+
+class NodeStoppingError(BrokenError):
+    """A node has refused a request because it is stopping. The request can safely go elsewhere."""
+
+    error_code = "node-stopping"
+
+    def __init__(
+        self, message: str = "this node is starting or stopping: retry, or use another node"
+    ) -> None:
+        super().__init__(message)
 
 
 class OutcomeUnknownError(BrokenError):

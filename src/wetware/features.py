@@ -39,7 +39,7 @@ class Features:
         self.work = WorkExtension(guests, self.kv, self.sandbox, _open_work_session)
         self.kept = KeptExtension(guests, self.kv, self.sandbox, self.work, _open_work_session)
         self.leashes = LeashExtension(self.work.approval_requests)
-        self.tokens = TokensExtension(self.kv, self.work, self.kept.for_token, guests.blobs)
+        self.tokens = TokensExtension(self.kv, self.work, self.kept, guests.blobs)
         self.kept.templates = self.tokens.sandbox_spec
         self.accounts = AccountsExtension(guests, self.kv, self.work, self.tokens.purge)
         self.ordered: list[Extension] = [

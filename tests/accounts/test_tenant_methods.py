@@ -119,6 +119,8 @@ def probes(bob, ada):
     add("Sandboxes.list", lambda r: not r.infos and not r.next, lambda: boxes.list(by_age=True, limit=1))
     add("Sandboxes.create", REFUSED, lambda: boxes.create(options=b'{"template": "unknown"}', key=MARK))
     add("Sandboxes.open", REFUSED, lambda: boxes.open(id=f"../{ada.id}/{ada.sandbox}"))
+    add("Sandboxes.offer", REFUSED, lambda: boxes.offer(id=ada.sandbox))
+    add("Sandboxes.offer", REFUSED, lambda: boxes.offer(id=f"../{ada.id}/{ada.sandbox}"))
     add("Sandboxes.hold", lambda r: not r.cid, lambda: boxes.hold(name=MARK))
     add("HeldSession.confirm", REFUSED, lambda: boxes.hold(name="third").session.confirm(process=None))
     add("HeldSession.end", BLIND, lambda: boxes.hold(name="own").session.end())  # noqa: PLW0108 - `hold` must wait

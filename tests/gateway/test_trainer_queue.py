@@ -1,13 +1,11 @@
 """`--queue-timeout`: load and stalls never give a trainer a status that it counts as a failed test."""
 
 import asyncio
-import time
 
 import pytest
 from cluster_of_nodes import until
 from gateways import running_gateway
 
-from wetware.accounts.work_session import WorkSession
 from wetware.errors import BrokenError, LimitError
 from wetware.gateway import run_queue
 from wetware.process.reasons import Limit
@@ -21,7 +19,7 @@ def fake_runs(monkeypatch, run):
     call = TokenClient.call
 
     async def answer(self, method, /, **arguments):
-        if method != "run":
+        if method not in ("run", "queued_run"):
             return await call(self, method, **arguments)
         return {**DONE, "files": {}, "repeatable": True, **(await run(arguments["stdin"]) or {})}
 
@@ -77,7 +75,7 @@ async def test_failures_of_the_node_are_repeated_or_get_504(tmp_path, monkeypatc
         outcomes = [LimitError("full"), {"limit": "node-memory"}, {**late, "stalled": True}, {}]
         assert ((await post(http)).json()["status"], outcomes) == ("Success", [])
         outcomes = [{"limit": "node-memory", "exit_code": None, "repeatable": False}]
-        assert (await post(http)).json()["run_result"]["return_code"] == -9
+        assert (await post(http)).status_code == 507
         monkeypatch.setattr(run_queue, "FIRST_RETRY_SECONDS", 300)
         outcomes = [LimitError("full"), BrokenError("lost")]
         for message in "full", "lost":
@@ -90,19 +88,24 @@ async def test_stalled_run_is_repeated_only_if_it_can_have_had_no_effect(
     tmp_path, monkeypatch, queue_timeout
 ):
     async def run(*_, **__):
-        time.sleep(0.06)  # noqa: ASYNC251 - the stall
         return Result(stdout_bytes=b"", stderr_bytes=b"", reason=Limit(limits.pop(0), 1, 1))
 
-    monkeypatch.setattr(WorkSession, "run", run)
+    monkeypatch.setattr("wetware.tokens.session.run_on_clock", run)
     monkeypatch.setattr("wetware.tokens.session.resolve_spec", lambda *_: asyncio.sleep(0, {}))
-    monkeypatch.setattr("wetware.tokens.session.MAX_HARMLESS_STALL_SECONDS", 0)
-    monkeypatch.setattr("wetware.tokens.stalls.TICK_SECONDS", 0.02)
     async with running_gateway(tmp_path, queue_timeout=queue_timeout) as gateway, gateway.client() as http:
         for grants in {}, {"network": True}, {"capabilities": {"a": "a"}}, {"dirs": {"/a": "volume"}}:
             await gateway.admin.set_template("default", {"accounts": "all", **grants})
-            limits = ["deadline", "output"]
-            message = (await post(http)).json()["message"]
-            assert (limits, "stalled" in message) == ((["output"], True) if grants else ([], False)), grants
+            limits = ["node-cpu", "output"]
+            status = (await post(http)).status_code
+            assert (limits, status) == ((["output"], 507) if grants else ([], 200)), grants
+
+
+async def test_run_that_keeps_starving_gets_504_and_no_verdict(gateway, monkeypatch):
+    fake_runs(monkeypatch, lambda _: asyncio.sleep(0, {"limit": "deadline", "stalled": True}))
+    monkeypatch.setattr(run_queue, "FIRST_RETRY_SECONDS", 0)
+    async with gateway.client() as http:
+        answer = await post(http)
+    assert (answer.status_code, "not the code" in answer.text) == (504, True)
 
 
 @pytest.mark.slow

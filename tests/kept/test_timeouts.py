@@ -32,7 +32,9 @@ class World:
     @contextlib.asynccontextmanager
     async def node(self):
         ledger = Ledger(self.store, SimpleNamespace(bucket=None), "node")
-        keeper = Keeper(ledger, None, NodeLease(self.store, "node"), None)
+        keeper = Keeper(
+            ledger, None, NodeLease(self.store, "node"), None, SimpleNamespace(memory=SimpleNamespace())
+        )
         yield keeper.ledger
         await keeper.close()
 

@@ -20,7 +20,7 @@ from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.schema.accounts_capnp import Accounts
 from wetware.schema.gateway_capnp import Gateway
-from wetware.tokens import pacing, service, stalls
+from wetware.tokens import service, stalls
 from wetware.tokens.client import TokenAdmin, TokenClient
 from wetware.tokens.credentials import Credential
 from wetware.tokens.errors import InvalidTokenError, NotFoundError, NotPermittedError
@@ -350,15 +350,6 @@ async def test_node_stops_checking_a_token_whose_sessions_were_released(world):
     assert not tokens._membranes
 
 
-async def test_runs_of_a_burst_take_turns_but_long_ones_hold_up_no_other(monkeypatch):
-    monkeypatch.setattr(pacing, "TURNS", 1)
-    pacer = pacing.Pacer()
-    async with pacer.turn(), pacer.turn():
-        pass
-    async with pacer.turn():
-        assert pacer._turns.locked(), "a turn was released twice"
-
-
 def test_invalid_templates_are_refused():
     for table, reason in [
         ({}, "who may use it"),
@@ -371,6 +362,7 @@ def test_invalid_templates_are_refused():
         ({**SHARED, "packages": ["/etc"]}, "invalid requirement"),
         ({**SHARED, "installable": ["a b"]}, "invalid requirement"),
         ({**SHARED, "idle": []}, "invalid idle"),
+        ({**SHARED, "where": ["gpu"]}, "invalid condition"),
     ]:
         with pytest.raises(LocalError, match=reason):
             Template.parse(table)

@@ -132,13 +132,15 @@ def test_snapshot_keeps_a_copy_of_its_pages_only_from_its_second_process_on(imag
 
 
 @pytest.mark.slow
-def test_pools_hold_all_runs_that_pacing_admits_on_64_cores():
+def test_pools_hold_all_runs_that_the_gate_admits_on_64_cores():
     source = """if True:
         import os
         os.sched_getaffinity = lambda _: range(64)
-        from wetware.tokens.pacing import TURNS
+        import wetware.base.cpus
+        wetware.base.cpus._quota = lambda: 64
+        from wetware.wasm.scheduling.concurrency import CONCURRENT_RUNS
         from wetware.wasm.memory import image_memory, memories, stacks
         pools = image_memory.MAX_POOLED_MEMORIES, memories.MAX_POOLED_MEMORIES // 2, stacks.MAX_POOLED_STACKS
-        assert min(pools) > TURNS == 128, (pools, TURNS)
+        assert min(pools) > CONCURRENT_RUNS == 128, (pools, CONCURRENT_RUNS)
     """
     subprocess.run([sys.executable, "-c", source], check=True)

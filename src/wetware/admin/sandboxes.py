@@ -24,7 +24,7 @@ async def sandboxes_of(health: ClusterHealth, account: str) -> KeptSandboxes:
     """Return an account's sandboxes. Those of another account need `peering`, which is part of "all"."""
     node = await health.fleet.client.reached()
     if account == health.account:
-        return node.sandboxes
+        return health.fleet.client.sandboxes
     found = node.capability("peering", Peering).sandboxes(account=PeerId.parse(account).binary)
     return KeptSandboxes(found.sandboxes, node.await_slow_request)
 

@@ -268,10 +268,10 @@ class AsyncSandbox:
 async def _start_backend(placement: Placement, options: SandboxOptions) -> Backend:
     name = options.get("name")
     if sandbox := options.get("id"):
-        info = await (await placement.remote_node()).sandboxes[sandbox].info()
-        return KeptBackend(placement.remote_node, info, is_temporary=False)
+        info = await (await placement.client()).sandboxes[sandbox].info()
+        return KeptBackend(placement.client, info, is_temporary=False)
     if (template := options.get("template")) is not None:
-        return await KeptBackend.create(placement.remote_node, template, name, options.get("env"))
+        return await KeptBackend.create(placement.client, template, name, options.get("env"))
     if name is not None:
         await wait_for_dropped()
     return await SessionBackend.open(placement.node, name, options.get("expires"), _spec_of(options))

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from wetware.agents.async_session import StepInput
     from wetware.agents.options import SessionSpec
     from wetware.client.remote import RemoteNode
+    from wetware.cluster_client import ClusterClient
     from wetware.kept.client import KeptSandbox
     from wetware.kept.records import SandboxInfo
     from wetware.node import Node
@@ -226,10 +227,14 @@ class SessionBackend:
 
 
 class KeptBackend:
-    """A kept sandbox, through the node that `find_node` returns. If it `is_temporary`, closing deletes it."""
+    """A kept sandbox, through the client from `find_node`. If it `is_temporary`, closing deletes it."""
 
     def __init__(
-        self, find_node: Callable[[], Awaitable[RemoteNode]], info: SandboxInfo, *, is_temporary: bool
+        self,
+        find_node: Callable[[], Awaitable[ClusterClient | RemoteNode]],
+        info: SandboxInfo,
+        *,
+        is_temporary: bool,
     ) -> None:
         self._find_node, self.id, self.directory = find_node, info.id, info.directory
         self._handle: tuple[object, KeptSandbox] | None = None
@@ -238,7 +243,7 @@ class KeptBackend:
     @classmethod
     async def create(
         cls,
-        find_node: Callable[[], Awaitable[RemoteNode]],
+        find_node: Callable[[], Awaitable[ClusterClient | RemoteNode]],
         template: str,
         name: str | None,
         env: Mapping[str, str] | None,
@@ -258,10 +263,10 @@ class KeptBackend:
         return cls(find_node, info, is_temporary=name is None)
 
     async def handle(self) -> KeptSandbox:
-        """Return its handle on the client's current connection."""
+        """Return its handle of the current client."""
         node = await self._find_node()
-        if self._handle is None or self._handle[0] is not node.session:
-            self._handle = node.session, node.sandboxes[self.id]
+        if self._handle is None or self._handle[0] is not node:
+            self._handle = node, node.sandboxes[self.id]
         return self._handle[1]
 
     def refuse_own_function(self) -> None:

@@ -80,9 +80,10 @@ class Placement:
         given = await self._given.client() if isinstance(self._given, SharedClient) else self._given
         return await given.reached() if isinstance(given, ClusterClient) else given or await background_node()
 
-    async def remote_node(self) -> RemoteNode:
-        """Like `node`, for a kept sandbox."""
-        if not isinstance(node := await self.node(), RemoteNode):
+    async def client(self) -> ClusterClient | RemoteNode:
+        """Return the way to kept sandboxes."""
+        node = await self._given.client() if isinstance(self._given, SharedClient) else self._given
+        if not isinstance(node, ClusterClient | RemoteNode):
             raise LocalError(
                 "`template` and `id` need a cluster: pass True, an address or a client as `cluster`"
             )

@@ -5,11 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Sequence
 
     from wetware.capnp.rpc.vat import Connection
     from wetware.client.remote import RemoteNode
     from wetware.cluster.keys.identity import PeerId
+    from wetware.pool.core.placement import Candidate
     from wetware.schema.cluster_capnp import View_Record
     from wetware.schema.core_capnp import Session
 
@@ -28,6 +29,14 @@ class FailoverClient(Protocol):
     @property
     def connection(self) -> Connection:
         """The connection to the current node."""
+
+    @property
+    def node(self) -> PeerId:
+        """The current node."""
+
+    @property
+    def members(self) -> Sequence[Candidate]:
+        """The latest result of `nodes`."""
 
     async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
         """Send an idempotent request to a node."""

@@ -127,13 +127,12 @@ class Guard:
             turn = partial(self.admission.admit_in_turn, credential.token, charge, size, queued_until)
         else:
             self.admission.admit(credential.token, charge)
-        scope[SCOPE_KEY] = Caller(credential, session.client, sandbox, port, settings, charge, queued_until)
-        session.requests.add(exchange.end)
+        scope[SCOPE_KEY] = Caller(credential, session, sandbox, port, settings, charge, queued_until)
         try:
             app = self._ports if sandbox else self._api
-            await exchange.run(app, scope, charge, max_bytes, settings.body_seconds, turn)
+            with self._sessions.using(credential, exchange.end):
+                await exchange.run(app, scope, charge, max_bytes, settings.body_seconds, turn)
         finally:
-            session.requests.discard(exchange.end)
             charge.release()
 
     def metrics(self) -> list[Metric]:

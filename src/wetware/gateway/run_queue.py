@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import re
 import time
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.errors import LimitError
 from wetware.gateway.errors import HttpError, status_of
+from wetware.tokens.errors import NotPermittedError
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
 
 if TYPE_CHECKING:
@@ -22,6 +24,7 @@ __all__ = ["as_retryable", "is_run_request", "run_when_possible"]
 
 FIRST_RETRY_SECONDS: Final = 0.05
 MAX_RETRY_SECONDS: Final = 1.0
+MAX_ATTEMPTS: Final = 4
 _RUN_PATH: Final = re.compile(r"(/templates/[^/]+)?/run_code")
 """Any other path must keep the lower limit on bodies."""
 
@@ -39,30 +42,33 @@ def as_retryable(error: WetwareError) -> WetwareError:
 async def run_when_possible(caller: Caller, **arguments: object) -> RunOutcome:
     """Call the session's `run`, and repeat it if the node, and not the code, has failed.
 
-    A queued request is repeated until its time is up. Another is repeated once, and only after a stall.
+    A queued request is repeated until its time is up, and another one up to `MAX_ATTEMPTS` times in all.
     """
-    if not caller.queued_until:
-        run = await _run(caller, arguments)
-        return await _run(caller, arguments) if run.get("repeatable") and run.get("stalled") else run
-    delay = FIRST_RETRY_SECONDS
+    until, delay, attempts = caller.queued_until, FIRST_RETRY_SECONDS, 0
     while True:
         try:
-            return _undisturbed(await _run(caller, arguments))
-        except LimitError:
-            if time.monotonic() + delay > caller.queued_until:
+            run = await _run(caller, arguments)
+        except LimitError as error:
+            if not until:
                 raise
+            problem = str(error)
+        else:
+            if not run.get("stalled") and run["limit"] != NODE_MEMORY_LIMIT_NAME:
+                return run
+            problem = f"the node, and not the code, has failed: the run {run['reason']}"
+            if not run.get("repeatable"):  # after a 504, the client would repeat the run's effects
+                raise HttpError(507, f"{problem}; it may have had effects, so it was not repeated")
+            problem += "; retry, send fewer runs, or add nodes"
+        attempts += 1
+        if time.monotonic() + delay > until if until else attempts == MAX_ATTEMPTS:
+            raise HttpError(504, problem)
         await asyncio.sleep(delay)
         delay = min(2 * delay, MAX_RETRY_SECONDS)
 
 
 async def _run(caller: Caller, arguments: dict[str, object]) -> RunOutcome:
+    if caller.queued_until:
+        with contextlib.suppress(NotPermittedError):  # a node of 0.2.0, which has no queue
+            left = max(0.0, caller.queued_until - time.monotonic())
+            return cast("RunOutcome", await caller.session.call("queued_run", **arguments, max_wait=left))
     return cast("RunOutcome", await caller.session.call("run", **arguments))
-
-
-def _undisturbed(run: RunOutcome) -> RunOutcome:
-    if run.get("repeatable"):  # or the gateway, or the client after a 504, would repeat the run's effects
-        if run.get("stalled"):
-            raise LimitError("the node stalled during the run: retry")
-        if run["limit"] == NODE_MEMORY_LIMIT_NAME:
-            raise LimitError(f"the node ran out of memory ({run['reason']}): retry, or send fewer runs")
-    return run

@@ -131,11 +131,11 @@ def _parse(body: bytes, max_body: int) -> RunCodeRequest:
 def _reply(run: RunOutcome, lacks_files: bool) -> dict[str, object]:
     """Return the response without the output and the files. Its last field is `run_result`."""
     timed_out, code = run["limit"] in ("deadline", "cpu"), run["exit_code"]
-    notes = ["the node stalled during the run"] if run.get("stalled") else []
+    notes = []
     if code is None:
-        notes = [run["reason"], *(["a stopped run returns no files"] if lacks_files else []), *notes]
+        notes = [run["reason"], *(["a stopped run returns no files"] if lacks_files else [])]
     elif code and _OVERFLOW.search(str(run["stderr"][-1000:])):
-        notes = [_OVERFLOW_MESSAGE, *notes]
+        notes = [_OVERFLOW_MESSAGE]
     code = (None if timed_out else -9) if code is None else code & 0xFF  # Linux keeps only this byte
     return {
         # Never "SandboxError": clients retry that, and the code would reach the same limit again.

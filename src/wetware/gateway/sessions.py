@@ -3,27 +3,32 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
 from wetware.capnp.client import hook_of
-from wetware.errors import BrokenError, ClosedError, WetwareError
+from wetware.client.routing import Router
+from wetware.errors import BrokenError, ClosedError, NodeStoppingError, OutcomeUnknownError, WetwareError
 from wetware.gateway.errors import HttpError
+from wetware.gateway.spreading import SpreadSession
 from wetware.schema.gateway_capnp import Gateway
 from wetware.tokens import GATEWAY_GRANT
 from wetware.tokens.client import TokenClient
 from wetware.tokens.errors import InvalidTokenError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Iterator
 
     from wetware.base.metrics import Metric
+    from wetware.client.remote import RemoteNode
     from wetware.cluster_client import ClusterClient
     from wetware.node import Node
     from wetware.tokens.credentials import Credential
 
-__all__ = ["Backend", "ClusterBackend", "EmbeddedBackend", "OpenSession", "Sessions"]
+__all__ = ["Backend", "ClusterBackend", "EmbeddedBackend", "Sessions"]
 
 T = TypeVar("T")
 
@@ -37,14 +42,18 @@ RETRY_SECONDS: Final = 0.25
 
 
 class Backend(Protocol):
-    """The way to a node."""
+    """The way to the nodes."""
+
+    @property
+    def router(self) -> Router | None:
+        """Chooses among them; None if there is only one."""
 
     @property
     def is_connected(self) -> bool:
         """False while it searches for another node."""
 
-    async def ask(self, request: Callable[[Gateway], Awaitable[T]], /) -> T:
-        """Send an idempotent request."""
+    async def ask(self, request: Callable[[Gateway], Awaitable[T]], peer: str = "", /) -> T:
+        """Send an idempotent request to a node, by default to any."""
 
     def metrics(self) -> list[Metric]:
         """Return the node's metrics that only the gateway can export."""
@@ -54,7 +63,7 @@ class ClusterBackend:
     """Reaches a cluster as a client, and fails over to another node."""
 
     def __init__(self, client: ClusterClient) -> None:
-        self._client = client
+        self._client, self.router = client, Router(client)
 
     @property
     def is_connected(self) -> bool:
@@ -65,17 +74,19 @@ class ClusterBackend:
         """See `Backend`."""
         return []
 
-    async def ask(self, request: Callable[[Gateway], Awaitable[T]], /) -> T:
+    async def ask(self, request: Callable[[Gateway], Awaitable[T]], peer: str = "", /) -> T:
         """See `Backend`."""
-        return await self._client.repeat(
-            lambda node: node.ask(request(Gateway(hook_of(node.capability(GATEWAY_GRANT)))))
-        )
+
+        async def ask(node: RemoteNode) -> T:
+            return await node.ask(request(Gateway(hook_of(node.capability(GATEWAY_GRANT)))))
+
+        return await (ask(await self._client.at(peer)) if peer else self._client.repeat(ask))
 
 
 class EmbeddedBackend:
     """Reaches a node in this process, through the capability that a client would get."""
 
-    is_connected = True
+    is_connected, router = True, None
 
     def __init__(self, node: Node) -> None:
         self.node = node
@@ -86,17 +97,16 @@ class EmbeddedBackend:
         """See `Backend`."""
         return [] if self._store.blobs.bucket is None else self._store.blobs.bucket.bucket.metrics()
 
-    async def ask(self, request: Callable[[Gateway], Awaitable[T]], /) -> T:
+    async def ask(self, request: Callable[[Gateway], Awaitable[T]], _peer: str = "", /) -> T:
         """See `Backend`."""
         return await request(self._gateway)
 
 
-class OpenSession:
-    """A cached session.
+class _OpenSession:
+    """A cached session on one node.
 
     Attributes:
         client: the session.
-        requests: for each request in progress, a function that ends it with an error.
         was_used: whether it has had a request since the last check for idleness.
         watching: the task that waits for its end.
     """
@@ -105,44 +115,58 @@ class OpenSession:
 
     def __init__(self, client: TokenClient) -> None:
         self.client = client
-        self.requests: set[Callable[[WetwareError], None]] = set()
         self.was_used = True
 
 
 class Sessions:
-    """The sessions of the credentials that were used recently."""
+    """The sessions of the credentials that were used recently, each by the peer id of its node."""
 
     def __init__(self, backend: Backend) -> None:
         self.backend = backend
-        self._open: dict[Credential, OpenSession] = {}
+        self._open: dict[tuple[Credential, str], _OpenSession] = {}
+        self._requests: dict[Credential, set[Callable[[WetwareError], None]]] = {}
         self._pending = 0
         self._problem = ""
         self._is_closed = False
 
-    async def get(self, credential: Credential, until: float = 0.0) -> OpenSession:
-        """Return a credential's session. Add to its `requests` before awaiting, or its end may be missed.
+    async def get(self, credential: Credential, until: float = 0.0) -> TokenClient:
+        """Return a credential's session. Enter `using` before awaiting, or its end may be missed.
 
         While no node can check the credential, try again up to the monotonic time `until`.
         """
-        if credential not in self._open:
-            if self._pending >= MAX_PENDING_CHECKS:
-                raise HttpError(503, "the gateway is checking too many tokens: retry later")
+        router, reach = self.backend.router, partial(self._at, credential)
+        if (known := self._open.get((credential, router.home if router else ""))) is not None:
+            known.was_used, client = True, known.client
+        elif self._pending >= MAX_PENDING_CHECKS:
+            raise HttpError(503, "the gateway is checking too many tokens: retry later")
+        else:
             self._pending += 1
             try:
-                client = await self._check(credential, until)
+                client = await self._check(reach, until)
             finally:
                 self._pending -= 1
             self._problem = ""
-            if credential not in self._open:  # a concurrent request may have been faster
-                self._add(credential, OpenSession(client))
-        session = self._open[credential]
-        session.was_used = True
-        return session
+        return SpreadSession(router, client, reach) if router else client
 
-    async def _check(self, credential: Credential, until: float) -> TokenClient:
+    @contextlib.contextmanager
+    def using(self, credential: Credential, end: Callable[[WetwareError], None]) -> Iterator[None]:
+        """Call `end` if a request with this credential must end during the block."""
+        (requests := self._requests.setdefault(credential, set())).add(end)
+        try:
+            yield
+        finally:
+            requests.discard(end)
+            if not requests:
+                del self._requests[credential]
+
+    async def _check(self, reach: Callable[[str], Awaitable[TokenClient]], until: float) -> TokenClient:
+        async def accept(client: TokenClient, _peer: str) -> TokenClient:
+            return client
+
+        router = self.backend.router
         while not self._is_closed:
             try:
-                return await self.backend.ask(lambda gateway: TokenClient.open(gateway, credential))
+                return await (router.send(reach, accept) if router else reach(""))
             except InvalidTokenError:
                 raise
             except WetwareError as error:  # the request is not at fault, and its sender may be a stranger
@@ -154,18 +178,28 @@ class Sessions:
             await asyncio.sleep(RETRY_SECONDS)
         raise HttpError(503, "no node can check the token: retry later, or see the gateway's log")
 
-    def _add(self, credential: Credential, session: OpenSession) -> None:
+    async def _at(self, credential: Credential, peer: str) -> TokenClient:
+        if (key := (credential, peer)) not in self._open:
+            client = await self.backend.ask(lambda gateway: TokenClient.open(gateway, credential), peer)
+            if self._is_closed:  # a request that undoes its work still needs a session
+                return client
+            if key not in self._open:  # a concurrent request may have been faster
+                self._add(key, _OpenSession(client))
+        self._open[key].was_used = True
+        return self._open[key].client
+
+    def _add(self, key: tuple[Credential, str], session: _OpenSession) -> None:
         if len(self._open) >= MAX_CACHED_SESSIONS:
-            unused = next((key for key, each in self._open.items() if not each.requests), None)
+            unused = next((each for each in self._open if each[0] not in self._requests), None)
             if unused is not None:
                 self._open.pop(unused).watching.cancel()
-        self._open[credential] = session
-        session.watching = asyncio.create_task(self._watch(credential, session), name="token session")
+        self._open[key] = session
+        session.watching = asyncio.create_task(self._watch(key, session), name="token session")
 
-    async def _watch(self, credential: Credential, session: OpenSession) -> None:
-        reason: WetwareError = ClosedError("the gateway is stopping: retry later")
+    async def _watch(self, key: tuple[Credential, str], session: _OpenSession) -> None:
+        (credential, peer), router = key, self.backend.router
         try:
-            while session.was_used or session.requests:
+            while session.was_used or credential in self._requests:
                 session.was_used = False
                 try:
                     async with asyncio.timeout(IDLE_SECONDS):
@@ -173,16 +207,23 @@ class Sessions:
                 except TimeoutError:
                     continue
         except WetwareError as error:
-            reason = BrokenError(str(error)).with_code(error.error_code)
+            # A node fails its own calls. Its trouble must not end the requests that other nodes serve.
+            has_left = error.error_code in (NodeStoppingError.error_code, OutcomeUnknownError.error_code)
+            if error.error_code == "token-revoked" or not router or (peer == router.home and not has_left):
+                self._end_requests(credential, BrokenError(str(error)).with_code(error.error_code))
         finally:
-            if self._open.get(credential) is session:
-                del self._open[credential]
-            for end in list(session.requests):
-                end(reason)
+            if self._open.get(key) is session:
+                del self._open[key]
+
+    def _end_requests(self, credential: Credential, reason: WetwareError) -> None:
+        for end in list(self._requests.get(credential, ())):
+            end(reason)
 
     async def close(self) -> None:
         """Drop all sessions, and end their requests."""
         self._is_closed = True
+        for credential in list(self._requests):
+            self._end_requests(credential, ClosedError("the gateway is stopping: retry later"))
         tasks = [session.watching for session in self._open.values()]
         for task in tasks:
             task.cancel()

@@ -89,7 +89,7 @@ class BufferCharge:
             return None
         try:
             if more > 0:
-                memory.acquire(more)
+                memory.acquire(more, process.fiber)
         except LimitError as error:
             return Limit(error.limit, error.used, error.allowed)
         try:

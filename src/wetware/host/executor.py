@@ -477,6 +477,12 @@ class Executor:
             else:  # pragma: no cover - the list is exhaustive
                 raise RuntimeError(f"unhandled instruction {item!r}")
 
+    def hold(self, process: Process, *, held: bool) -> None:
+        """Stop a process for the node's own reasons, or let it continue. That does not end a pause."""
+        if process.entry.live and not process.entry.suspended:
+            runner = self._runner_of(process.fiber)
+            (runner.suspend if held else runner.resume)(process.fiber)
+
     def _pause_subprocesses(self, root: Entry) -> None:
         """Pause or resume a sandbox's subprocesses or a site's processes, to match their root or leader."""
         for child in (root.children or {}).values():

@@ -162,6 +162,28 @@ class Process:
         return isinstance(self.fiber, IsolatedGuest)
 
     @property
+    def is_held(self) -> bool:
+        """Whether `Executor.hold` has stopped the process, or one of its subprocesses."""
+        return any(
+            each.fiber.suspended and not each.entry.suspended for each in (self, *self._subprocesses())
+        )
+
+    @property
+    def has_started(self) -> bool:
+        """False while the process waits for its worker."""
+        return isinstance(self.fiber, Fiber) or self.fiber.started.is_set()
+
+    @property
+    def wants_core(self) -> bool:
+        """Whether the process, or one of its subprocesses, is running or ready to run."""
+        return any(each.fiber.state in ("ready", "running") for each in (self, *self._subprocesses()))
+
+    def _subprocesses(self) -> list[Process]:
+        """Return those that run apart from it. In a worker, all share one thread."""
+        children = (self.entry.children or {}).values() if isinstance(self.fiber, Fiber) else ()
+        return [each.what for each in children if isinstance(each.what, Process) and each.what.root is self]
+
+    @property
     def reason(self) -> ExitReason | None:
         """The exit reason, or None while the process is alive."""
         return self.entry.reason if self.entry.state == EXITED else None

@@ -69,7 +69,7 @@ class KeptSandboxes:
     """
 
     def __init__(self, capability: Client | Server, wait: Wait | None = None) -> None:
-        self.capability = wire.Sandboxes(hook_of(capability))
+        self.capability = self._target = wire.Sandboxes(hook_of(capability))
         self._wait = wait
 
     async def _call(self, call: Awaitable[_T], /) -> _T:
@@ -127,7 +127,7 @@ class KeptSandboxes:
             on_timeout=on_timeout,
             idle=checked_seconds("idle", idle),
         )
-        call = self.capability.create(options=options.checked().encode(), key=key)
+        call = self._target.create(options=options.checked().encode(), key=key)
         info = SandboxInfo.decode((await self._call(call)).info)
         if info.internet and not internet:
             raise LocalError(f"the key {key!r:.60} belongs to a sandbox with internet: use another key")
@@ -138,7 +138,7 @@ class KeptSandboxes:
         check_key("id", after)
         found: list[SandboxInfo] = []
         while len(found) < limit:
-            page = await self._call(self.capability.list(after=after, limit=min(limit - len(found), 1000)))
+            page = await self._call(self._target.list(after=after, limit=min(limit - len(found), 1000)))
             found += map(SandboxInfo.decode, page.infos)
             if not (after := page.next):
                 break
@@ -150,7 +150,7 @@ class KeptSandboxes:
         """Yield the sandboxes, but no named session. `after` is a position from `records.position_of`."""
         check_key("position", after)
         while True:
-            call = self.capability.list(after=after, limit=page_size, by_age=True, newest_first=newest_first)
+            call = self._target.list(after=after, limit=page_size, by_age=True, newest_first=newest_first)
             page = await self._call(call)
             for info in map(SandboxInfo.decode, page.infos):
                 yield info
@@ -159,7 +159,7 @@ class KeptSandboxes:
             page_size = 0  # the node's largest, since the caller is searching or reads all
 
     def __getitem__(self, sandbox: str) -> KeptSandbox:
-        return KeptSandbox(self.capability, sandbox, self._call)
+        return KeptSandbox(self._target, sandbox, self._call)
 
 
 class KeptSandbox:

@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 from weakref import WeakValueDictionary
 
-from wetware.errors import BrokenError, RemoteError
+from wetware.errors import BrokenError, NodeStoppingError, RemoteError
 from wetware.host.extension import Extension
 
 if TYPE_CHECKING:
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.extension import ClusterContext
     from wetware.host.guest_sessions import Guests
+    from wetware.host.run_gate import RunGate
     from wetware.kept.node.access import AccountState
     from wetware.kept.node.interpreter import Templates
     from wetware.kept.node.keeper import Keeper
@@ -35,6 +36,8 @@ if TYPE_CHECKING:
 __all__ = ["KeptExtension"]
 
 STORE_POLL_INTERVAL_SECONDS: Final = 2.0
+MAX_GRACE_SECONDS: Final = 5.0
+"""How long running code may take before a stop interrupts it. More would take time from the saves."""
 
 
 def _may_keep(grant: Grant) -> bool:
@@ -65,6 +68,7 @@ class KeptExtension(Extension):
         self._open_session = open_session
         self._states: WeakValueDictionary[PeerId, AccountState] = WeakValueDictionary()
         self._keeper: Keeper | None = None
+        self._gate: RunGate | None = None
         self._is_member = self._is_saving = False
 
     async def open(self, cluster: ClusterContext) -> None:
@@ -97,15 +101,14 @@ class KeptExtension(Extension):
         from wetware.kept.node.access import Access, AccountState
         from wetware.kept.node.server import SandboxesServer
 
-        def keeper() -> Keeper:
+        def check_grant() -> None:
             if not _may_keep(self._cluster.policy.decide(account)):
                 raise RemoteError(
                     "to keep sandboxes, an account needs the grant 'tenant', or 'exec' and 'jobs'"
                 )
-            return self.keeper()
 
         state = self._states.setdefault(account, AccountState())
-        return SandboxesServer(Access(str(account), state, keeper, leases, only))
+        return SandboxesServer(Access(str(account), state, self.keeper, check_grant, leases, only))
 
     def _leases(self, account: PeerId) -> Store:
         from wetware.kv.client import Store
@@ -116,10 +119,28 @@ class KeptExtension(Extension):
         if (state := self._states.pop(account, None)) is not None:
             state.revoked = reason
 
+    def gate(self) -> RunGate:
+        """Return the queue that sandboxes share with the runs of tokens."""
+        if self._gate is None:
+            from wetware.base.cpus import usable_cpus
+            from wetware.host.run_gate import RunGate
+
+            self._gate = RunGate(self._guests.executor, usable_cpus())
+        return self._gate
+
+    def check_node(self, where: Sequence[str]) -> None:
+        """Raise `RemoteError` unless this node meets a template's conditions."""
+        if where:
+            from wetware.kept.placement import check_where
+            from wetware.pool.core.placement import Candidate
+
+            beat = self._cluster.heartbeat()
+            check_where(Candidate(str(beat.peer), beat.host, self._cluster.start, tuple(beat.meta)), where)
+
     def keeper(self) -> Keeper:
         """Return this node's sandboxes. Raises `BrokenError` unless the node is in a cluster."""
         if not self._is_member:
-            raise BrokenError("this node is starting or stopping: try again, or use another node")
+            raise NodeStoppingError
         if self._keeper is None:
             from wetware.kept.node.interpreter import Launcher
             from wetware.kept.node.keeper import Keeper
@@ -133,9 +154,12 @@ class KeptExtension(Extension):
                 Ledger(
                     InternalRecords(self._kv.store.service), sessions, str(self._cluster.heartbeat().peer)
                 ),
-                Launcher(self.templates, accounts, admission, sessions, self._guests.executor),
+                Launcher(
+                    self.templates, accounts, admission, sessions, self._guests.executor, self.check_node
+                ),
                 self._work.lease,
                 self._reach,
+                self.gate(),
             )
         return self._keeper
 
@@ -153,7 +177,7 @@ class KeptExtension(Extension):
 
     @contextlib.asynccontextmanager
     async def joined(self) -> AsyncIterator[None]:
-        self._is_member = True
+        self._is_member, self._gate = True, None
         starting = asyncio.create_task(self._start_with_the_store(), name="kept sandboxes")
         try:
             yield
@@ -168,13 +192,21 @@ class KeptExtension(Extension):
         may_have_sandboxes = not self._keeper.index.is_empty if self._keeper else self._kv.store.exists
         peers = self._cluster.peers() if may_have_sandboxes else None
         # Other nodes can still connect, to fetch the saves.
-        await asyncio.gather(self.drain(), wait_for_saving_nodes(peers))
+        await asyncio.gather(self._save(min(grace, MAX_GRACE_SECONDS)), wait_for_saving_nodes(peers))
 
     async def drain(self) -> None:
         """Save the sandboxes, before the node ends their processes."""
+        await self._save(0.0)
+
+    async def _save(self, grace: float) -> None:
         keeper, self._keeper, self._is_member = self._keeper, None, False
-        if keeper is not None:
-            self._is_saving = True
+        if keeper is None:
+            await self.gate().close(grace)
+            return
+        self._is_saving = True
+        try:
+            await keeper.gate.close(grace)
+        finally:
             try:
                 self.unsaved_at_stop = await keeper.close()
             finally:
@@ -193,6 +225,11 @@ class KeptExtension(Extension):
 
         keeper = self._keeper
         return [
+            Metric(
+                "waiting_runs",
+                "Runs of gateways, and requests of kept sandboxes, that wait for a core or for memory.",
+                self._gate.waiting if self._gate else 0,
+            ),
             Metric(
                 "awake_sandboxes",
                 "Kept sandboxes that have a process on this node.",

@@ -80,7 +80,7 @@ EFFECTS: Final = {
         "file start>file run>file,start info setTimeout>kill pause resume save kill fork commands attach"
     ),
     "kept:OutputSink": "write",
-    "kept:Sandboxes": "create list open hold",
+    "kept:Sandboxes": "create list open hold offer",
     "peering:Half,Witness": "ended undo",
     "peering:LinkEnd": "link",
     "peering:Peering": (

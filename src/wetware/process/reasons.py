@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "DEADLINE",
+    "NODE_CPU",
     "RESTART",
     "ExitReason",
     "Exited",
@@ -51,6 +52,8 @@ __all__ = [
 
 DEADLINE: Final = "deadline"
 """The only limit with its own exit code, as in the Go middleware (a context deadline)."""
+NODE_CPU: Final = "node-cpu"
+"""The limit of a run that has waited for a core for so long that it did not get its time."""
 
 _FORMATTER_BY_LIMIT: Final[dict[str, Callable[[float], str]]] = {
     **dict.fromkeys(("idle", "execution-timeout"), format_duration),
@@ -237,7 +240,11 @@ class Limit(_Reason):
         return 124 if self.which == DEADLINE else 125
 
     def __str__(self) -> str:
+        if self.which == NODE_CPU:
+            return "was stopped, because its overloaded node could not give it its time"
         text = f"reached its {self.which} limit"
+        if self.which == "node-memory":
+            text = "was stopped, because its node ran out of memory at the node-memory limit"
         allowed, used = (None if n is None else amount(self.which, n) for n in (self.allowed, self.used))
         if allowed is not None:
             text += f" of {allowed}"

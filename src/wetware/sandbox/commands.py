@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Self, TypedDict, TypeVar, U
 from wetware.base.keyword_arguments import check_names, to_seconds
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import release
-from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.errors import BrokenError, LocalError, NodeStoppingError, WetwareError
 from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.connection import SandboxEndedError, encoded, os_error
 from wetware.sandbox.result import Result
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.connection import Connect, Connection
     from wetware.schema.sandbox_capnp import Command as CommandClient
-    from wetware.schema.sandbox_capnp import Command_WaitResults
+    from wetware.schema.sandbox_capnp import Command_WaitResults, Sandbox_StartResults
     from wetware.wasm.limits import Limits
 
 __all__ = ["Command", "CommandInput", "CommandOptions", "Commands", "Output"]
@@ -228,11 +228,12 @@ class Commands:
         async with contextlib.AsyncExitStack() as stack:
             connection = await stack.enter_async_context(self._connect())
             call = connection.sandbox.start(argv=argv, env=env, cwd=cwd, merge_stderr=merged, timeout=seconds)
+            starting = _start_task(connection.wait(call))
             try:  # not cancelled, because the command could then start without a handle
-                reply = await asyncio.shield(_start_task(connection.wait(call)))
+                reply = await asyncio.shield(starting)
             except asyncio.CancelledError:
-                _start_task(call.command.signal(number=int(SIGKILL)))
-                del call  # or the traceback would keep the command's buffers on the node
+                _start_task(_kill_once_started(starting))
+                del call, starting  # or the traceback would keep the command's buffers on the node
                 raise
             if reply.errno:
                 raise os_error(reply.errno, problem=reply.problem)
@@ -300,8 +301,7 @@ class Commands:
                     command = await starting
                     if step_output := command._step_output:  # noqa: SLF001 - of this module
                         collected.limit = step_output
-                        if asked is None:  # only the node knows the template's deadline
-                            limit.reschedule(None)
+                        limit.reschedule(None)  # only the node knows the template's deadline, and its load
                     tasks.callback(_start_task(_feed(command, stdin)).cancel)
                     if max_cpu is not None:
                         watch = CpuWatch(self._measure, used, max_cpu, partial(expire, limit))
@@ -330,7 +330,9 @@ class Commands:
             cpu = -1.0
             for _ in range(_MAX_KILL_CHECKS):
                 if (await asyncio.wait([answered], timeout=_KILL_CHECK_SECONDS))[0]:
-                    answered.result()
+                    # That refusal would pass for one of the command, which its sender would then repeat.
+                    if getattr(answered.exception(), "error_code", "") != NodeStoppingError.error_code:
+                        answered.result()
                     return
                 before, (cpu, _memory) = cpu, await self._measure()
                 if cpu == before:  # it is paused
@@ -381,6 +383,10 @@ async def _wait_for_exit(
 ) -> Command_WaitResults:
     async with use:
         return await connection.wait(client.wait())
+
+
+async def _kill_once_started(starting: Awaitable[Sandbox_StartResults]) -> None:
+    await (await starting).command.signal(number=int(SIGKILL))
 
 
 async def _feed(command: Command, stdin: bytes) -> None:

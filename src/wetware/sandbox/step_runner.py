@@ -47,6 +47,7 @@ from wetware.spawn.waiting import timeout_excluding_approval_waits
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
+    from contextlib import AbstractAsyncContextManager
 
     from wetware.base.limit_table import LimitSpec
     from wetware.process.reasons import ExitReason
@@ -153,7 +154,7 @@ class StepRunner:
             if (reply := streams.reply_if_complete()) is not None:
                 await asyncio.sleep(0)  # or a loop of short snippets would starve other tasks
             else:
-                async with timeout_excluding_approval_waits(seconds, self._granted_clients) as limit:
+                async with self._time_limit(seconds) as limit:
                     if max_cpu is not None:
                         watch = CpuWatch(self._cpu_and_memory, used, max_cpu, partial(expire, limit))
                     try:
@@ -170,7 +171,7 @@ class StepRunner:
         except TimeoutError:
             if not limit.expired():
                 raise
-            stopped = (watch and watch.exceeded) or Limit("deadline", seconds, seconds)
+            stopped = (watch and watch.exceeded) or self._timeout_reason(seconds)
             reply = await self._interrupt(stopped)
         except asyncio.CancelledError:
             # Without `uninterrupted`, a second cancellation would make `_interrupt` kill the process.
@@ -203,6 +204,21 @@ class StepRunner:
             seconds=time.monotonic() - started,
         )
 
+    def _time_limit(self, seconds: float) -> AbstractAsyncContextManager[asyncio.Timeout]:
+        return timeout_excluding_approval_waits(seconds, self._granted_clients)
+
+    def _grace(self) -> AbstractAsyncContextManager[asyncio.Timeout]:
+        """Limit the wait for an interrupted snippet. A busy machine must not cost it its variables."""
+        from wetware.host.run_clock import own_time_limit  # loads the RPC layer
+
+        if isinstance(self._process, Process):
+            return own_time_limit(self._process, INTERRUPT_GRACE_SECONDS)
+        return asyncio.timeout(INTERRUPT_GRACE_SECONDS)
+
+    def _timeout_reason(self, seconds: float, /) -> Limit:
+        """Return why the last `_time_limit` has expired."""
+        return Limit("deadline", seconds, seconds)
+
     async def _end_for_restart(self, _packages: object, /) -> str:
         """End the process with the reason `RESTART`, or return why not. The guest has listed its packages."""
         try:
@@ -229,7 +245,7 @@ class StepRunner:
         """Interrupt the snippet and return its reply, or None if the process had to be killed."""
         try:
             try:
-                async with asyncio.timeout(INTERRUPT_GRACE_SECONDS):
+                async with self._grace():
                     await self._streams.send(encode_request({"interrupt": True}))
                     reply = await self._streams.wait_for_reply(checked=False)
             except TimeoutError:  # the snippet may have replied in time, with much to decode

@@ -29,6 +29,13 @@ interface Sandboxes {
 
   hold @3 (name :Text) -> (session :HeldSession, cid :Text, notice :Text, losses :Data);
   # Take the lease on a named session whose process the caller runs. `cid` is its last save, or empty.
+
+  offer @4 (template :Text, id :Text)
+    -> (holder :Text, where :List(Text), stays :Bool, refusal :Text, software :List(Text), memory :UInt64);
+  # Say how this node would run a template, or with `id` that of a sandbox, so that a client can choose a node.
+  # `holder` is the node on which it is awake. `stays` means that the template uses a volume or a capability,
+  # which differ between nodes, and has no `where`. `refusal` is empty if the node accepts the template.
+  # `software` and `memory` are what a new sandbox would get.
 }
 
 interface KeptSandbox extends(Sandbox.Sandbox) {

@@ -122,6 +122,34 @@ class Sandboxes_HoldResults_Pipeline(_rt.Pipeline):
     session: _rt.Pipelined[HeldSession] = _rt.pipelined(0)
 class Sandboxes_HoldResults_Promise(Sandboxes_HoldResults_Pipeline, _rt.PendingCall[Sandboxes_HoldResults]): __slots__ = ()
 
+class Sandboxes_OfferParams(_rt.StructReader, size=(0, 2), id=0xc6a79f3d31addffa):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandboxes_OfferParams_Builder"
+    template: _rt.Text = _rt.at(0)
+    id: _rt.Text = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandboxes_OfferParams_Fields]) -> Sandboxes_OfferParams_Builder:
+        return _rt.new_message(Sandboxes_OfferParams_Builder, fields)
+class Sandboxes_OfferParams_Builder(Sandboxes_OfferParams, _rt.StructBuilder): __slots__ = ()
+
+class Sandboxes_OfferResults(_rt.StructReader, size=(2, 4), id=0xe9f9f7d47a75b287):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandboxes_OfferResults_Builder"
+    holder: _rt.Text = _rt.at(0)
+    where: _rt.TextList = _rt.at(1)
+    stays: _rt.Bool = _rt.at(0)
+    refusal: _rt.Text = _rt.at(2)
+    software: _rt.TextList = _rt.at(3)
+    memory: _rt.UInt64 = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandboxes_OfferResults_Fields]) -> Sandboxes_OfferResults_Builder:
+        return _rt.new_message(Sandboxes_OfferResults_Builder, fields)
+class Sandboxes_OfferResults_Builder(Sandboxes_OfferResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_where: _rt.InitList[str] = _rt.init("where")
+    init_software: _rt.InitList[str] = _rt.init("software")
+class Sandboxes_OfferResults_Promise(_rt.PendingCall[Sandboxes_OfferResults]): __slots__ = ()
+
 class Sandboxes(_rt.Client, id=0x97fcad31f2855335):
     """The kept sandboxes of one account."""
     __slots__ = ()
@@ -133,6 +161,8 @@ class Sandboxes(_rt.Client, id=0x97fcad31f2855335):
     OpenResults: _rt.TypeAlias = "Sandboxes_OpenResults"
     HoldParams: _rt.TypeAlias = "Sandboxes_HoldParams"
     HoldResults: _rt.TypeAlias = "Sandboxes_HoldResults"
+    OfferParams: _rt.TypeAlias = "Sandboxes_OfferParams"
+    OfferResults: _rt.TypeAlias = "Sandboxes_OfferResults"
     Server: _rt.TypeAlias = "Sandboxes_Server"
     @_rt.method(0)
     def create(self, **params: _rt.Unpack[Sandboxes_CreateParams_Fields]) -> Sandboxes_CreateResults_Promise:
@@ -157,6 +187,14 @@ class Sandboxes(_rt.Client, id=0x97fcad31f2855335):
     def hold(self, **params: _rt.Unpack[Sandboxes_HoldParams_Fields]) -> Sandboxes_HoldResults_Promise:
         """Take the lease on a named session whose process the caller runs. `cid` is its last save, or empty."""
         ...
+    @_rt.method(4)
+    def offer(self, **params: _rt.Unpack[Sandboxes_OfferParams_Fields]) -> Sandboxes_OfferResults_Promise:
+        """Say how this node would run a template, or with `id` that of a sandbox, so that a client can choose a node.
+        `holder` is the node on which it is awake. `stays` means that the template uses a volume or a capability,
+        which differ between nodes, and has no `where`. `refusal` is empty if the node accepts the template.
+        `software` and `memory` are what a new sandbox would get.
+        """
+        ...
 class Sandboxes_Server(_rt.Server, client=Sandboxes):
     __slots__ = ()
     @_rt.abstractmethod
@@ -176,6 +214,10 @@ class Sandboxes_Server(_rt.Server, client=Sandboxes):
     async def hold(
         self, *, name: str, context: _rt.CallContext,
     ) -> _rt.Returns[Sandboxes_HoldResults, Sandboxes_HoldResults_Fields]: ...
+    @_rt.abstractmethod
+    async def offer(
+        self, *, template: str, id: str, context: _rt.CallContext,
+    ) -> _rt.Returns[Sandboxes_OfferResults, Sandboxes_OfferResults_Fields]: ...
 
 class KeptSandbox_InfoResults(_rt.StructReader, size=(0, 1), id=0x849c57b9afea1cd9):
     __slots__ = ()
@@ -602,6 +644,13 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Sandboxes_HoldResults_Fields = _rt.TypedDict("Sandboxes_HoldResults_Fields", {
         "session": "HeldSession | HeldSession_Server | None", "cid": "str", "notice": "str",
         "losses": "_rt.Bytes",
+    }, total=False)
+    Sandboxes_OfferParams_Fields = _rt.TypedDict("Sandboxes_OfferParams_Fields", {
+        "template": "str | None", "id": "str | None",
+    }, total=False)
+    Sandboxes_OfferResults_Fields = _rt.TypedDict("Sandboxes_OfferResults_Fields", {
+        "holder": "str", "where": "_rt.Iterable[str]", "stays": "bool", "refusal": "str",
+        "software": "_rt.Iterable[str]", "memory": "int",
     }, total=False)
     KeptSandbox_InfoResults_Fields = _rt.TypedDict("KeptSandbox_InfoResults_Fields", {
         "info": "_rt.Bytes",

@@ -26,8 +26,8 @@ __all__ = ["GatewayReport", "NewToken", "RunOutcome", "TokenAdmin", "TokenClient
 class RunOutcome(TypedDict):
     """The result of the method `run`, as in `Result`. `limit` names the limit that ended it, if any.
 
-    Large output is bytes, if the caller has passed `large`. `stalled` means that the run has reached its
-    deadline after a stall of the node, and `repeatable` that it can have had no effect. Older nodes send
+    Large output is bytes, if the caller has passed `large`. `stalled` means that the node, and not the
+    code, has kept the run from finishing, and `repeatable` that it can have had no effect. Older nodes send
     neither.
     """
 

@@ -7,16 +7,17 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from wetware.cluster.keys.identity import PeerId
-from wetware.errors import BrokenError, RemoteError
+from wetware.errors import NodeStoppingError, RemoteError
 from wetware.host.extension import Extension
 from wetware.tokens import ADMIN_GRANT, GATEWAY_GRANT
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Mapping
+    from collections.abc import AsyncIterator, Mapping
 
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.host.extension import ClusterContext
+    from wetware.kept.extension import KeptExtension
     from wetware.kv.extension import KvExtension
     from wetware.services.blobs.server import NodeBlobs
     from wetware.tokens.service import TokenService
@@ -35,12 +36,12 @@ class TokensExtension(Extension):
         self,
         kv: KvExtension,
         work: WorkExtension,
-        sandboxes: Callable[[PeerId, str], Server],
+        kept: KeptExtension,
         blobs: NodeBlobs[PeerId],
     ) -> None:
         self._kv = kv
         self._work = work
-        self._sandboxes = sandboxes
+        self._kept = kept
         self._blobs = blobs
         self._service: TokenService | None = None
         self._is_member = False
@@ -71,12 +72,12 @@ class TokensExtension(Extension):
     def service(self) -> TokenService:
         """Return the node's token sessions. They are loaded at their first use."""
         if not self._is_member:
-            raise BrokenError("the node is starting or stopping: retry later")
+            raise NodeStoppingError
         if self._service is None:
             from wetware.tokens.service import TokenService
 
             self._service = TokenService(
-                self._kv.store, self._policy, self._work.accounts, self._sandboxes, self._blobs
+                self._kv.store, self._policy, self._work.accounts, self._kept, self._blobs
             )
         return self._service
 

@@ -3,23 +3,30 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.limit_table import DEFAULTS, parse_limits, resolve
 from wetware.errors import LocalError
-from wetware.process.reasons import Limit
+from wetware.host.run_clock import RunClock, elapsed_cap
+from wetware.process.reasons import DEADLINE, Limit
+from wetware.process.stimuli import Kill
 from wetware.sandbox.agent_limits import AGENT_LIMITS
+from wetware.sandbox.run import run_observed
+from wetware.sandbox.running import ActiveRun, EndedRun
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from wetware.client.remote import RemoteNode
+    from wetware.host.executor import Executor
+    from wetware.host.run_gate import Turn
     from wetware.sandbox.result import Result
     from wetware.tokens.client import RunOutcome
     from wetware.tokens.templates import Template
 
-__all__ = ["INTERPRETER_BYTES", "outcome_of", "script_spec"]
+__all__ = ["INTERPRETER_BYTES", "outcome_of", "run_on_clock", "script_spec"]
 
 OUTPUT_BYTES: Final = 32 << 20
 """The default output limit, which holds a million 64-bit numbers."""
@@ -34,8 +41,8 @@ _MAX_TEXT_BYTES: Final = 1 << 20
 
 def script_spec(
     template: Template, node: RemoteNode, seconds: float | None, memory: int | None, *, large: bool
-) -> dict[str, object]:
-    """Return the stored arguments of a script's run. Raises `LocalError`.
+) -> tuple[dict[str, object], float]:
+    """Return the stored arguments of a script's run, and its timeout for `run_on_clock`. Raises `LocalError`.
 
     Args:
         template: Its limits are the ceiling.
@@ -58,8 +65,37 @@ def script_spec(
         if ceiling is None:  # the token would get this much in a sandbox of the template
             ceiling = min(AGENT_LIMITS["memory"], (node.max_limits or DEFAULTS).get("memory") or math.inf)
         asked["memory"] = min(memory + INTERPRETER_BYTES, ceiling)
-    deadline = min(filter(None, (seconds, node.max_deadline)), default=None)
-    return {**template.run_spec, "limits": Limits.of(resolve(asked, {}, {"deadline": deadline})).stored()}
+    allowed = min(each for each in (seconds, asked.get("deadline"), node.max_deadline) if each is not None)
+    asked["deadline"] = min(elapsed_cap(allowed), node.max_deadline or math.inf)
+    return {**template.run_spec, "limits": Limits.of(resolve(asked, {}, {})).stored()}, allowed
+
+
+async def run_on_clock(
+    node: RemoteNode, script: str, spec: Mapping[str, object], seconds: float, turn: Turn, executor: Executor
+) -> Result:
+    """Run a script for `seconds` of its own time. `node` must be a session on the node of `executor`."""
+    clocks: list[RunClock] = []
+
+    def on_start(running: ActiveRun) -> None:
+        if not isinstance(running.process, EndedRun) and (process := executor.find(running.process.pid)):
+            turn.process, granted = process, cast("Mapping[str, object]", spec.get("capabilities") or {})
+            clocks.append(
+                RunClock(
+                    process, seconds, lambda why: executor.apply(Kill(process.entry, why)), granted.values()
+                )
+            )
+
+    try:
+        result = await run_observed(node, script, spec, on_start)
+    finally:
+        for clock in clocks:
+            clock.close()
+    for clock in clocks:
+        if isinstance(result.reason, Limit) and result.reason.which == DEADLINE:
+            result = replace(result, reason=clock.verdict())
+        if clock.waited:
+            result = replace(result, seconds=result.seconds - clock.waited)
+    return result
 
 
 def outcome_of(result: Result, fetch: Sequence[str], *, large: bool) -> RunOutcome:

@@ -24,22 +24,22 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.accounts.work_session import WorkSession
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.cluster.keys.identity import PeerId
-from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.errors import BrokenError, LocalError, NodeStoppingError, WetwareError
 from wetware.kv.internal_records import InternalRecords
 from wetware.tokens.agent_methods import AgentMethods
 from wetware.tokens.credentials import Credential, TokenRecord
 from wetware.tokens.directories import PRIVATE_PREFIX, reference_directories
 from wetware.tokens.methods import MethodServer
 from wetware.tokens.registry import Registry
-from wetware.tokens.session import TokenSession, wait_until_revoked
+from wetware.tokens.session import TokenSession
 from wetware.tokens.stalls import RunningClock
 from wetware.tokens.work import TokenWork
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Policy
+    from wetware.kept.extension import KeptExtension
     from wetware.kv.cluster_store import ClusterStore
     from wetware.schema.gateway_capnp import Gateway_OpenResults_Fields
     from wetware.services.blobs.core.blob_cid import BlobCid
@@ -72,7 +72,7 @@ class TokenService:
         store: the cluster's store.
         policy: the login policy.
         accounts: the rights of accounts on this node.
-        sandboxes: returns the capability for an account's sandboxes, or for only the one with the given id.
+        kept: the node's sandboxes, and its queue.
         blobs: the node's blobs.
     """
 
@@ -81,13 +81,13 @@ class TokenService:
         store: ClusterStore,
         policy: Policy,
         accounts: Accounts,
-        sandboxes: Callable[[PeerId, str], Server],
+        kept: KeptExtension,
         blobs: NodeBlobs[PeerId],
     ) -> None:
         self.registry = Registry(store, policy)
         self._policy = policy
         self._accounts = accounts
-        self._sandboxes = sandboxes
+        self._kept, self._sandboxes = kept, kept.for_token
         self._blobs = blobs
         self._membranes: dict[_Use, Membrane] = {}
         self._sessions: dict[PeerId, tuple[int, WorkSession]] = {}
@@ -114,21 +114,22 @@ class TokenService:
         """Return the session of a credential, or no fields if it is invalid."""
         credential = Credential.parse(text)
         confirmed, found = await self._find_token(credential.token)
-        if self._is_closed:
-            raise BrokenError("the node is stopping: retry later")
+        if self._is_closed or self._kept.gate().closed.is_set():
+            raise NodeStoppingError
         if not found or not credential.matches(found[0]):
             return {}
         account = PeerId.parse(found[0].account)
         if self._policy.grant_of(account) is None:
             return {}
-        methods: Methods = {"ended": wait_until_revoked}
+        methods: Methods = {"ended": self._wait_for_end}
         if not credential.sandbox:
             node = partial(self._session_of, account)
             # Not `has_name`: without a policy file, each token could then answer every person's requests.
             work = TokenWork(node, partial(self._policy.has_own_name, account))
             agent = AgentMethods(account, self.registry, self._sandboxes(account, ""), self._blobs)
             methods = {
-                **TokenSession(account, node, self.registry).methods(),
+                **methods,
+                **TokenSession(account, node, self.registry, self._kept).methods(),
                 **work.methods(),
                 **agent.methods(),
             }
@@ -142,6 +143,11 @@ class TokenService:
             "methods": membrane.wrap(MethodServer(lambda: methods)),
             "sandboxes": membrane.wrap(self._sandboxes(account, credential.sandbox)),
         }
+
+    async def _wait_for_end(self) -> None:
+        """Fail when the node begins to stop. A revocation fails it too, so the gateway ends the streams."""
+        await self._kept.gate().closed.wait()
+        raise NodeStoppingError
 
     async def _find_token(self, token: str) -> tuple[float, list[TokenRecord]]:
         """Return when the read began, and the token's record if it has one."""

@@ -9,17 +9,17 @@ Invariants:
 
 from __future__ import annotations
 
-import asyncio
+from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.errors import LimitError, LocalError
-from wetware.process.reasons import Limit
+from wetware.errors import LimitError, LocalError, NodeStoppingError
+from wetware.host.run_gate import Kind
+from wetware.kept.placement import has_volume
+from wetware.process.reasons import NODE_CPU, Limit, NodeLost, Shutdown
 from wetware.sandbox.replies import Snippet
 from wetware.sandbox.result import Result
 from wetware.services.reuse_labels import combined_label
-from wetware.tokens.pacing import Pacer
-from wetware.tokens.scripts import INTERPRETER_BYTES, outcome_of, script_spec
-from wetware.tokens.stalls import RunningClock
+from wetware.tokens.scripts import INTERPRETER_BYTES, outcome_of, run_on_clock, script_spec
 from wetware.tokens.templates import DEFAULT_TEMPLATE
 from wetware.work.job_types import JobSpec
 from wetware.work.node.names import resolve_spec
@@ -29,27 +29,17 @@ if TYPE_CHECKING:
 
     from wetware.accounts.work_session import WorkSession
     from wetware.cluster.keys.identity import PeerId
+    from wetware.kept.extension import KeptExtension
     from wetware.tokens.methods import Methods
     from wetware.tokens.registry import Registry
 
-__all__ = ["TokenSession", "wait_until_revoked"]
+__all__ = ["TokenSession"]
 
 _OFFLINE_KEYS: Final = frozenset({"packages", "imports", "env", "limits", "isolation", "dirs", "secrets"})
-MAX_HARMLESS_STALL_SECONDS: Final = 0.5
 
 
 def _has_network(spec: Mapping[str, object]) -> bool:
     return any(value for key, value in spec.items() if key not in _OFFLINE_KEYS)
-
-
-def _has_volume(spec: Mapping[str, object]) -> bool:
-    directories = cast("Mapping[str, object]", spec.get("dirs") or {})
-    return not all(isinstance(each, dict) for each in directories.values())  # a blob cannot change
-
-
-async def wait_until_revoked() -> None:
-    """Never return. A revocation fails this call, which tells the gateway to end the token's streams."""
-    await asyncio.Event().wait()
 
 
 class TokenSession:
@@ -60,19 +50,21 @@ class TokenSession:
         node: returns the account's session under the current policy.
     """
 
-    def __init__(self, account: PeerId, node: Callable[[], WorkSession], registry: Registry) -> None:
+    def __init__(
+        self, account: PeerId, node: Callable[[], WorkSession], registry: Registry, kept: KeptExtension
+    ) -> None:
         self.account = account
         self.node = node
         self._registry = registry
-        self._pacer = Pacer()
+        self._kept = kept
 
     def methods(self) -> Methods:
         """Return the methods that a gateway can call."""
         return {
-            "ended": wait_until_revoked,
             "templates": self.templates,
             "has_network": self.has_network,
             "run": self.run,
+            "queued_run": self.run,  # a node without `max_wait` refuses this name before it runs anything
         }
 
     async def templates(self) -> list[str]:
@@ -95,23 +87,27 @@ class TokenSession:
         label: str = "",
         memory: int | None = None,
         large: bool = False,
+        max_wait: float | None = None,
     ) -> dict[str, object]:
         """Run a script in a fresh process. Return a `RunOutcome` with the files that `fetch` names.
 
         Only runs with the same template and `label` share a worker. For the limits, see `script_spec`.
+        `max_wait` bounds the seconds in the node's queue.
         """
-        async with self._pacer.turn():
+        account, gate = str(self.account), self._kept.gate()
+        async with gate.turn(account, Kind.RUN, max_wait=max_wait) as turn:
             node = self.node()
-            found = await self._registry.template(str(self.account), template)
-            stored = script_spec(found, node, seconds, memory, large=large)
+            found = await self._registry.template(account, template)
+            self._kept.check_node(cast("list[str]", found.sandbox_spec.get("where", ())))
+            stored, allowed = script_spec(found, node, seconds, memory, large=large)
             if label or stored["isolation"] == "account" or node.must_reuse_workers:
                 name = template or DEFAULT_TEMPLATE
                 stored["isolation_label"] = combined_label(name, stored.get("env"), label)
-            spec = await resolve_spec(node, stored, JobSpec)
+            spec = {**await resolve_spec(node, stored, JobSpec), "stdin": stdin, "files": files}
             script = Snippet(source, script=True, may_await=bool(spec.get("capabilities")), fetch=fetch or ())
             try:
-                with RunningClock() as clock:
-                    result = await node.run(script, stdin=stdin, files=files, **spec)
+                start = partial(run_on_clock, node, script, spec, allowed, turn, gate.executor)
+                result = await gate.with_memory(start, max_wait)
             except LimitError as error:
                 if error.limit == "files":  # a client or the queue would repeat a `LimitError` in vain
                     raise LocalError(str(error)) from None
@@ -120,9 +116,9 @@ class TokenSession:
                 # The interpreter does not fit into the requested memory. A retry would fail too.
                 reason = Limit("memory", error.used, error.allowed)
                 result = Result(stdout_bytes=b"", stderr_bytes=b"", reason=reason)
+        is_repeatable = not (_has_network(found.run_spec) or has_volume(found.run_spec))
+        if isinstance(result.reason, Shutdown) and is_repeatable:
+            raise NodeStoppingError
         outcome = outcome_of(result, fetch or (), large=large)
-        return {
-            **outcome,
-            "stalled": outcome["limit"] == "deadline" and clock.stalled_seconds > MAX_HARMLESS_STALL_SECONDS,
-            "repeatable": not (_has_network(found.run_spec) or _has_volume(found.run_spec)),
-        }
+        is_stalled = outcome["limit"] == NODE_CPU or isinstance(result.reason, Shutdown | NodeLost)
+        return {**outcome, "stalled": is_stalled, "repeatable": is_repeatable}

@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING, Final, cast
 from wetware.base.installation import ANY_PACKAGE
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.limit_table import resolve
+from wetware.base.versions import Version
 from wetware.errors import LocalError
+from wetware.pool.core.placement import Condition
 from wetware.sandbox.agent_limits import AGENT_STEP_SECONDS, with_agent_defaults
 from wetware.sandbox.step_limits import checked_step_limits
 from wetware.spawn.arguments import check_values
@@ -28,7 +30,6 @@ from wetware.work.stored_spec import stored_spec
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-    from wetware.base.versions import Version
     from wetware.cluster.core.policy import Policy
 
 __all__ = ["BUILT_IN_TEMPLATE", "DEFAULT_TEMPLATE", "E2B_TEMPLATES", "TEMPLATE_KEYS", "Template"]
@@ -49,7 +50,7 @@ _JOB_KEYS: Final = (
     *("network", "dirs", "capabilities", "secrets", "secret_headers"),
 )
 _ANY_INSTALLABLE: Final = "installable", ANY_PACKAGE
-TEMPLATE_KEYS: Final = ("accounts", *_JOB_KEYS, "step_limits", "installable", "idle")
+TEMPLATE_KEYS: Final = ("accounts", *_JOB_KEYS, "step_limits", "installable", "idle", "where")
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +101,8 @@ class Template:
             sandbox["has_deadline"] = True
         if "installable" in given:
             sandbox["installable"] = _strings(given, "installable")
+        if "where" in given:
+            sandbox["where"] = [str(Condition.parse(each)) for each in _strings(given, "where")]
         if "idle" in given:
             sandbox["idle"] = to_seconds("idle", given["idle"])
         given_limits = Limits.of(cast("Mapping[str, object] | None", given.get("limits")))
@@ -136,7 +139,7 @@ class Template:
     @property
     def needs(self) -> Version | None:
         """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
-        return version_for_spec(self.run_spec)
+        return Version(0, 3) if "where" in self.sandbox_spec else version_for_spec(self.run_spec)
 
     def permits(self, account: str, policy: Policy) -> bool:
         """Return whether an account may use this template."""

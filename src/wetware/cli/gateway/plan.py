@@ -145,6 +145,7 @@ class Plan:
                     node, key=key, ns=ns, policy=policy, http=http, tcp=tcp, vote=vote, settings=timing
                 ) as member,
             ):
+                node.features.kept.gate().cores = -(-cpus // self.processes)
                 if self.installable:
                     registry = node.features.tokens.service().registry
                     if (stored := await registry.allow_installing(self.installable)) and number == 1:

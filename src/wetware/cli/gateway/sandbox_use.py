@@ -71,7 +71,7 @@ def create(
 
     async def send(_: Interrupts) -> SandboxInfo:
         async with cluster_connection(**prefer_embedded_node(options)) as client:
-            return await (await client.reached()).sandboxes.create(
+            return await client.sandboxes.create(
                 template,
                 key=key,
                 env=pop_environment_options({"env": env, "env_file": env_file}),

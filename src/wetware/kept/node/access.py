@@ -39,7 +39,8 @@ class Access:
 
     Attributes:
         account, state: Its account.
-        get_keeper: Returns the node's sandboxes. It raises if the account may not run processes here.
+        get_keeper: Returns the node's sandboxes. It raises if the node is stopping.
+        check_grant: Raises if the account may not run processes here.
         get_leases: Returns a handle whose leases count for the account; None if named sessions are hidden.
         only: If not empty, the one sandbox that it may use, but not manage.
     """
@@ -47,13 +48,22 @@ class Access:
     account: str
     state: AccountState
     get_keeper: Callable[[], Keeper]
+    check_grant: Callable[[], None]
     get_leases: Callable[[], Store] | None = None
     only: str = ""
 
-    def keeper(self, *, manage: bool = False) -> Keeper:
-        """Return the node's sandboxes. Raises `RemoteError` if the holder lacks the right."""
+    def check(self) -> None:
+        """Raise `RemoteError` if the account has lost its access."""
         if self.state.revoked:
             raise RemoteError(self.state.revoked)
+        self.check_grant()
+
+    def keeper(self, *, manage: bool = False) -> Keeper:
+        """Return the node's sandboxes. Raises `RemoteError` if the holder lacks the right.
+
+        It also raises `NodeStoppingError`, so a request must not call it once it has had an effect.
+        """
+        self.check()
         if manage and self.only:
             raise RemoteError("this access is limited to the use of one sandbox: use the account's token")
         return self.get_keeper()

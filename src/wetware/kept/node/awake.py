@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
+from wetware.host.run_gate import Kind, RunGate
 from wetware.kept.node.ledger import FencedError
 from wetware.kept.records import NoSandboxError, SandboxBusyError
 from wetware.process.reasons import Killed
@@ -115,8 +116,8 @@ class AwakeSandbox:
             self.set_timer()
 
     @contextlib.asynccontextmanager
-    async def turn(self) -> AsyncIterator[None]:
-        """Wait until the earlier snippets have run. Raises `LimitError` if too many wait."""
+    async def turn(self, gate: RunGate) -> AsyncIterator[None]:
+        """Wait until the earlier snippets have run, and for a core. Raises `LimitError` if too many wait."""
         if self._snippets > MAX_WAITING_SNIPPETS:
             raise LimitError(
                 f"{MAX_WAITING_SNIPPETS} snippets are waiting for this sandbox: wait for their results",
@@ -129,11 +130,12 @@ class AwakeSandbox:
                 if not self._stopping and self.life.is_save_due(time.monotonic(), self._activity()):
                     await uninterrupted(self._save_if_due(has_turn=True))
                 if self.has_ended or self._stopping or not self.python.alive:
+                    gate.check_open()
                     await self._ledger.get(self.claim.address)
                     raise BrokenError("the sandbox was restarted before this snippet ran: send it again")
                 self._running = asyncio.current_task()
                 try:
-                    async with asyncio.timeout(None) as self._interruption:
+                    async with asyncio.timeout(None) as self._interruption, self.core(gate):
                         yield
                 except TimeoutError:
                     if not self._stopping:
@@ -145,6 +147,10 @@ class AwakeSandbox:
                     self._interruption = self._running = None
         finally:
             self._snippets -= 1
+
+    def core(self, gate: RunGate) -> contextlib.AbstractAsyncContextManager[object]:
+        """Wait until the node has room for one of its steps."""
+        return gate.turn(self.claim.address.account, Kind.STEP, self.python.process())
 
     async def wait_for_abandoned_snippet(self) -> None:
         """Wait while a cancelled snippet is being interrupted, because that may end the process."""
@@ -243,9 +249,14 @@ class AwakeSandbox:
         finally:
             self._stopping, self._overtakes_requests = "", False
 
+    @property
+    def may_sleep(self) -> bool:
+        """Whether sleeping now would neither end nor delay anything."""
+        return self.life.may_sleep(time.monotonic(), self._activity())
+
     async def sleep_if_unused(self) -> None:
-        """Put it to sleep, so that it wakes in a new process, unless that would end or delay anything."""
-        if self.life.may_sleep(time.monotonic(), self._activity()):
+        """Put it to sleep if it `may_sleep`. It then wakes in a new process."""
+        if self.may_sleep:
             try:
                 await self.save(sleep=True)
             except WetwareError:

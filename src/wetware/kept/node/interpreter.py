@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Final, Unpack, cast
 
 from wetware.base.hash_seed import SEED_WARNING, asks_for_hash_seed
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import BrokenError, LocalError
+from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.host.run_clock import own_time_limit
 from wetware.kept.node.ledger import saving
 from wetware.kept.node.steps import Steps
+from wetware.kept.placement import UNSUITABLE_NODE, has_volume
 from wetware.kept.records import SandboxBusyError
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
@@ -19,7 +22,9 @@ from wetware.sandbox.interpreter_spec import NEW_SESSION_ARGUMENTS
 from wetware.sandbox.running import end_of_output
 from wetware.sandbox.snapshots.save_charge import SaveCharge
 from wetware.wasm.limits import Limits
+from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.python.resumed import ResumedProgram
+from wetware.work.core.waiting import RefusedError
 from wetware.work.job_types import JobSpec
 from wetware.work.node.account_node import AccountSpawner
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS
@@ -33,13 +38,14 @@ if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.kept.node.ledger import Record
     from wetware.process.handle import ProcessHandle
-    from wetware.process.reasons import ExitReason
+    from wetware.process.reasons import ExitReason, Limit
     from wetware.sandbox.connection import Connection
     from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.current_files import LocalFiles
     from wetware.sandbox.snapshots.saved import SavedSession, Start
     from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
     from wetware.sandbox.spawner import Runnable, StartSpec
+    from wetware.schema.kept_capnp import Sandboxes_OfferResults_Fields
     from wetware.services.tcp.guest_network import GuestNetwork
     from wetware.work.node.admission import AdmissionControl
     from wetware.work.node.names import Accounts, AccountSession
@@ -52,6 +58,7 @@ DEFAULT_IDLE_SECONDS: Final = 30.0
 _LOW_MEMORY_IDLE_SECONDS: Final = 1.0
 _OPERATOR_ARGUMENTS: Final = ("step_limits", "installable")
 """What a template may have beyond the arguments of a job, because only an operator can write it."""
+_OWN_ARGUMENTS: Final = frozenset({*_OPERATOR_ARGUMENTS, "idle", "has_deadline", "where"})
 _OFFLINE_ARGUMENTS: Final = frozenset(
     {
         "packages",
@@ -64,6 +71,7 @@ _OFFLINE_ARGUMENTS: Final = frozenset(
         "step_limits",
         "idle",
         "has_deadline",
+        "where",
     }
 )
 """What a sandbox without internet gets. An object could lead to a host, and the installer uses an index."""
@@ -109,6 +117,7 @@ class KeptInterpreter(Interpreter):
     _keeps_files = _has_supervisor = _has_step_environment = True
     _current_files: LocalFiles | None
     _charge: SaveCharge | None = None
+    _expiry: Limit
 
     def __init__(
         self,
@@ -127,9 +136,7 @@ class KeptInterpreter(Interpreter):
             from wetware.sandbox.installer import Installer  # slow to import
 
             self._installer = Installer(installable, spawner.account, spawner.packages)
-        self.steps = Steps(
-            self._step_limits, lambda: self.process().cpu_and_memory(), caps_commands=has_deadline
-        )
+        self.steps = Steps(self._step_limits, self.process, caps_commands=has_deadline)
         self.thawed = asyncio.Event()
         self.thawed.set()
         self.modes = {
@@ -162,6 +169,14 @@ class KeptInterpreter(Interpreter):
         """Omit the output of a successful start, which would shift the streamed output."""
         result = await super()._start_up(seconds)
         return replace(result, stdout_bytes=b"", stderr_bytes=b"") if result.ok else result
+
+    def _time_limit(self, seconds: float) -> AbstractAsyncContextManager[asyncio.Timeout]:
+        return own_time_limit(
+            self.process(), seconds, self._granted_clients, partial(setattr, self, "_expiry")
+        )
+
+    def _timeout_reason(self, _seconds: float) -> Limit:
+        return self._expiry
 
     async def _interrupt(self, why: ExitReason) -> dict[str, object] | None:
         async def once_thawed() -> dict[str, object] | None:
@@ -286,7 +301,7 @@ class KeptInterpreter(Interpreter):
 
 
 class Launcher:
-    """Starts the interpreters of a node's kept sandboxes."""
+    """Starts the interpreters of a node's kept sandboxes. `check_node` raises unless it meets a `where`."""
 
     def __init__(
         self,
@@ -295,7 +310,9 @@ class Launcher:
         admission: AdmissionControl,
         sessions: SessionStore,
         executor: Executor,
+        check_node: Callable[[Sequence[str]], None],
     ) -> None:
+        self._check_node = check_node
         self.accounts, self._admission = accounts, admission
         self._templates, self._sessions, self._executor = templates, sessions, executor
 
@@ -303,16 +320,44 @@ class Launcher:
         """Return whether the policy has a leash on an account's executor."""
         return "exec" in self.accounts.grant_of(account).leashes
 
+    async def offer(self, account: str, template: str, *, internet: bool) -> Sandboxes_OfferResults_Fields:
+        """See `Sandboxes.offer`. Raises `WetwareError` unless the account may use the template."""
+        stored, refusal = await self._stored_arguments(account, template, internet=internet), ""
+        try:
+            self._check_accepts(account, stored)
+        except WetwareError as error:
+            refusal = str(error)
+        return {
+            "where": cast("list[str]", stored.get("where", [])),
+            "stays": not stored.get("where") and (has_volume(stored) or bool(stored.get("capabilities"))),
+            "refusal": refusal,
+            "software": [*cast("list[str]", stored.get("packages", [])), *["bash"] * bool(shell_commands())],
+            "memory": Limits.of(cast("Mapping[str, object] | None", stored.get("limits"))).memory,
+        }
+
+    async def _stored_arguments(self, account: str, template: str, *, internet: bool) -> dict[str, object]:
+        found = await self._templates(account, template)
+        return {name: found[name] for name in found if internet or name in _OFFLINE_ARGUMENTS}
+
+    def _check_accepts(self, account: str, stored: Mapping[str, object]) -> None:
+        self._check_node(cast("list[str]", stored.get("where", [])))
+        try:
+            self._admission.check_grants(
+                account, {key: stored[key] for key in stored.keys() - _OWN_ARGUMENTS}
+            )
+        except RefusedError as error:
+            raise error.with_code(UNSUITABLE_NODE) from None
+
     async def launch(
         self, account: str, record: Record, start: Start | None, *, renewed: bool
     ) -> KeptInterpreter:
         """Start a process, as the template and the policy allow it now. Raises `WetwareError`."""
-        template = await self._templates(account, record.template_name)
-        stored = {name: template[name] for name in template if record.internet or name in _OFFLINE_ARGUMENTS}
+        stored = await self._stored_arguments(account, record.template_name, internet=record.internet)
+        self._check_accepts(account, stored)
+        stored.pop("where", None)
         idle = to_seconds("idle", stored.pop("idle", DEFAULT_IDLE_SECONDS))
         has_deadline = bool(stored.pop("has_deadline", False))
         own: dict[str, object] = {name: stored.pop(name) for name in _OPERATOR_ARGUMENTS if name in stored}
-        self._admission.check_grants(account, stored)
         session = self._admission.recent_session(account)
         spec = await resolve_spec(session, stored, JobSpec)
         spec.update(own)

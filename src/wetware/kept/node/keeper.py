@@ -19,7 +19,8 @@ from typing import TYPE_CHECKING, Final
 from weakref import WeakValueDictionary
 
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, WetwareError
+from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, NodeStoppingError, WetwareError
+from wetware.host.run_gate import Kind, RunGate
 from wetware.kept.node.awake import AwakeSandbox
 from wetware.kept.node.claim_guard import ClaimGuard
 from wetware.kept.node.index import RETRY_SECONDS, SandboxIndex
@@ -29,6 +30,7 @@ from wetware.kept.records import NoSandboxError
 from wetware.sandbox.core.lifecycle import Lifecycle, Saving
 from wetware.sandbox.core.losses import Receipt
 from wetware.services.blobs.store import NoBlobError
+from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
@@ -65,7 +67,9 @@ class Keeper:
         launcher: Launcher,
         lease: NodeLease,
         reach: Callable[[str, Address, Receipt], Awaitable[KeptSandbox]],
+        gate: RunGate,
     ) -> None:
+        self.gate, gate.memory.reclaimer = gate, self
         self.ledger, self.launcher, self._reach = ledger, launcher, reach
         self.awake: dict[Address, AwakeSandbox] = {}
         self.index = SandboxIndex(ledger.store, ledger.timeouts, self._check_claims)
@@ -104,7 +108,7 @@ class Keeper:
         Unless it is on another node, the block holds its lock. Raises `NoSandboxError`.
         For `known`, see `Sandboxes.open`.
         """
-        deadline = time.monotonic() + HOLDER_WAIT_SECONDS
+        deadline = (began := time.monotonic()) + HOLDER_WAIT_SECONDS
         while time.monotonic() < deadline:
             if (box := self.awake.get(address)) is not None:
                 await box.wait_for_abandoned_snippet()
@@ -126,9 +130,12 @@ class Keeper:
                         continue
                 # If this node is the holder but has no process, it has restarted, or could not release it.
                 if entry.holder in ("", self.ledger.me):
-                    found = self.awake.get(address) or (
-                        await uninterrupted(self._wake(entry)) if wake else entry
-                    )
+                    found: AwakeSandbox | Entry | None = self.awake.get(address) or entry
+                    if wake and found is entry:
+                        queued = time.monotonic()
+                        async with self.gate.turn(address.account, Kind.START):
+                            deadline += time.monotonic() - queued
+                            found = await uninterrupted(self._wake(entry))
                     if found is None:
                         continue
                     yield found
@@ -136,7 +143,10 @@ class Keeper:
             try:
                 async with asyncio.timeout(_REACH_SECONDS):
                     elsewhere = await self._reach(entry.holder, address, known)
-            except (BrokenError, ClosedError, TimeoutError):
+            except (BrokenError, ClosedError, TimeoutError) as error:
+                self.gate.check_open()
+                if getattr(error, "error_code", "") == NodeStoppingError.error_code:
+                    deadline = max(deadline, began + SHUTDOWN_SECONDS + HOLDER_WAIT_SECONDS)  # it is saving
                 await asyncio.sleep(_POLL_SECONDS)
             else:
                 yield elsewhere
@@ -151,7 +161,7 @@ class Keeper:
         async with self.lock_of(address):
             deadline = time.monotonic() + HOLDER_WAIT_SECONDS
             while (entry := await self.ledger.find_or_clear(address)) is None:
-                async with self.room_for(address, record):
+                async with self.room_for(address, record), self.gate.turn(address.account, Kind.START):
                     if entry := await uninterrupted(self._create(address, record, start)):
                         break
                 if time.monotonic() > deadline:
@@ -202,12 +212,12 @@ class Keeper:
     async def _launch(
         self, account: str, record: Record, start: Start | None, *, renewed: bool
     ) -> KeptInterpreter:
-        """Start a process. If there is no room, put the account's least recently used ones to sleep."""
+        """Start a process. If the account has no room, put its least recently used ones to sleep."""
         launch = partial(self.launcher.launch, account, record, start, renewed=renewed)
         tried: list[AwakeSandbox] = []
         while True:
             try:
-                return await launch()
+                return await self.gate.with_memory(launch)
             except NoBlobError as error:
                 if start is None:
                     raise
@@ -215,18 +225,35 @@ class Keeper:
                 if (bucket := self.ledger.sessions.bucket) is not None and bucket.problem:
                     remedy = "try again when the bucket is back"
                 raise BrokenError(f"cannot load the sandbox's saved state ({error}): {remedy}") from None
-            except LimitError:
+            except LimitError as error:
                 unused = [
                     box
                     for address, box in self.awake.items()
                     if address.account == account and not (box.life.uses or box.lock.locked() or box in tried)
                 ]
-                if not unused or len(tried) == _MAX_SLEEPS_FOR_ROOM:
+                if error.limit == NODE_MEMORY_LIMIT_NAME or not unused or len(tried) == _MAX_SLEEPS_FOR_ROOM:
                     raise
             tried.append(box := min(unused, key=lambda each: each.life.last_used))
             async with box.lock:
                 with contextlib.suppress(WetwareError):  # another one is tried
                     await box.save(sleep=True)
+
+    def has_processes(self) -> bool:
+        """See `Reclaimer`."""
+        return bool(self.awake)
+
+    def reclaim(self) -> asyncio.Task[None] | None:
+        """Put the least recently used of all idle sandboxes to sleep. See `Reclaimer`."""
+        if self._closing or ((bucket := self.ledger.sessions.bucket) and bucket.problem):
+            return None
+
+        async def sleep(box: AwakeSandbox) -> None:
+            async with box.lock:
+                await box.sleep_if_unused()
+
+        idle = (each for each in self.awake.values() if each.may_sleep and not each.python.process().is_held)
+        box = min(idle, key=lambda each: (each.lock.locked(), each.life.last_used), default=None)
+        return None if box is None else self._background(sleep(box))
 
     def _register(self, entry: Entry, python: KeptInterpreter, *, is_certain: bool = True) -> AwakeSandbox:
         address = entry.address
@@ -377,7 +404,7 @@ class Keeper:
 
     def _check_open(self) -> None:
         if self._closing:
-            raise BrokenError("this node is stopping: use another node")
+            raise NodeStoppingError
 
     async def close(self) -> list[str]:
         """Save the sandboxes and named sessions that run here, and end them. Describe each failure."""

@@ -55,7 +55,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
     """One sandbox of an account, which need not exist. For the keywords, see `Sandboxes.open`."""
 
     def __init__(self, access: Access, sandbox: str, *, confirms: bool, known: Receipt) -> None:
-        access.keeper()
+        self._keeper = access.keeper()
         if not access.reaches(sandbox):
             raise NoSandboxError.of(sandbox)
         self._access, self._address = access, Address(access.account, sandbox)
@@ -95,12 +95,12 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
             except ClosedError:
                 if not isinstance(found, AwakeSandbox):
                     raise
-                await self._access.keeper().ledger.get(self._address)  # it may have been deleted
+                await self._keeper.ledger.get(self._address)  # it may have been deleted
                 # The process's own error advises a new sandbox, which would abandon the files.
                 raise BrokenError(
                     "the interpreter ended during this request, which may be incomplete: send it again"
                 ) from None
-        self._access.keeper()  # the account may have been revoked meanwhile
+        self._access.check()  # the account may have been revoked meanwhile
 
     @contextlib.asynccontextmanager
     async def _in_order(self) -> AsyncIterator[None]:
@@ -210,6 +210,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         (given,) = _bounded("stdin", [stdin], MAX_FILE_BYTES)
         async with self._in_order():
             contents = dict(await read_for(context, zip(parts, parts, strict=True), len(files)))
+            await self._keeper.gate.memory.within_limit.wait()  # meanwhile, it can be put to sleep
         step = SandboxOptions.variables_from_client(env) if env else {}
         relay, seconds = _OutputRelay(output), timeout_from_wire(timeout)
         with contextlib.closing(relay):
@@ -232,7 +233,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                     reply = await wire.KeptSandbox_RunResults_Promise(sent)
                     await self._sending(reply.outcome.notice)
                     return {"outcome": reply.outcome, "used_env": reply.used_env}
-                async with box.turn():
+                async with box.turn(self._keeper.gate):
                     try:
                         decoded = await in_steps(
                             decoding(variables or b"{}"), len(variables), None, self._access.account
@@ -312,16 +313,18 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
             "timeout": timeout,
         }
 
-        async def start_here(box: AwakeSandbox) -> sandbox_capnp.Sandbox_StartResults_Fields:
-            check_unread_output(self._access.state.commands)
-            async with contextlib.AsyncExitStack() as use:
+        async def start_here(
+            box: AwakeSandbox, use: contextlib.AsyncExitStack
+        ) -> sandbox_capnp.Sandbox_StartResults_Fields:
+            async with use:
+                check_unread_output(self._access.state.commands)
                 reply = await (await use.enter_async_context(box.python.connect())).sandbox.start(**request)
                 if reply.errno:
                     return {"errno": reply.errno, "problem": reply.problem}
                 info = describe_command(reply.pid, words, bytes(cwd), variables)
                 command = SharedCommand(box, reply.command, info, use.pop_all(), timeout)
             self._access.state.commands.add(command)
-            command.add_reader(attachment := Attachment(command, self._access.keeper))
+            command.add_reader(attachment := Attachment(command, self._access.check))
             await box.record_warnings()
             return {
                 "command": attachment,
@@ -329,10 +332,14 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                 "step_output": box.python.output_limit if timeout else 0,
             }
 
+        await self._keeper.gate.memory.within_limit.wait()
         async with self._use() as found:
             if isinstance(found, AwakeSandbox):
                 await found.report_loss(self._known)
-                return await uninterrupted(start_here(found))  # or it could run without being listed
+                use = contextlib.AsyncExitStack()
+                if timeout:  # otherwise it is no step, and may never end
+                    await use.enter_async_context(found.core(self._keeper.gate))
+                return await uninterrupted(start_here(found, use))  # or it could run without being listed
             reply = await found.start(**request)
             return {
                 "command": self._relayed(reply.command),
@@ -352,7 +359,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         async with self._access.keeper().locate(self._address, wake=False) as found:
             if isinstance(found, AwakeSandbox):
                 command = found.commands.get(pid)
-                return {} if command is None else {"command": Attachment(command, self._access.keeper)}
+                return {} if command is None else {"command": Attachment(command, self._access.check)}
             return (
                 {}
                 if isinstance(found, Entry)
@@ -360,7 +367,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
             )
 
     def _relayed(self, command: sandbox_capnp.Command) -> RelayedCommand | None:
-        return RelayedCommand(command, self._access.keeper) if command else None
+        return RelayedCommand(command, self._access.check) if command else None
 
 
 class _OutputRelay(wire.OutputSink_Server):

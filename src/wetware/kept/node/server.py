@@ -76,6 +76,19 @@ class SandboxesServer(wire.Sandboxes_Server):
         await sandbox.mark_reported(Receipt.bounded(reported, reported_losses))
         return {"sandbox": sandbox}
 
+    async def offer(self, *, template: str, id: str, context: object) -> wire.Sandboxes_OfferResults_Fields:  # noqa: A002 - the schema's name
+        from wetware.kept.node.ledger import Address
+        from wetware.kept.records import NoSandboxError
+
+        keeper, account = self._access.keeper(manage=not id), self._access.account
+        if not id:
+            return await keeper.launcher.offer(account, template, internet=True)
+        if not self._access.reaches(id):
+            raise NoSandboxError.of(id)
+        record = (entry := await keeper.ledger.get(Address(account, id))).record
+        offer = await keeper.launcher.offer(account, record.template_name, internet=record.internet)
+        return {**offer, "holder": entry.holder}
+
     async def hold(self, *, name: str, context: object) -> wire.Sandboxes_HoldResults_Fields:
         from wetware.kept.node.held_session import hold_session
 

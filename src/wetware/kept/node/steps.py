@@ -7,13 +7,15 @@ import contextlib
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from wetware.process.reasons import Limit
+from wetware.host.run_clock import RunClock
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
 from wetware.sandbox.step_limits import CpuWatch
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
 
+    from wetware.host.process import Process
+    from wetware.process.reasons import Limit
     from wetware.wasm.limits import Limits
 
 __all__ = ["Steps"]
@@ -33,19 +35,17 @@ class Steps:
     Args:
         limits: The template's step limits.
         caps_commands: Whether their deadline also shortens a command's timeout. The default one does not.
-        measure: Returns the sandbox's CPU time and memory.
+        process: Returns the sandbox's process.
     """
 
-    def __init__(
-        self, limits: Limits, measure: Callable[[], tuple[float, int]], *, caps_commands: bool
-    ) -> None:
-        self.limits, self._measure, self._caps_commands = limits, measure, caps_commands
+    def __init__(self, limits: Limits, process: Callable[[], Process], *, caps_commands: bool) -> None:
+        self.limits, self._process, self._caps_commands = limits, process, caps_commands
         self._shares: list[_Share] = []
         self._counted = 0.0
 
     def _count(self) -> None:
         if self.limits.cpu is not None:
-            before, self._counted = self._counted, self._measure()[0]
+            before, self._counted = self._counted, self._process().cpu_and_memory()[0]
             if self._shares:
                 self._shares[-1].seconds += self._counted - before
 
@@ -67,8 +67,9 @@ class Steps:
         seconds = deadline if not timeout > 0 else min(timeout, deadline) if self._caps_commands else timeout
 
         async def watch_time() -> None:
-            await asyncio.sleep(seconds)
-            await stop(Limit("deadline", seconds, seconds))
+            expiry: asyncio.Queue[Limit] = asyncio.Queue()
+            with contextlib.closing(RunClock(self._process(), seconds, expiry.put_nowait)):
+                await stop(await expiry.get())
 
         async def measure() -> tuple[float, int]:
             self._count()

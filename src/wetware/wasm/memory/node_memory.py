@@ -14,6 +14,7 @@ Invariants:
 4. Python programs share one initial memory, mapped from a file. Each process is charged only for the part
    that it modifies (`image_memory.py`).
 5. Idle workers are charged too, but give way to any process that needs their memory.
+6. If `on_overdraft` agrees, growth can exceed the limit, by a quarter of it plus one process's last growth.
 """
 
 from __future__ import annotations
@@ -49,12 +50,14 @@ class AccountedProcess(Protocol):
     """A process whose memory is accounted for.
 
     Attributes:
+        owner: Its process, for `on_overdraft`.
         counted: The result of `private_memory_bytes` when the process was last charged.
         committed: The bytes charged to the node.
         reserved: The bytes charged to `budgets`.
         budgets: The budgets of the subtrees that the process belongs to.
     """
 
+    owner: object
     counted: int
     committed: int
     reserved: int
@@ -72,15 +75,18 @@ class NodeMemory:
         committed: The number of bytes currently charged.
         idle: The part of `committed` that `on_shortage` frees.
         on_shortage: Called, on any thread, when a charge fits only without `idle`.
+        on_overdraft: Called, on any thread, with a process and its growth that does not fit. It returns True
+            if it will bring the node back within the limit (`host/memory_pressure.py`).
     """
 
-    __slots__ = ("_lock", "allowed", "committed", "idle", "on_shortage")
+    __slots__ = ("_lock", "allowed", "committed", "idle", "on_overdraft", "on_shortage")
 
     def __init__(self, allowed: int) -> None:
         self._lock = threading.Lock()
         self.allowed = allowed
         self.committed = self.idle = 0
         self.on_shortage: Callable[[], None] = lambda: None
+        self.on_overdraft: Callable[[object, int], bool] = lambda _owner, _count: False
 
     def charge_idle(self, count: int, *, stays_committed: bool = False) -> None:
         """Add to `idle`, or subtract. With `stays_committed`, a process takes over the bytes."""
@@ -88,16 +94,24 @@ class NodeMemory:
             self.idle += count
             self.committed += 0 if stays_committed else count
 
-    def _fits_without_idle(self, wanted: int) -> bool:
-        if fits := wanted - self.idle <= self.allowed:
+    def _makes_room(self, count: int, growing: AccountedProcess | None) -> bool:
+        """Return whether a charge beyond the limit is accepted, because memory will be freed for it."""
+        used = self.committed - self.idle
+        if used + count <= self.allowed:
             self.on_shortage()
-        return fits
+            return True
+        return (
+            growing is not None
+            and growing.committed + count <= self.allowed
+            and used <= self.allowed + self.allowed // _RESERVED_MEMORY_DIVISOR
+            and self.on_overdraft(growing.owner, count)
+        )
 
-    def acquire(self, count: int) -> None:
-        """Reserve memory for a new process. Raises `LimitError` if it would exceed the limit."""
+    def acquire(self, count: int, growing: AccountedProcess | None = None) -> None:
+        """Reserve memory for a new process, or for one that is `growing`. Raises `LimitError`."""
         with self._lock:
             wanted = self.committed + count
-            if wanted > self.allowed and not self._fits_without_idle(wanted):
+            if wanted > self.allowed and not self._makes_room(count, growing):
                 raise LimitError(
                     f"live processes hold {format_size(self.committed)} of this node's memory limit of "
                     f"{format_size(self.allowed)}, and this process needs {format_size(count)}; end some "
@@ -151,7 +165,7 @@ class NodeMemory:
             return None
         with self._lock:
             wanted = self.committed + more
-            if wanted > self.allowed and not self._fits_without_idle(wanted):
+            if wanted > self.allowed and not self._makes_room(more, fiber):
                 return Limit(NODE_MEMORY_LIMIT_NAME, wanted, self.allowed)
             if fiber.budgets and (over := charge_memory(fiber.budgets, more)) is not None:
                 return over
@@ -178,7 +192,7 @@ class SharedCharge:
     @property
     def limit(self) -> int:
         """The size to which the buffers may currently grow, in bytes."""
-        return FREE_SHARED_BYTES + (self._memory.allowed - self._memory.committed + self.charged) // 2
+        return FREE_SHARED_BYTES + max(0, self._memory.allowed - self._memory.committed + self.charged) // 2
 
     def resize(self, size: int) -> bool:
         """Set the size of the buffers. If that growth does not fit, change nothing and return False."""

@@ -1,4 +1,4 @@
-"""The number of short runs for which pools and pacing are sized."""
+"""The number of short runs that start at a time, and for which pools are sized."""
 
 from __future__ import annotations
 

@@ -1,0 +1,237 @@
+"""Chooses the node for a template's run or sandbox, and takes a refused request to another node.
+
+Invariants:
+
+1. A request is sent again only if its node has said that it did not begin.
+2. The *home* is the connected node, or another one while that stops. It describes the template, and gets
+   whatever no other node takes, so the caller sees a node's own reason for a refusal.
+3. Another node gets work only if it accepts the template, with at least the home's software and memory.
+   Otherwise a program's result would depend on its luck.
+4. A choice is only advice. Each node checks the caller and the template itself, and forwards a request for a
+   sandbox that is awake elsewhere.
+
+Tests: `tests/gateway/test_spreading.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections import Counter
+from typing import TYPE_CHECKING, Final, Generic, NamedTuple, Protocol, TypeVar
+
+from wetware.errors import BrokenError, LocalError, NodeStoppingError, OutcomeUnknownError, WetwareError
+from wetware.kept.placement import UNSUITABLE_NODE
+from wetware.pool.core.placement import Candidate, least_loaded, matching
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.client.connections import FailoverClient
+    from wetware.kept.client import KeptSandboxes
+    from wetware.schema.kept_capnp import Sandboxes_OfferResults
+
+__all__ = ["NodeAccess", "Router", "Work"]
+
+STOP_WAIT_SECONDS: Final = 90.0
+"""How long a request waits if only a stopping node can take it. That is as long as a stop may take."""
+_RETRY_SECONDS: Final = 0.1
+_AVOID_SECONDS: Final = 3.0
+_OFFER_SECONDS: Final = 1.0
+_OFFER_TIMEOUT_SECONDS: Final = 10.0
+_LOCATION_SECONDS: Final = 5.0
+_AWAKE_SECONDS: Final = 60.0
+"""How long after its use a sandbox counts as load."""
+_MAX_ENTRIES: Final = 4096
+
+
+class NodeAccess(Protocol):
+    """An account's session on one node."""
+
+    @property
+    def sandboxes(self) -> KeptSandboxes: ...
+
+
+_T = TypeVar("_T")
+_K = TypeVar("_K")
+_S = TypeVar("_S", bound=NodeAccess)
+
+
+class Work(NamedTuple):
+    """What a request needs a node for: a sandbox that exists, or else a new process from a template."""
+
+    account: str
+    template: str = ""
+    sandbox: str = ""
+
+
+class _Recent(Generic[_K, _T]):
+    """The latest values, with their ages."""
+
+    def __init__(self) -> None:
+        self.entries: dict[_K, tuple[float, _T]] = {}
+
+    def put(self, key: _K, value: _T) -> None:
+        self.entries.pop(key, None)
+        self.entries[key] = time.monotonic(), value
+        if len(self.entries) > _MAX_ENTRIES:
+            del self.entries[next(iter(self.entries))]
+
+    def get(self, key: _K, max_age: float) -> _T | None:
+        found = self.entries.get(key)
+        return found[1] if found and time.monotonic() - found[0] < max_age else None
+
+
+class Router:
+    """What one client knows of the nodes, and of the work that it has placed on them."""
+
+    def __init__(self, client: FailoverClient) -> None:
+        self._client = client
+        self._in_progress: Counter[str] = Counter()
+        self._avoided: _Recent[str, bool] = _Recent()
+        self._locations: _Recent[Work, str] = _Recent()
+        self._offers: _Recent[tuple[str, Work], asyncio.Task[Sandboxes_OfferResults | None]] = _Recent()
+
+    @property
+    def home(self) -> str:
+        """The peer id of the home."""
+        return self._home(set())
+
+    def _home(self, excluded: set[str]) -> str:
+        connected = str(self._client.node)
+        is_avoided = self._avoided.get(connected, _AVOID_SECONDS)
+        return next(iter(self._serving(excluded)), connected) if is_avoided else connected
+
+    def _serving(self, excluded: set[str]) -> dict[str, Candidate]:
+        nodes = (each for each in self._client.members if each.peer not in excluded)
+        return {each.peer: each for each in nodes if not self._avoided.get(each.peer, _AVOID_SECONDS)}
+
+    def note_created(self, sandbox: Work, peer: str) -> None:
+        """Record which node has answered a `create`. With a key, the sandbox may have existed elsewhere."""
+        if sandbox not in self._locations.entries:
+            self._locations.put(sandbox, peer)
+
+    async def send(
+        self,
+        reach: Callable[[str], Awaitable[_S]],
+        request: Callable[[_S, str], Awaitable[_T]],
+        work: Work | None = None,
+    ) -> _T:
+        """Call `request` with the session that `reach` returns for a peer id, and that id.
+
+        Without `work`, any node can answer.
+        """
+        until, excluded = time.monotonic() + STOP_WAIT_SECONDS, set[str]()
+        while True:
+            if self._client.connection.is_closed:
+                await self._client.reached()
+            peer, session = await self._choose(reach, work, excluded), None
+            is_connected_node = peer == str(self._client.node)
+            self._in_progress[peer] += 1  # before any await, or a burst would go to one node
+            try:
+                return await request(session := await reach(peer), peer)
+            except WetwareError as error:
+                is_stopping = error.error_code == NodeStoppingError.error_code
+                is_unreached = session is None and (
+                    not is_connected_node or isinstance(error, OutcomeUnknownError)
+                )
+                if is_stopping or (is_unreached and isinstance(error, BrokenError)):
+                    self._avoided.put(peer, True)
+                    if session is not None and not excluded:  # it may have waited long in that node's queue
+                        until = time.monotonic() + STOP_WAIT_SECONDS
+                is_first = peer not in excluded
+                is_refused = is_first and (is_unreached or error.error_code == UNSUITABLE_NODE)
+                if not (is_stopping or is_refused) or time.monotonic() > until:
+                    raise
+            finally:
+                self._in_progress -= Counter([peer])
+            excluded.add(peer)
+            if not is_first:
+                await asyncio.sleep(_RETRY_SECONDS)
+            if work is not None:  # the template may just have changed
+                for each in peer, self.home:
+                    self._offers.entries.pop((each, work), None)
+            if not self._client.members:
+                with contextlib.suppress(WetwareError):  # `view` may not be granted
+                    await self._client.nodes()
+
+    async def _choose(
+        self, reach: Callable[[str], Awaitable[NodeAccess]], work: Work | None, excluded: set[str]
+    ) -> str:
+        connected, home, nodes = str(self._client.node), self._home(excluded), self._serving(excluded)
+        if work is None or nodes.keys() <= {connected}:
+            return home
+        if (known := self._locations.get(work, _LOCATION_SECONDS)) in nodes:
+            return known
+        if (wanted := await self._offer(reach, home, work)) is None:
+            return connected  # the template may have a volume
+        chosen: str | None = wanted.holder
+        if chosen not in nodes:  # if its holder is stopping, the chosen node waits for the save
+            chosen = (
+                connected if wanted.stays else await self._place(reach, work, wanted, [*nodes.values()], home)
+            )
+        if work.sandbox and chosen:
+            self._locations.put(work, chosen)
+        return chosen or home
+
+    async def _place(
+        self,
+        reach: Callable[[str], Awaitable[NodeAccess]],
+        work: Work,
+        wanted: Sandboxes_OfferResults,
+        nodes: list[Candidate],
+        home: str,
+    ) -> str | None:
+        try:
+            left = matching(nodes, wanted.where)
+        except LocalError:
+            return None
+        is_reference = not wanted.refusal and any(each.peer == home for each in left)
+        suitable = {home} if is_reference else set()
+        while left:
+            if (chosen := self._least_loaded(left, work, home)).peer in suitable:
+                return chosen.peer
+            offer = await self._offer(reach, chosen.peer, work)
+            if (
+                offer is None
+                or offer.refusal
+                or offer.stays
+                or (is_reference and _offers_less(offer, wanted))
+            ):
+                left.remove(chosen)
+            else:
+                suitable.add(chosen.peer)  # the loads may have changed meanwhile
+        return None
+
+    def _least_loaded(self, nodes: list[Candidate], work: Work, home: str) -> Candidate:
+        counts, since = self._in_progress.copy(), time.monotonic() - _AWAKE_SECONDS
+        counts.update(peer for used, peer in self._locations.entries.values() if used > since)
+        # Its last node has a sandbox's saved state, and the home is warm.
+        preferred = self._locations.get(work, _AWAKE_SECONDS) or ("" if counts else home)
+        mean = sum(each.processors or 1 for each in nodes) / len(nodes)
+        placed = {each.peer: counts[each.peer] * mean / (each.processors or 1) for each in nodes}
+        return least_loaded([each for each in nodes if each.peer == preferred] or nodes, placed)
+
+    async def _offer(
+        self, reach: Callable[[str], Awaitable[NodeAccess]], peer: str, work: Work
+    ) -> Sandboxes_OfferResults | None:
+        """Return a node's offer; None if it is of 0.2.0, refuses the caller, or does not answer."""
+
+        async def ask() -> Sandboxes_OfferResults | None:
+            try:
+                async with asyncio.timeout(_OFFER_TIMEOUT_SECONDS):
+                    sandboxes = (await reach(peer)).sandboxes.capability
+                    return await sandboxes.offer(template=work.template, id=work.sandbox)
+            except (WetwareError, TimeoutError) as error:
+                if isinstance(error, BrokenError | TimeoutError):
+                    self._avoided.put(peer, True)
+                return None
+
+        if (asking := self._offers.get((peer, work), _OFFER_SECONDS)) is None:
+            self._offers.put((peer, work), asking := asyncio.create_task(ask(), name="offer of a node"))
+        return await asyncio.shield(asking)
+
+
+def _offers_less(offer: Sandboxes_OfferResults, other: Sandboxes_OfferResults) -> bool:
+    return offer.memory < other.memory or not set(offer.software).issuperset(other.software)

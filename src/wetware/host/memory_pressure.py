@@ -1,0 +1,116 @@
+"""What a node does when it is short of memory: it reclaims, then waits, and only then kills.
+
+Invariants:
+
+1. Growth beyond the node's limit is accepted only while memory may become free (`NodeMemory.on_overdraft`).
+2. A process that has borrowed more than `_SMALL_DEBT_BYTES` is held until the node is within its limit again.
+3. Processes are killed one at a time, and only those that have borrowed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections import Counter
+from typing import TYPE_CHECKING, Final, Protocol
+
+from wetware.host.process import Process
+from wetware.process.reasons import Limit
+from wetware.process.stimuli import Kill
+from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from wetware.wasm.memory.node_memory import NodeMemory
+
+__all__ = ["POLL_SECONDS", "MemoryPressure", "Reclaimer"]
+
+MAX_WAIT_SECONDS: Final = 10.0
+"""How long held processes wait for other runs to end, if nothing can be reclaimed."""
+POLL_SECONDS: Final = 0.02
+_SAVE_SECONDS: Final = 60.0
+_SETTLE_SECONDS: Final = 1.0
+"""A sandbox whose code has ended is idle only once its request is answered."""
+_MAX_HEADROOM_BYTES: Final = 1 << 30
+_SMALL_DEBT_BYTES: Final = 4 << 20
+"""An interpreter grows a little while it is being saved. If that stopped it, nothing could be reclaimed."""
+
+
+class Reclaimer(Protocol):
+    """The owner of processes that can give up their memory while they are idle."""
+
+    def has_processes(self) -> bool:
+        """Return whether it has any. This is called on any thread."""
+
+    def reclaim(self) -> asyncio.Task[None] | None:
+        """Start to free the memory of one, if any is idle."""
+
+
+class MemoryPressure:
+    """Keeps a part of a node's memory free. `active` returns the processes that will end or become idle."""
+
+    reclaimer: Reclaimer | None = None
+
+    def __init__(self, memory: NodeMemory, active: Callable[[], list[Process]]) -> None:
+        self._memory, self._active, self._loop = memory, active, asyncio.get_running_loop()
+        self._debts: Counter[Process] = Counter()
+        self._task: asyncio.Task[None] | None = None
+        self._reclaiming: asyncio.Task[None] | None = None
+        self.within_limit = asyncio.Event()
+        self.within_limit.set()
+        memory.on_overdraft = self._may_borrow
+
+    @property
+    def _free(self) -> int:
+        return self._memory.allowed - self._memory.committed + self._memory.idle
+
+    @property
+    def is_short(self) -> bool:
+        """Whether the running processes have little room to grow."""
+        return self._free < min(self._memory.allowed // 4, _MAX_HEADROOM_BYTES)
+
+    def _may_borrow(self, process: object, size: int) -> bool:
+        has_hope = self._active() or (self.reclaimer is not None and self.reclaimer.has_processes())
+        if has_hope and isinstance(process, Process):
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self._add_debt, process, size)
+                return True
+        return False
+
+    def _add_debt(self, process: Process, size: int) -> None:
+        self._debts[process] += size
+        if self._debts[process] > _SMALL_DEBT_BYTES:
+            process.executor.hold(process, held=True)
+        if self.within_limit.is_set():
+            self.within_limit.clear()
+            self._task = asyncio.create_task(self._repay(), name="memory pressure")
+
+    def reclaim(self) -> bool:
+        """Start to free some memory, unless that is under way. Return False if nothing is idle."""
+        self._memory.on_shortage()
+        if self._reclaiming is None or self._reclaiming.done():  # one at a time, since a save takes memory
+            self._reclaiming = None if self.reclaimer is None else self.reclaimer.reclaim()
+        return self._reclaiming is not None
+
+    async def _repay(self) -> None:
+        since, best = self._loop.time(), self._free
+        try:
+            while self._free < 0 and (debtors := [each for each in self._debts if each.reason is None]):
+                if self._free > best:
+                    since, best = self._loop.time(), self._free
+                others_run = any(not each.is_held for each in self._active())
+                patience = (
+                    _SAVE_SECONDS if self.reclaim() else MAX_WAIT_SECONDS if others_run else _SETTLE_SECONDS
+                )
+                if self._loop.time() - since >= patience:
+                    victim, allowed = max(debtors, key=self._debts.__getitem__), self._memory.allowed
+                    reason = Limit(NODE_MEMORY_LIMIT_NAME, allowed - self._free, allowed)
+                    victim.executor.apply(Kill(victim.entry, reason))
+                    await victim.monitor()
+                await asyncio.sleep(POLL_SECONDS)
+        finally:
+            self.within_limit.set()
+            while self._debts:
+                process, _ = self._debts.popitem()
+                process.executor.hold(process, held=False)

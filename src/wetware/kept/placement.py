@@ -1,0 +1,32 @@
+"""The rules by which nodes and clients agree on where a template's runs and sandboxes may start."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, cast
+
+from wetware.errors import RemoteError
+from wetware.pool.core.placement import Candidate, Condition
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+__all__ = ["UNSUITABLE_NODE", "check_where", "has_volume"]
+
+UNSUITABLE_NODE: Final = "unsuitable-node"
+"""The error code of a request that has not begun, because its template needs another node."""
+
+
+def has_volume(spec: Mapping[str, object]) -> bool:
+    """Return whether stored arguments mount a directory of their node, and not only blobs."""
+    directories = cast("Mapping[str, object]", spec.get("dirs") or {})
+    return not all(isinstance(each, dict) for each in directories.values())
+
+
+def check_where(node: Candidate, where: Sequence[str]) -> None:
+    """Raise `RemoteError` unless a node meets a template's conditions."""
+    for each in where:
+        if not Condition.parse(each).holds(node):
+            raise RemoteError(
+                f"the template needs a node with {each}, and the request has reached none that accepts it: "
+                "start one with --meta, or change the template's `where`"
+            ).with_code(UNSUITABLE_NODE)
