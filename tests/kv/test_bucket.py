@@ -33,7 +33,7 @@ ALL = 'grant = "all"'
 
 @pytest.fixture
 async def s3(monkeypatch):
-    monkeypatch.setattr(objects, "MAX_RETRIES", 0)
+    monkeypatch.setattr(objects, "RETRY_SECONDS", 0)
     monkeypatch.setattr(objects, "PROBE_INTERVAL_SECONDS", 0)
     monkeypatch.setattr(objects, "PROBE_WAIT_SECONDS", 120)
     monkeypatch.setattr(objects, "SLOW_REQUEST_SECONDS", 120)

@@ -13,17 +13,21 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import math
 import os
+import random
 import re
 import secrets
 from collections import Counter
-from datetime import timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 from weakref import WeakValueDictionary
 
+from wetware.base.backoff import ExponentialBackoff
 from wetware.base.extras import extra_command
 from wetware.base.metrics import Metric
 from wetware.errors import BrokenError, LocalError
+from wetware.kv.bucket.stalls import MIN_BYTES_PER_SECOND, StallGuard
 from wetware.kv.durability import BUCKET_UNAVAILABLE
 
 if TYPE_CHECKING:
@@ -35,8 +39,9 @@ __all__ = ["Bucket", "BucketError", "open_bucket"]
 
 T = TypeVar("T")
 
-MAX_RETRIES: Final = 5
 RETRY_SECONDS: Final = 15.0
+"""How long a request is repeated after its first failure."""
+_START_RETRY_SECONDS: Final = 1.0
 IDLE_TIMEOUT: Final = "2s"
 """After a change of address, each idle connection that is reused would stall a request until its timeout."""
 SLOW_REQUEST_SECONDS: Final = 5.0
@@ -82,10 +87,23 @@ class BucketError(BrokenError):
 
 
 def _cause(error: Exception) -> str:
-    text = str(error)
+    text = "timed out" if isinstance(error, TimeoutError) else str(error)
     known = next((cause for pattern, cause in _CAUSES if re.search(pattern, text)), "")
     status = re.search(r"status code: (\d{3})", text)
     return known or (f"it responded with the status {status[1]}" if status else "the connection has failed")
+
+
+def _is_missing(method: str, error: Exception) -> bool:
+    is_absent = isinstance(error, FileNotFoundError)
+    if method == "DELETE":
+        return "NoSuchKey" in str(error) or (is_absent and "NoSuchBucket" not in str(error))
+    return is_absent and method in ("GET", "HEAD")
+
+
+def _is_transient(error: Exception) -> bool:
+    if isinstance(error, TimeoutError):  # `StallGuard` has already repeated the request
+        return False
+    return "RequestTimeout" in str(error) or not re.search(r"status code: (?!408|409|429)[34]", str(error))
 
 
 def _check_variables() -> None:
@@ -125,12 +143,13 @@ async def open_bucket(url: str) -> Bucket:
     _check_variables()
     # Passed as `client_options`, this would replace those of the environment, such as AWS_ALLOW_HTTP.
     config = {"pool_idle_timeout": os.environ.get("AWS_POOL_IDLE_TIMEOUT") or IDLE_TIMEOUT}
+    config["timeout"] = os.environ.get("AWS_TIMEOUT") or "1d"  # it would cut off a slow transfer
     try:
         client = S3Store(
             name,
             prefix=prefix[1:] or None,
             config=cast("S3Config", config),
-            retry_config={"max_retries": MAX_RETRIES, "retry_timeout": timedelta(seconds=RETRY_SECONDS)},
+            retry_config={"max_retries": 0},
         )
     except Exception:  # noqa: BLE001 - its message can contain the value of a variable
         raise LocalError(
@@ -141,7 +160,7 @@ async def open_bucket(url: str) -> Bucket:
         await bucket.try_all_requests()
     except BucketError:
         raise LocalError(f"cannot use {url}: {bucket.failure}") from None
-    bucket.logs_failures = True
+    bucket.is_verified = True
     return bucket
 
 
@@ -150,14 +169,16 @@ class Bucket:
 
     Attributes:
         failure: why the last request has failed; empty if it has succeeded.
+        last_cause: likewise for the last attempt, which may still be repeated.
         requests: the number of requests by method, not counting retries.
         transferred: the bytes "sent" and "received".
     """
 
     def __init__(self, url: str, client: S3Store) -> None:
-        self.url, self.failure, self.logs_failures = url, "", False
+        self.url, self.failure, self.last_cause, self.is_verified = url, "", "", False
         self.requests, self.transferred = Counter[str](), Counter[str]()
-        self._client = client
+        self._client, self._jitter = client, random.Random()  # noqa: S311 - not a secret
+        self._guard = None if os.environ.get("AWS_TIMEOUT") else StallGuard(partial(client.head_async, "probe"))
         self._started: dict[object, float] = {}  # the requests in progress, oldest first
         self._probe: asyncio.Task[None] | None = None
         self._probe_due = self._responded_at = 0.0
@@ -170,7 +191,7 @@ class Bucket:
         now = asyncio.get_running_loop().time()
         waited = now - next(iter(self._started.values()), now)
         slow = f"it is slow: a request has taken {waited:.0f} s" if waited > SLOW_REQUEST_SECONDS else ""
-        return self.failure or slow
+        return self.failure or (slow and (self.last_cause or slow))
 
     @property
     def silent_seconds(self) -> float:
@@ -188,23 +209,34 @@ class Bucket:
             Metric("bucket_available", "0 while it fails or is slow.", not self.problem),
         ]
 
-    async def _request(self, method: str, response: Awaitable[T]) -> T | None:
-        """Wait for a response. Return None if the object to read does not exist."""
+    async def _request(self, method: str, send: Callable[[], Awaitable[T]], size: int = 0) -> T | None:
+        """Send a request that transfers `size` bytes. Return None if its object does not exist."""
         self.requests[method] += 1
         self._started[token := object()] = asyncio.get_running_loop().time()
-        result = None
         try:
-            result = await response
-        except Exception as error:  # noqa: BLE001 - obstore's errors have no common base class
-            if not (isinstance(error, FileNotFoundError) and method in ("GET", "HEAD")):
-                if (cause := _cause(error)) != self.failure and self.logs_failures:
-                    _log.warning("work that needs %s waits, because %s", self.url, cause)
-                self.failure = cause
-                raise self._error() from None
+            result = await self._with_retries(method, partial(self._guard.run, send, size) if self._guard else send)
         finally:
             del self._started[token]
-        self.failure, self._responded_at = "", asyncio.get_running_loop().time()
+        self.failure, self.last_cause, self._responded_at = "", "", asyncio.get_running_loop().time()
         return result
+
+    async def _with_retries(self, method: str, send: Callable[[], Awaitable[T]]) -> T | None:
+        clock, backoff = asyncio.get_running_loop().time, ExponentialBackoff(0.1, 2.0, self._jitter)
+        seconds = RETRY_SECONDS if self.is_verified else min(RETRY_SECONDS, _START_RETRY_SECONDS)
+        deadline = clock() if self.failure else math.inf  # a known outage must not hold up each caller
+        while True:
+            try:
+                return await send()
+            except Exception as error:  # noqa: BLE001 - obstore's errors have no common base class
+                if _is_missing(method, error):
+                    return None
+                self.last_cause, deadline = _cause(error), min(deadline, clock() + seconds)
+                if clock() >= deadline or not _is_transient(error):
+                    if self.last_cause != self.failure and self.is_verified:
+                        _log.warning("work that needs %s waits, because %s", self.url, self.last_cause)
+                    self.failure = self.last_cause
+                    raise self._error() from None
+            await asyncio.sleep(min(backoff.wait(), deadline - clock()))
 
     def _error(self) -> BucketError:
         return BucketError(f"the blob store's bucket is unavailable: {self.failure}")
@@ -242,17 +274,19 @@ class Bucket:
 
     async def put(self, name: str, content: bytes) -> None:
         """Write an object in one request, so that a crash leaves no incomplete multipart upload."""
-        await self._request("PUT", self._client.put_async(name, content, use_multipart=False))
+        send = partial(self._client.put_async, name, content, use_multipart=False)
+        await self._request("PUT", send, len(content))
         self.transferred["sent"] += len(content)
 
     async def size(self, name: str) -> int | None:
         """Return an object's size, or None if it does not exist."""
-        found = await self._request("HEAD", self._client.head_async(name))
+        found = await self._request("HEAD", partial(self._client.head_async, name))
         return None if found is None else found["size"]
 
     async def read(self, name: str, start: int, size: int) -> memoryview | None:
         """Return a range of an object, or None if the object does not exist."""
-        found = await self._request("GET", self._client.get_range_async(name, start=start, length=size))
+        send = partial(self._client.get_range_async, name, start=start, length=size)
+        found = await self._request("GET", send, size)
         if found is None:
             return None
         self.transferred["received"] += len(content := memoryview(found))
@@ -260,11 +294,18 @@ class Bucket:
 
     async def delete(self, names: Sequence[str]) -> None:
         """Delete objects. Those that do not exist are ignored."""
-        await self._request("DELETE", self._client.delete_async(list(names)))
+
+        async def send() -> bool:
+            await self._client.delete_async(list(names))
+            return True
+
+        # Each object may take a request, so it gets a second. obstore stops at the first that is missing.
+        if not await self._request("DELETE", send, len(names) * MIN_BYTES_PER_SECOND) and len(names) > 1:
+            await self.transfer_all("", ([name] for name in names), self.delete)
 
     async def folders(self) -> list[str]:
         """Return the folders directly below the prefix."""
-        found = await self._request("LIST", self._client.list_with_delimiter_async())
+        found = await self._request("LIST", self._client.list_with_delimiter_async)
         return [] if found is None else list(found["common_prefixes"])
 
     async def transfer_all(

@@ -50,9 +50,8 @@ async def bucket_report(store: ClusterStore) -> BucketReport:
             if home is not None:
                 await blobs.collector.check_history()
     except (TimeoutError, BucketError):
-        report["problem"] = (
-            f"work waits for the bucket, because {blobs.bucket.failure or 'it does not respond'}"
-        )
+        cause = blobs.bucket.failure or blobs.bucket.last_cause or "it does not respond"
+        report["problem"] = f"work waits for the bucket, because {cause}"
     except WetwareError as error:
         report["problem"] = str(error)
     else:
