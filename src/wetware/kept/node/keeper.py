@@ -45,7 +45,6 @@ __all__ = ["Keeper"]
 
 HOLDER_WAIT_SECONDS: Final = 30.0
 """How long a request waits for an unreachable holder to answer, or to lose its lease."""
-_SHUTDOWN_RETRY_SECONDS: Final = 15.0
 _REACH_SECONDS: Final = 2.0
 _POLL_SECONDS: Final = 0.2
 _EXPIRY_TASKS: Final = 4
@@ -381,7 +380,7 @@ class Keeper:
 
     async def close(self) -> list[str]:
         """Save the sandboxes and named sessions that run here, and end them. Describe each failure."""
-        self._closing, self.ledger.retries_until = True, time.monotonic() + _SHUTDOWN_RETRY_SECONDS
+        self._closing, self.ledger.stop_deadline = True, time.monotonic() + SHUTDOWN_SECONDS
         if (bucket := self.ledger.sessions.bucket) is not None:
             bucket.is_stopping = True
         problems: dict[ClaimGuard, str] = {}

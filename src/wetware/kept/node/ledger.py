@@ -75,6 +75,9 @@ KEY_PREFIXES: Final = (RECORD_PREFIX, _HOLDER_PREFIX, STATE_PREFIX)
 _OLD_TEXTS: Final = {"notice": False, "warning": True}
 """The fields of release 0.2.0, and whether each has the warnings."""
 _RETRY_SECONDS: Final = 1.0
+_FILES_ONLY_SECONDS: Final = 10.0
+"""The end of a stop, in which a sandbox that could not be saved whole tries to save its files."""
+_DISK_FAILURE: Final = "disk-failure"
 _CONCURRENT_UPDATES: Final = 32
 _CONCURRENT_SAVES: Final = 4
 _MAX_UNIX_TIME: Final = 1e11
@@ -94,7 +97,8 @@ def saving() -> Iterator[None]:
     except (OSError, LocalError) as error:
         if not isinstance(cause := error.__cause__ if isinstance(error, LocalError) else error, OSError):
             raise
-        raise BrokenError(f"cannot save the sandbox: {cause.strerror}; check the node's disk") from error
+        problem = f"cannot save the sandbox: {cause.strerror}; check the node's disk"
+        raise BrokenError(problem).with_code(_DISK_FAILURE) from error
 
 
 class Address(NamedTuple):
@@ -289,7 +293,7 @@ class Ledger:
     def __init__(self, store: InternalRecords, sessions: SessionStore, me: str) -> None:
         self.store, self.sessions, self.me = store.with_space(Space.START), sessions, me
         self.timeouts = Timeouts(self.store)
-        self.retries_until = 0.0
+        self.stop_deadline = 0.0
         self._stores = {space: store.with_space(space) for space in Space}
         self._slots: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
 
@@ -444,13 +448,15 @@ class Ledger:
     ) -> str:
         """Replace a sandbox's saved state, and return the new CID. Raises `WetwareError`.
 
-        Until the monotonic time `retries_until`, it outlasts a change of the store's leader or voters.
+        Until the monotonic time `stop_deadline`, it outlasts an outage of the store or the bucket.
         """
         while True:
             try:
                 return await self._save(claim, snapshot, change, release=release)
             except BrokenError as error:
-                if isinstance(error, FencedError) or time.monotonic() >= self.retries_until:
+                margin = 2 * _RETRY_SECONDS if snapshot.files_are_newer else _FILES_ONLY_SECONDS
+                is_final = isinstance(error, FencedError) or error.error_code == _DISK_FAILURE
+                if is_final or time.monotonic() + margin >= self.stop_deadline:
                     raise
             await asyncio.sleep(_RETRY_SECONDS)
 
