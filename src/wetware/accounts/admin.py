@@ -194,9 +194,9 @@ class AccountsServer(Accounts_Server):
         if (bucket := self._store.blobs.bucket) is not None and self._store.exists:
             try:
                 await bucket.purge(str(account))
-                if bucket.catalog.listing.parts.get(str(account)):  # this copy can lag behind the store
+                if bucket.catalog.listing.has_objects(str(account)):  # this copy can lag behind the store
                     listing, _ = await bucket.catalog.read_listing()
-                    if listing.has_backup and listing.parts.get(str(account)):
+                    if listing.has_backup and listing.has_objects(str(account)):
                         raise BrokenError("a backup is in progress")
             except BrokenError as error:
                 raise BrokenError(f"the account's objects remain, so purge it again: {error}") from None

@@ -273,7 +273,7 @@ class BucketBlobs:
     async def purge(self, owner: str) -> None:
         """Delete the objects of an account whose values were deleted, unless another node has done so."""
         await self.wait_for_catalog()
-        if self.catalog.listing.parts.get(owner) or self.catalog.listing.trash:
+        if self.catalog.listing.has_objects(owner) or self.catalog.listing.trash:
             await self._report_copy()
             await self.collector.collect_now(owner)
 

@@ -9,23 +9,29 @@ Invariants:
    is behind, or it has another identity, it is an earlier state or a copy, and nothing is deleted. A copy of
    the data directories has the same identity, so it writes a third one, which stops the original too.
 4. Without garbage, only a node's first round makes a request.
+5. A clock decides only how long `delete_after` retains the objects that are already safe to delete.
 
 Tests: `tests/kv/test_bucket_simulation.py`.
 """
 
 from __future__ import annotations
 
+import logging
+import math
+import secrets
+import time
+from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
 from wetware.kv.blob_references import BlobReferences
 from wetware.kv.bucket.catalog import batches, trash_record
-from wetware.kv.bucket.records import COLLECTOR_KEY, EPOCH_PREFIX, HOME_KEY, PART_PREFIX
+from wetware.kv.bucket.records import COLLECTOR_KEY, EPOCH_PREFIX, HOME_KEY, PART_PREFIX, RETAINED_PREFIX, Retained
 from wetware.kv.core.transaction import Space, Transaction
 from wetware.services.blobs.core.blob_cid import digest_of
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+    from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 
     from wetware.kv.bucket.catalog import Catalog
     from wetware.kv.bucket.records import Listing
@@ -40,6 +46,10 @@ _SWEEPS_BYTES: Final = 52
 _COPIED: Final = b"copy".ljust(_SWEEPS_BYTES)
 _TRASH_RECORDS_PER_REQUEST: Final = 15
 """S3 deletes at most 1,000 objects in one request."""
+MAX_RETAINED_OBJECTS: Final = 500_000
+"""For each account. Their names take 16 MiB of the store."""
+
+_log: Final = logging.getLogger("wetware.store")
 
 
 class Collector:
@@ -66,9 +76,22 @@ class Collector:
             self._named_folder = folder
         garbage = {owner: listing.unreferenced(owner, references) for owner in list(listing.parts)}
         owners = [owner for owner, keys in garbage.items() if keys or listing.unused_parts(owner)]
-        if (owners or listing.trash) and await self._take_turn():
+        if (owners or listing.trash or self._due(listing)) and await self._take_turn():
             self._unreferenced = set().union(*garbage.values())
             self._marks = await self._mark(owners or [""])
+
+    def _due(self, listing: Listing, purged: Collection[str] = ()) -> dict[str, Sequence[str]]:
+        """Return the retained objects to delete now, by the key of their record."""
+        delay, counts, due = self._catalog.bucket.delete_after, Counter[str](), {}
+        for key, each in sorted(listing.retained.items(), key=lambda item: -listing.versions[item[0]]):
+            has_ended = each.owner in purged or (delay is not None and each.since + delay <= time.time())
+            counts[each.owner] += 0 if has_ended else len(each.names)
+            if has_ended or counts[each.owner] > MAX_RETAINED_OBJECTS:
+                due[key] = each.names
+        for owner, count in counts.items():
+            if count > MAX_RETAINED_OBJECTS:
+                _log.warning("%s retains %d objects, so the oldest go early: lower delete_after", owner, count)
+        return due
 
     async def _take_turn(self) -> bool:
         """Return whether to collect. Another node takes over if this one has skipped a round."""
@@ -82,7 +105,7 @@ class Collector:
         return bool(taken)
 
     async def collect_now(self, owner: str) -> None:
-        """Delete an account's unreferenced objects without a pause, unless a backup needs them."""
+        """Delete an account's unreferenced objects without any delay, unless a backup needs them."""
         await self._sweep(await self._mark([owner]), None)
 
     async def _mark(self, owners: Iterable[str]) -> dict[str, int]:
@@ -147,17 +170,19 @@ class Collector:
             # If the store has gone back to an earlier state, the mark's epoch never began in it.
             epoch = min(mark, listing.versions.get(EPOCH_PREFIX + owner, 0))
             blobs = listing.unreferenced(owner, references)
-            await self._remove(
-                listing, blobs if candidates is None else blobs.intersection(candidates), epoch
-            )
-            await self._remove(listing, [PART_PREFIX + part for part in listing.unused_parts(owner)], epoch)
-        trash = list(listing.trash.items())
+            blobs = blobs if candidates is None else blobs.intersection(candidates)
+            await self._remove(listing, owner, blobs, epoch)
+            parts = [PART_PREFIX + part for part in listing.unused_parts(owner)]
+            await self._remove(listing, owner, parts, epoch)
+        if candidates is None:  # another node's sweep may just have retained some of the objects
+            listing, _ = await self._catalog.read_listing()
+        trash = [*listing.trash.items(), *self._due(listing, marks if candidates is None else ()).items()]
         for start in range(0, len(trash), _TRASH_RECORDS_PER_REQUEST):
             some = dict(trash[start : start + _TRASH_RECORDS_PER_REQUEST])
             await self._catalog.bucket.delete([f"{folder}/{name}" for each in some.values() for name in each])
             await self._catalog.commit(Transaction({}, {}, tuple(some), space=Space.FINISH))
 
-    async def _remove(self, listing: Listing, keys: Iterable[str], epoch: int) -> None:
+    async def _remove(self, listing: Listing, owner: str, keys: Iterable[str], epoch: int) -> None:
         """Remove the records that are unchanged since before an epoch, from the store and from `listing`."""
         for batch in batches(sorted(key for key in keys if listing.versions[key] < epoch)):
             expected = {key: listing.versions[key] for key in batch}
@@ -165,6 +190,9 @@ class Collector:
                 # In the same transaction, or a crash would leave objects that no record lists.
                 names = [name for key in expected if (name := listing.object_name(key))]
                 trash = trash_record(names) if names else {}
+                if names and self._catalog.bucket.delete_after:
+                    retained = Retained(math.ceil(time.time()), names, owner)
+                    trash = {RETAINED_PREFIX + secrets.token_hex(16): retained.encode()}
                 done = await self._catalog.commit(
                     Transaction(expected, trash, tuple(expected), space=Space.FINISH)
                 )

@@ -25,6 +25,7 @@ from weakref import WeakValueDictionary
 
 from wetware.base.backoff import ExponentialBackoff
 from wetware.base.extras import extra_command
+from wetware.base.keyword_arguments import to_seconds
 from wetware.base.metrics import Metric
 from wetware.errors import BrokenError, LocalError
 from wetware.kv.bucket.stalls import MIN_BYTES_PER_SECOND, StallGuard
@@ -52,7 +53,9 @@ MAX_TRANSFERS: Final = 32
 MAX_TRANSFERS_PER_ACCOUNT: Final = 8
 """Each transfer holds one object in memory."""
 
-_URL_PATTERN: Final = re.compile(r"(?i:s3)://([\w.-]{1,255})((?:/[\w=+-][\w.=+-]*)*)/?", re.ASCII)
+_URL_PATTERN: Final = re.compile(
+    r"(?i:s3)://([\w.-]{1,255})((?:/[\w=+-][\w.=+-]*)*)/?(?:\?delete_after=([\w.-]{0,20}))?", re.ASCII
+)
 _ENDPOINT_VARIABLES: Final = ("AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3")
 _ENDPOINT_PATTERN: Final = re.compile(
     r"(?i:https?)://([\w.-]+|\[[\da-fA-F:.]+\])(:\d{1,5})?(/[\w./~%-]*)?", re.ASCII
@@ -132,13 +135,13 @@ async def open_bucket(url: str) -> Bucket:
         shown = re.sub(r"//.*@|\?.*", "…", url)[:200]
         raise LocalError(
             f"invalid blob store {shown!r}: use s3://BUCKET/PREFIX, with letters, digits and . _ = + - in "
-            "the prefix, and set the endpoint and the credentials in AWS_ variables"
+            "the prefix and optionally ?delete_after=24h, and set the endpoint and the credentials in AWS_ variables"
         )
     try:
         from obstore.store import S3Store
     except ImportError:
         raise LocalError(f"a blob store requires the extra 's3': {extra_command('s3')}") from None
-    name, prefix = found.groups()
+    name, prefix, delay = found.groups()
     url = f"s3://{name}{prefix}"
     _check_variables()
     # Passed as `client_options`, this would replace those of the environment, such as AWS_ALLOW_HTTP.
@@ -155,7 +158,7 @@ async def open_bucket(url: str) -> Bucket:
         raise LocalError(
             f"cannot use {url}: an AWS_ variable is invalid, or only half of the credentials is set"
         ) from None
-    bucket = Bucket(url, client)
+    bucket = Bucket(url, client, None if delay is None else to_seconds("delete_after", delay))
     try:
         await bucket.try_all_requests()
     except BucketError:
@@ -168,13 +171,15 @@ class Bucket:
     """Reads and writes objects by their names below the prefix. Every request can raise `BucketError`.
 
     Attributes:
+        delete_after: the seconds for which unreferenced objects are retained, if the URL states them.
         failure: why the last request has failed; empty if it has succeeded.
         last_cause: likewise for the last attempt, which may still be repeated.
         requests: the number of requests by method, not counting retries.
         transferred: the bytes "sent" and "received".
     """
 
-    def __init__(self, url: str, client: S3Store) -> None:
+    def __init__(self, url: str, client: S3Store, delete_after: float | None = None) -> None:
+        self.delete_after = delete_after
         self.url, self.failure, self.last_cause, self.is_verified = url, "", "", False
         self.requests, self.transferred = Counter[str](), Counter[str]()
         self._client, self._jitter = client, random.Random()  # noqa: S311 - not a secret

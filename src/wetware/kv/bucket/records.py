@@ -5,6 +5,7 @@
     bucket/part/ID                      a `PartRecord`: the object's name, its size, and its account
     bucket/epoch/ACCOUNT                empty; only its version matters
     bucket/trash/NAME                   the names of objects that are to be deleted
+    bucket/retained/NAME                a `Retained`: like the trash, but after a delay; 0.2.0 ignores it
     bucket/backup/ID                    empty, and attached to a lease: a backup is in progress
     bucket/collector                    empty; the node that wrote it last deletes objects
 
@@ -35,11 +36,13 @@ __all__ = [
     "EPOCH_PREFIX",
     "HOME_KEY",
     "PART_PREFIX",
+    "RETAINED_PREFIX",
     "TRASH_PREFIX",
     "BlobRecord",
     "Home",
     "Listing",
     "PartRecord",
+    "Retained",
     "blob_key",
     "charged",
 ]
@@ -51,6 +54,7 @@ BLOB_PREFIX: Final = f"{CATALOG_PREFIX}blob/"
 PART_PREFIX: Final = f"{CATALOG_PREFIX}part/"
 EPOCH_PREFIX: Final = f"{CATALOG_PREFIX}epoch/"
 TRASH_PREFIX: Final = f"{CATALOG_PREFIX}trash/"
+RETAINED_PREFIX: Final = f"{CATALOG_PREFIX}retained/"
 BACKUP_PREFIX: Final = f"{CATALOG_PREFIX}backup/"
 
 _NAME: Final = rb"[0-9a-f]{32}"
@@ -137,6 +141,23 @@ class BlobRecord(NamedTuple):
         return (_SESSION if self.is_session else _PLAIN) + bytes.fromhex("".join(self.parts))
 
 
+class Retained(NamedTuple):
+    """An account's objects that only snapshots of the store from before a Unix time can need."""
+
+    since: int
+    names: Sequence[str]
+    owner: str
+
+    @classmethod
+    def decode(cls, key: str, value: bytes) -> Retained:
+        """Parse the record. Raises `LocalError`."""
+        since, names, owner = _fields(rb"(\d{1,18})((?: %s)+)/(.*)" % _NAME, key, value)
+        return cls(int(since), names.split(), owner)
+
+    def encode(self) -> bytes:
+        return f"{self.since} {' '.join(self.names)}/{self.owner}".encode()
+
+
 class Listing:
     """The catalog in memory.
 
@@ -153,6 +174,7 @@ class Listing:
         self.versions: dict[str, int] = {}
         self.sizes, self.cids = Counter[str](), Counter[BlobCid]()
         self.trash: dict[str, list[str]] = {}
+        self.retained: dict[str, Retained] = {}
         self.damaged: dict[str, str] = {}
         self._owners: dict[str, str] = {}
 
@@ -181,9 +203,11 @@ class Listing:
             self._owners[key] = blob.hold.owner
         elif key.startswith(TRASH_PREFIX):
             self.trash[key] = _fields(rb"((?:%s ?)+)" % _NAME, key, value)[0].split()
+        elif key.startswith(RETAINED_PREFIX):
+            self.retained[key] = Retained.decode(key, value)
 
     def _remove(self, key: str) -> None:
-        for each in (self.versions, self.trash, self.damaged):
+        for each in (self.versions, self.trash, self.retained, self.damaged):
             each.pop(key, None)
         if (owner := self._owners.pop(key, None)) is None:
             return
@@ -198,6 +222,10 @@ class Listing:
     def has_backup(self) -> bool:
         """Whether a backup is in progress."""
         return any(key.startswith(BACKUP_PREFIX) for key in self.versions)
+
+    def has_objects(self, owner: str) -> bool:
+        """Return whether an account has any objects, including retained ones."""
+        return bool(self.parts.get(owner)) or any(each.owner == owner for each in self.retained.values())
 
     def has(self, cid: BlobCid, hold: Hold) -> bool:
         """Return whether a blob is in the bucket for a hold."""
