@@ -118,11 +118,11 @@ groups:
         annotations:
           summary: A node cannot collect all metrics, so other alerts may not fire. Run `ww doctor`.
       - alert: WetwareBlobSpaceNearlyFull
-        expr: wetware_blob_space_used_bytes / wetware_blob_space_max_bytes > 0.9
+        expr: (wetware_blob_space_pinned_bytes or wetware_blob_space_used_bytes) / wetware_blob_space_max_bytes > 0.8
         for: 15m
-        labels: {severity: info}
+        labels: {severity: warning}
         annotations:
-          summary: Blob space is over 90% full. Unpinned blobs are evicted; if all are pinned, writes fail.
+          summary: Blobs that cannot be evicted fill 80% of the blob space. At 90%, new sandboxes are refused.
       - alert: WetwareEventLoopLagging
         expr: histogram_quantile(0.9, rate(wetware_event_loop_lag_seconds_bucket[5m])) > 0.25
         for: 10m

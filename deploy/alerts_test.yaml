@@ -140,7 +140,8 @@ tests:
   - name: WetwareBlobSpaceNearlyFull
     interval: 1m
     input_series:
-      - {series: 'wetware_blob_space_used_bytes', values: 50x20 95x40}
+      - {series: 'wetware_blob_space_used_bytes', values: 99x60}
+      - {series: 'wetware_blob_space_pinned_bytes', values: 50x20 85x40}
       - {series: 'wetware_blob_space_max_bytes', values: 100x60}
     promql_expr_test:
       - *quiet

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from functools import cached_property
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
@@ -9,6 +10,9 @@ from weakref import WeakValueDictionary
 from wetware.host.extension import Extension
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from wetware.base.metrics import Metric
     from wetware.host.guest_sessions import Guests
     from wetware.sandbox.snapshots.held_snapshots import HeldSnapshots
     from wetware.sandbox.snapshots.session_copies import SessionReplicator
@@ -40,6 +44,12 @@ class SandboxExtension(Extension):
 
         guests = self._guests
         return SessionStore(guests.blobs, guests.loader, lambda: self.replicas, guests.executor.memory)
+
+    async def metrics(self) -> Sequence[Metric]:
+        from wetware.base.metrics import Metric
+
+        pinned = await asyncio.to_thread((await self._guests.blobs.ensure_open()).store.pinned_bytes)
+        return [Metric("blob_space_pinned_bytes", "Disk space of blobs that cannot be evicted.", pinned)]
 
     def _session_states_of(self, account: str, max_bytes: int | None) -> SessionStates:
         from wetware.sandbox.snapshots.held_snapshots import HeldSnapshots

@@ -4,7 +4,7 @@ Invariants:
 
 1. A transfer reserves its space at the start, so that two transfers cannot count on the same free space.
 2. Eviction removes abandoned transfers first, then contents that no manifest refers to, then the least
-   recently used blobs.
+   recently used blobs. It has to list all blobs, so it removes a batch of them.
 3. A blob that is pinned or in use by a program is never evicted. If the others do not free enough space, the
    request is refused and no blob is evicted.
 4. The last `DISK_RESERVE_BYTES` of the disk are never filled, whatever the limit.
@@ -57,6 +57,8 @@ _MAX_INDEXED_CONTENTS: Final = 1 << 18
 _MAX_SYNTHETIC_MTIME_NS: Final = 1_000_000_000 * 1_000_000_000
 """A time in 2001. Earlier modification times of the manifests' folder are versions (invariant 7)."""
 _MAX_REUSED_SESSIONS: Final = 8
+_BATCHES_PER_CACHE: Final = 32
+_MAX_BATCH_BLOBS: Final = 1024
 
 
 def size_on_disk(size: int) -> int:
@@ -98,6 +100,10 @@ class SpaceManager:
     def used_bytes(self) -> int:
         """Return the number of bytes that are stored or reserved by transfers."""
         return self._stored_bytes() + self._reserved_bytes()
+
+    def capacity(self) -> int:
+        """Return `max_bytes`, or less if the disk would be full before that."""
+        return max(0, min(self.max_bytes, self.used_bytes() + self._free_disk_bytes()))
 
     def _stored_bytes(self) -> int:
         """Return the total size of all stored files and manifests.
@@ -178,8 +184,10 @@ class SpaceManager:
         freed = sum(gone.values())
         chosen: list[BlobCid] = []
         dropped: Counter[str] = Counter()
+        cached = len(self._content_sizes) - len(self._store.accounts.pinned().blobs)
+        batch = min(cached // _BATCHES_PER_CACHE, _MAX_BATCH_BLOBS) if freed < missing else 0
         for cid in self._least_recently_used():
-            if freed >= missing:
+            if freed >= missing and len(chosen) >= batch:
                 break
             if self._store.name_of_pinned_blob(cid) is not None or self._is_blob_in_use(cid):
                 continue
@@ -199,7 +207,7 @@ class SpaceManager:
             raise LimitError(
                 f"{where}: there is not enough space for {format_size(needed)}; free another "
                 f"{format_size(missing - freed)} by removing blobs that are pinned or in use, or raise the "
-                f"node's blob space (`ww start --blob-space`, now {format_size(allowed)})",
+                f"node's blob space (`--blob-space`, now {format_size(allowed)})",
                 limit="blob-space",
                 used=needed,
                 allowed=allowed,

@@ -411,6 +411,11 @@ class BlobStore:
             owners = {hold.owner for holds in self.holds.all().values() for hold in holds}
             return {owner: self.accounts.for_account(owner).size for owner in owners}
 
+    def pinned_bytes(self) -> int:
+        """Return the disk space of the blobs that a hold protects from eviction."""
+        with self.locked():
+            return self.accounts.pinned().size
+
     def check_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
         """Raise `LimitError` if storing this blob would raise the owner's usage above `limit` bytes."""
         with self.locked():

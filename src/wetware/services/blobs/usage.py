@@ -15,6 +15,8 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
+from wetware.services.blobs.space import DISK_BLOCK_BYTES, size_on_disk
+
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
@@ -70,6 +72,7 @@ class UsageCounter:
         )
         self._pending: set[str] = set()
         self._accounts: dict[str, AccountUsage] = {}
+        self._pinned = AccountUsage()
         self._counted: dict[str, tuple[set[str], Mapping[str, int]]] = {}  # owners and sizes, by digest
 
     def note_change(self, name: str) -> None:
@@ -81,16 +84,27 @@ class UsageCounter:
 
     def for_account(self, owner: str) -> AccountUsage:
         """Return an account's usage. The caller must not change it."""
+        self._update()
+        return self._accounts.get(owner) or AccountUsage()
+
+    def pinned(self) -> AccountUsage:
+        """Return the blobs that any holder protects from eviction, with their size on the disk."""
+        self._update()
+        return self._pinned
+
+    def _update(self) -> None:
         self._store.space.refresh_index()
         if (holds := self._store.holds.all()) is not self._holds:
             self._holds, self._pending, self._accounts, self._counted = holds, set(holds), {}, {}
+            self._pinned = AccountUsage()
         while self._pending:
             name = self._pending.pop()
             self._recount_blob(name, {hold.owner for hold in holds.get(name, ()) if hold.kind != "cached"})
-        return self._accounts.get(owner) or AccountUsage()
 
     def _recount_blob(self, name: str, owners: set[str]) -> None:
         former, sizes = self._counted.pop(name, (set(), {}))
+        if former:
+            self._pinned.remove(name, _disk_sizes(name, sizes))
         for owner in former:
             self._accounts[owner].remove(name, sizes)
             if not self._accounts[owner].blobs:
@@ -98,5 +112,10 @@ class UsageCounter:
         if owners:
             sizes = self._store.space.content_sizes(name)
             self._counted[name] = owners, sizes
+            self._pinned.add(name, _disk_sizes(name, sizes))
             for owner in owners:
                 self._accounts.setdefault(owner, AccountUsage()).add(name, sizes)
+
+
+def _disk_sizes(name: str, sizes: Mapping[str, int]) -> dict[str, int]:
+    return {name: DISK_BLOCK_BYTES} | {key: size_on_disk(size) for key, size in sizes.items()}
