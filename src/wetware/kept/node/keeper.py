@@ -161,6 +161,8 @@ class Keeper:
     async def _create(self, address: Address, record: Record, start: Start | None) -> Entry | None:
         if (former := self.awake.get(address)) is not None:  # it was killed through another node
             await former.end()
+        with saving():
+            await self.ledger.sessions.check_reserve(address.account, [each.account for each in self.awake])
         # The process comes first, so that a refusal leaves no record.
         python, entry, cid = await self._launch(address.account, record, start, renewed=True), None, ""
         try:

@@ -270,6 +270,10 @@ class BucketBlobs:
         await self._store.blobs.references.update()
         return {each: self.quota.used(each) for each in ([owner] if owner else self.catalog.listing.parts)}
 
+    async def usage_above(self, owner: str, threshold: int) -> int:
+        """See `BlobBucket`."""
+        return (await self.usage(owner))[owner] if self.catalog.listing.sizes[owner] > threshold else 0
+
     async def purge(self, owner: str) -> None:
         """Delete the objects of an account whose values were deleted, unless another node has done so."""
         await self.wait_for_catalog()

@@ -44,6 +44,7 @@ from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.local_files import LocalBlob, scan
 from wetware.services.blobs.local_source import LocalSource
 from wetware.services.blobs.repair import repair
+from wetware.services.blobs.reserve import check_reserve
 from wetware.services.blobs.store import NoBlobError
 from wetware.services.holder_quota import HolderQuota
 from wetware.wasm.fiber import Fiber
@@ -64,7 +65,7 @@ from wetware.wasm.python.session_format import InvalidSessionError, SessionDescr
 from wetware.wasm.wasi2.saved_files import SavedFiles
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterable
+    from collections.abc import Callable, Coroutine, Iterable, Sequence
     from pathlib import Path
 
     from wetware.base.limit_table import Values
@@ -290,6 +291,11 @@ class SessionStore:
                 await self.release(cid, account)
                 raise
         return cid
+
+    async def check_reserve(self, account: str, awake: Sequence[str]) -> None:
+        """Raise `LimitError` if there is no space for another sandbox. See `services/blobs/reserve.py`."""
+        store = (await self._blobs.ensure_open()).store
+        await check_reserve(store, self.bucket, account, self._blobs.rights_of(account).limit, awake)
 
     @property
     def bucket(self) -> BlobBucket | None:

@@ -48,3 +48,6 @@ class BlobBucket(Protocol):
 
     async def check_limit(self, manifest: Manifest, owner: str, limit: int) -> None:
         """Raise `LimitError` if a blob would raise an account's objects above `limit` bytes."""
+
+    async def usage_above(self, owner: str, threshold: int) -> int:
+        """Return the bytes that count towards an account's limit, or 0 if they are clearly below a size."""
