@@ -111,6 +111,7 @@ async def test_stop_saves_while_all_nodes_stop_and_names_what_it_cannot_save(fle
     assert kept in fleet.ww("sandbox", "show", kept, code=0).stdout.decode()
     fleet.ww("stop", "--all", code=0)
 
+    fleet._program = f"import wetware.kept.node.joint_stop as s; s.SHUTDOWN_SECONDS = 1\n{fleet._program}"
     nodes = start()
     assert await run(nodes[0], "a", "x += 1; x") == (kept, 43)
     for node in nodes[1:]:

@@ -5,11 +5,13 @@ import contextlib
 import random
 import time
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 import virtual_time
 from simulated_store import SimulatedStore
 
+from wetware.errors import BrokenError
 from wetware.kept.node import ledger, timeouts
 from wetware.kept.node.keeper import Keeper
 from wetware.kept.node.ledger import Address, Entry, Ledger, Record
@@ -87,3 +89,18 @@ def test_named_session_gets_its_whole_expiry_after_its_holder_was_lost(monkeypat
             assert [await world.exists_after(seconds) for seconds in (1990, 20)] == [True, False]
 
     virtual_time.run(run())
+
+
+@pytest.mark.parametrize(("only_files", "seconds"), [(False, 50), (True, 58)])
+def test_stop_repeats_a_save_until_its_deadline(monkeypatch, only_files, seconds):
+    async def main():
+        world, clock = World(monkeypatch), asyncio.get_running_loop().time
+        ledger.time.monotonic = clock
+        monkeypatch.setattr("wetware.kept.node.keeper.time", ledger.time)
+        async with world.node() as node:
+            began, node._save = clock(), AsyncMock(side_effect=BrokenError("down"))
+        with pytest.raises(BrokenError):
+            await node.save(None, SimpleNamespace(files_are_newer=only_files), None)
+        assert clock() - began == pytest.approx(seconds, abs=1.1)
+
+    virtual_time.run(main())

@@ -184,6 +184,8 @@ async def test_quota_covers_the_bucket_but_not_replaced_blobs(s3, tmp_path):
         assert len(s3.parts()) == 4
         usage = {each.resource: each.used for each in (await first.accounts.whoami()).account.usage}
         assert 1_400_000 < usage["blobs"] < 1_420_000
+        with pytest.raises(LimitError, match="no space to save another sandbox"):
+            await second.node.sandboxes.create()
 
         async def replace():
             await first.store.delete("b")
@@ -221,6 +223,20 @@ async def test_purge_deletes_the_objects_of_one_account(s3, tmp_path):
         assert list(s3.objects.values()).count(b"not ours") == 2
         await lose_local_copies(cluster)
         assert await read(bob, cid) == CONTENT
+
+
+async def test_purge_deletes_retained_objects_and_a_node_without_the_delay_is_named(s3, tmp_path):
+    async with cluster_with(tmp_path, f"{URL}?delete_after=24h", ada=TENANT) as cluster:
+        await write(ada := await cluster.login("ada"), "key")
+        await ada.store.delete("key")
+        while not bucket_of(cluster).catalog.listing.retained:
+            await bucket_of(cluster)._collect()
+            await asyncio.sleep(0.01)
+        assert (CONTENT in s3.objects.values(), (await doctor(cluster))[0]) == (True, "ok")
+        bucket_of(cluster).bucket.delete_after = None
+        assert "delete_after" in (await doctor(cluster))[1]
+        await cluster.root.accounts.purge(id=ada.id)
+        assert not s3.parts()
 
 
 async def test_nodes_delete_replaced_blobs_and_then_make_no_requests(s3, tmp_path, monkeypatch):
@@ -472,9 +488,11 @@ async def test_sandbox_of_many_files_is_saved_woken_and_forked_with_few_requests
 async def test_sandbox_over_the_quota_is_not_saved(s3, tmp_path):
     async with sandbox_cluster(tmp_path, URL, ada=f'{TENANT}\nlimits = {{ blobs = "150MB" }}') as cluster:
         sandboxes = (await cluster.login("ada")).node.sandboxes
+        boxes = [await new_sandbox(sandboxes) for _ in range(3)]
         with pytest.raises(LimitError, match="of blobs in the bucket"):  # noqa: PT012
-            for _ in range(5):
-                await (await new_sandbox(sandboxes, "import os; x = os.urandom(40_000_000)")).pause()
+            for box in boxes:
+                await box.run("import os; x = os.urandom(40_000_000)")
+                await box.pause()
         assert 40_000_000 < sum(map(len, s3.parts().values())) < 150_000_000
 
 

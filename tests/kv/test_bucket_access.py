@@ -38,6 +38,7 @@ async def s3(monkeypatch):
         (f"s3://{ACCESS_KEY}:{SECRET_KEY}@blobs/ww", {}, "use s3://BUCKET/PREFIX"),
         (f"s3://blobs/ww?secret={SECRET_KEY}", {}, "use s3://BUCKET/PREFIX"),
         ("s3://blobs/ww/../elsewhere", {}, "use s3://BUCKET/PREFIX"),
+        ("s3://blobs/ww?delete_after=soon", {}, "invalid delete_after"),
         ("blobs/ww", {}, "use s3://BUCKET/PREFIX"),
     ],
 )

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import copy
 import random
+from types import SimpleNamespace
 
 import pytest
 import virtual_time
@@ -13,9 +14,10 @@ from wetware.errors import LocalError, WetwareError
 from wetware.kv.blob_owners import parse_holds
 from wetware.kv.blob_references import RECORD_PREFIX, BlobReferences
 from wetware.kv.bucket import catalog as catalog_module
+from wetware.kv.bucket import collector as collector_module
 from wetware.kv.bucket.catalog import Catalog
 from wetware.kv.bucket.collector import Collector
-from wetware.kv.bucket.objects import Bucket
+from wetware.kv.bucket.objects import Bucket, BucketError
 from wetware.kv.bucket.parts import Part
 from wetware.kv.bucket.records import (
     BACKUP_PREFIX,
@@ -106,6 +108,7 @@ class SimulatedNode:
     def __init__(self, world):
         self.world = world
         self.catalog = Catalog(self, Bucket("s3://simulated", world))
+        self.catalog.bucket._guard = None  # a request may take any time
         self.collector = Collector(self, self.catalog, self.identity)
 
     async def identity(self):
@@ -182,6 +185,7 @@ async def act_at_random(world, nodes):
 def seeded_names(monkeypatch):
     chance = random.Random(0)
     monkeypatch.setattr(catalog_module.secrets, "token_hex", lambda size: chance.randbytes(size).hex())
+    monkeypatch.delenv("AWS_TIMEOUT", raising=False)
 
 
 @pytest.mark.seeds(range(200), quick=3)
@@ -339,3 +343,76 @@ def test_damaged_record_stops_all_deletion(kind, value):
         assert not world.deleted
 
     virtual_time.run(main())
+
+
+@pytest.mark.parametrize("end", ["time", "count"])
+def test_objects_of_a_snapshot_are_retained_until_a_bound(monkeypatch, caplog, end):
+    async def main():
+        monkeypatch.setattr(collector_module, "time", SimpleNamespace(time=asyncio.get_running_loop().time))
+        node = SimulatedNode(world := World(0))
+        node.catalog.bucket.delete_after = 3600
+        await node.save("ada", "key", [b"old"])
+        snapshot = world.needed_objects()
+        await node.save("ada", "key", [b"new"])
+        await collect_all(node)
+        await node.collector.collect_now("bob")
+        await asyncio.sleep(3500)
+        requests = world.requests
+        await collect_all(node)
+        assert (snapshot <= world.stored_parts(), world.requests) == (True, requests)
+        if end == "count":
+            monkeypatch.setattr(collector_module, "MAX_RETAINED_OBJECTS", 1)
+        await asyncio.sleep(100 if end == "time" else 0)
+        await collect_all(node)
+        assert world.stored_parts() == world.needed_objects()
+        assert ("lower delete_after" in caplog.text) == (end == "count")
+
+    virtual_time.run(main())
+
+
+@pytest.mark.parametrize(
+    ("respond", "is_silent", "seconds", "cause"),
+    [  # the duration and the status of a request, by the time at which it is sent
+        (lambda at: (0, 503 if at < 14.999 else 200), False, 15, ""),
+        (lambda _: (0, 503), False, 15, "throttling"),
+        (lambda _: (0, 400), False, 0, "400"),
+        (lambda at: (1e6 if at < 1 else 0, 200), False, 10, ""),
+        (lambda _: (100, 200), False, 100, ""),
+        (lambda at: (100, 500 if at < 1 else 200), False, 200, ""),
+        (lambda _: (1e6, 200), True, 30, "timed out"),
+        (lambda _: (1e6, 200), False, 158, "timed out"),
+    ],
+    ids=["throttled", "down", "refused", "stalled", "slow", "slow and failing", "silent", "no uploads"],
+)
+def test_time_bounds_a_request(respond, is_silent, seconds, cause):
+    async def main():
+        began = (clock := asyncio.get_running_loop().time)()
+
+        async def put(*_, **__):
+            duration, status = respond(clock() - began)
+            await asyncio.sleep(duration)
+            if status != 200:
+                raise OSError(f"status code: {status}")
+
+        bucket = Bucket(
+            "", SimpleNamespace(put_async=put, head_async=lambda _: asyncio.sleep(1e6 * is_silent))
+        )
+        bucket.is_verified = True
+        with pytest.raises(BucketError, match=cause) if cause else contextlib.nullcontext():
+            await bucket.put("name", bytes(1 << 20))
+        assert round(clock() - began) == seconds
+
+    virtual_time.run(main())
+
+
+async def test_missing_object_does_not_stop_the_deletion_of_others():
+    async def delete(names):
+        for name in names:
+            del world.objects[world.find(name)]
+
+    world = World(0)
+    world.objects, world.delete_async = {"a": "a", "b": "b"}, delete
+    await Bucket("", world).delete(["a", "absent", "b"])
+    assert not world.objects
+    with pytest.raises(BucketError, match="does not exist"):
+        await Bucket("", world).delete(["status code: 404 NoSuchBucket"])

@@ -191,6 +191,17 @@ def test_least_recently_used_blob_is_evicted(tmp_path):
     assert store.space.used_bytes() <= store.space.max_bytes
 
 
+def test_eviction_removes_a_batch_and_the_cache_does_not_count_as_pinned(store, tmp_path, monkeypatch):
+    monkeypatch.setattr(space, "_BATCHES_PER_CACHE", 2)
+    pinned = [put(store, a_file(tmp_path, b"p%d" % number), name="p") for number in range(2)]
+    for number in range(8):
+        put(store, a_file(tmp_path, b"%d" % number))
+    store.space.max_bytes = store.space.used_bytes()
+    assert store.pinned_bytes() == store.space.max_bytes // 5
+    store.space.ensure_free_space(1)
+    assert (len(store.cids()), set(pinned) <= set(store.cids())) == (6, True)
+
+
 def test_pinned_blobs_are_never_evicted(tmp_path):
     store, files = bounded(tmp_path, 2)
     pinned, loose = put(store, files[0], name="mine"), put(store, files[1])

@@ -26,7 +26,14 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import LocalError
 from wetware.kv.blob_references import BlobReferences
 from wetware.kv.bucket.catalog import batches, trash_record
-from wetware.kv.bucket.records import COLLECTOR_KEY, EPOCH_PREFIX, HOME_KEY, PART_PREFIX, RETAINED_PREFIX, Retained
+from wetware.kv.bucket.records import (
+    COLLECTOR_KEY,
+    EPOCH_PREFIX,
+    HOME_KEY,
+    PART_PREFIX,
+    RETAINED_PREFIX,
+    Retained,
+)
 from wetware.kv.core.transaction import Space, Transaction
 from wetware.services.blobs.core.blob_cid import digest_of
 
@@ -90,7 +97,9 @@ class Collector:
                 due[key] = each.names
         for owner, count in counts.items():
             if count > MAX_RETAINED_OBJECTS:
-                _log.warning("%s retains %d objects, so the oldest go early: lower delete_after", owner, count)
+                _log.warning(
+                    "%s retains %d objects, so the oldest go early: lower delete_after", owner, count
+                )
         return due
 
     async def _take_turn(self) -> bool:

@@ -135,7 +135,8 @@ async def open_bucket(url: str) -> Bucket:
         shown = re.sub(r"//.*@|\?.*", "…", url)[:200]
         raise LocalError(
             f"invalid blob store {shown!r}: use s3://BUCKET/PREFIX, with letters, digits and . _ = + - in "
-            "the prefix and optionally ?delete_after=24h, and set the endpoint and the credentials in AWS_ variables"
+            "the prefix and optionally ?delete_after=24h, and set the endpoint and the credentials in "
+            "AWS_ variables"
         )
     try:
         from obstore.store import S3Store
@@ -183,7 +184,9 @@ class Bucket:
         self.url, self.failure, self.last_cause, self.is_verified = url, "", "", False
         self.requests, self.transferred = Counter[str](), Counter[str]()
         self._client, self._jitter = client, random.Random()  # noqa: S311 - not a secret
-        self._guard = None if os.environ.get("AWS_TIMEOUT") else StallGuard(partial(client.head_async, "probe"))
+        self._guard = (
+            None if os.environ.get("AWS_TIMEOUT") else StallGuard(partial(client.head_async, "probe"))
+        )
         self._started: dict[object, float] = {}  # the requests in progress, oldest first
         self._probe: asyncio.Task[None] | None = None
         self._probe_due = self._responded_at = 0.0
@@ -219,7 +222,9 @@ class Bucket:
         self.requests[method] += 1
         self._started[token := object()] = asyncio.get_running_loop().time()
         try:
-            result = await self._with_retries(method, partial(self._guard.run, send, size) if self._guard else send)
+            result = await self._with_retries(
+                method, partial(self._guard.run, send, size) if self._guard else send
+            )
         finally:
             del self._started[token]
         self.failure, self.last_cause, self._responded_at = "", "", asyncio.get_running_loop().time()

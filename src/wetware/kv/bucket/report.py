@@ -70,7 +70,7 @@ def _lasting_problem(blobs: BucketBlobs) -> str:
     if damaged := blobs.catalog.count_damaged():
         return f"{damaged} objects are missing or damaged: see the node's log"
     if blobs.bucket.delete_after is None and blobs.catalog.listing.retained:
-        return "its --blob-store lacks the cluster's ?delete_after=…: add that, or end the delay with the value 0"
+        return "its --blob-store lacks the cluster's ?delete_after=…: add that, or use 0 to end the delay"
     if slow := blobs.bucket.problem:
         return f"work waits for the bucket, because {slow}"
     return next((f"{task} blobs fails: {error}" for task, error in blobs.problems.items()), "")
