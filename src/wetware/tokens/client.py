@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from wetware.client.remote import RemoteNode
     from wetware.schema.gateway_capnp import Gateway
+    from wetware.tokens.template_users import TemplateUser
 
 __all__ = ["GatewayReport", "NewToken", "RunOutcome", "TokenAdmin", "TokenClient"]
 
@@ -140,6 +141,10 @@ class TokenAdmin:
     async def remove_template(self, name: str) -> bool:
         """Remove a template, and return whether it existed."""
         return bool(await call_method(self._methods, "remove_template", name=name))
+
+    async def template_users(self) -> list[TemplateUser]:
+        """Return all sandboxes by account and template. A node of 0.2.0 raises `NotPermittedError`."""
+        return cast("list[TemplateUser]", await call_method(self._methods, "template_users"))
 
     async def gateways(self) -> list[GatewayReport]:
         """Return the latest report of each gateway that is connected to this node."""

@@ -33,6 +33,7 @@ from wetware.tokens.methods import MethodServer
 from wetware.tokens.registry import Registry
 from wetware.tokens.session import TokenSession, wait_until_revoked
 from wetware.tokens.stalls import RunningClock
+from wetware.tokens.template_users import template_users
 from wetware.tokens.work import TokenWork
 
 if TYPE_CHECKING:
@@ -260,6 +261,7 @@ class TokenService:
             "set_template": self._set_template,
             "templates": self._templates,
             "remove_template": self._remove_template,
+            "template_users": self._template_users,
             "gateways": self._gateways,
         }
 
@@ -298,6 +300,9 @@ class TokenService:
 
     async def _templates(self) -> object:
         return await self.registry.templates()
+
+    async def _template_users(self) -> object:
+        return await template_users(self._store, self.registry, self._accounts)
 
     async def _gateways(self) -> object:
         return [report for expires, report in self._reports.values() if expires > time.monotonic()]

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 from typing import TYPE_CHECKING, BinaryIO, ClassVar, Unpack
 
 import click
 
 from wetware.base.text import decode_text, parse_toml
+from wetware.base.units import format_size
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.connection_options import client_options
 from wetware.cli.gateway.operator import ClientOptions, Report, administer
 from wetware.cli.removal import Removal
+from wetware.cli.render import note
 from wetware.cli.results import SilentResult, Table
+from wetware.tokens.errors import NotPermittedError
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import AsyncIterator, Mapping
 
     from wetware.tokens.client import TokenAdmin
 
@@ -35,6 +39,30 @@ def template() -> None:
     """Manage the packages, limits and grants of the gateway's sandboxes (docs/reference/template-keys.md)."""
 
 
+@contextlib.asynccontextmanager
+async def _naming_sandboxes(admin: TokenAdmin) -> AsyncIterator[None]:
+    """Warn of the sandboxes that a change of templates keeps from waking."""
+    try:
+        before = {(each["account"], each["template"]): each for each in await admin.template_users()}
+    except NotPermittedError:
+        note("this node is too old to name the sandboxes that the change affects: see `ww sandbox ls`")
+        yield
+        return
+    yield
+    for user in await admin.template_users():
+        old = before.get((user["account"], user["template"]), {**user, "problem": ""})
+        lowered = [
+            f"{format_size(size)} of {name}"
+            for name, size in user["limits"].items()
+            if size < old["limits"].get(name, 0)
+        ]
+        if user["problem"] not in ("", old["problem"]) or lowered:
+            why = f"({user['problem']})" if user["problem"] else f"if they use over {' or '.join(lowered)}"
+            note(f"these sandboxes of {user['account']} cannot wake {why}; their saved files stay readable:")
+            for sandbox in user["sandboxes"]:
+                note(f"  {sandbox}")
+
+
 @click.command(
     "set", short_help="Create or replace a template.", epilog="Example: ww template set data data.toml"
 )
@@ -48,7 +76,12 @@ def set_(*, name: str, file: BinaryIO, **options: Unpack[ClientOptions]) -> Sile
     Requests that name no template use the one called `default`.
     """
     table = parse_toml(decode_text(file.read(), "the template"))
-    administer(options, lambda admin: admin.set_template(name, table))
+
+    async def send(admin: TokenAdmin) -> None:
+        async with _naming_sandboxes(admin):
+            await admin.set_template(name, table)
+
+    administer(options, send)
     return SilentResult()
 
 
@@ -79,7 +112,8 @@ def rm(*, names: tuple[str, ...], **options: Unpack[ClientOptions]) -> RemovedTe
     """Remove templates. Their sandboxes no longer wake. Removing `default` restores the built-in one."""
 
     async def send(admin: TokenAdmin) -> RemovedTemplates:
-        removed = [name for name in names if await admin.remove_template(name)]
+        async with _naming_sandboxes(admin):
+            removed = [name for name in names if await admin.remove_template(name)]
         return RemovedTemplates(removed, [name for name in names if name not in removed])
 
     return administer(options, send)

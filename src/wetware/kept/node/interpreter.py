@@ -12,6 +12,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LocalError
 from wetware.kept.node.ledger import saving
 from wetware.kept.node.steps import Steps
+from wetware.kept.node.stranded import check_fits
 from wetware.kept.records import SandboxBusyError
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
@@ -153,6 +154,8 @@ class KeptInterpreter(Interpreter):
 
     async def start(self, snippets: int) -> None:
         """Start the process, and number its snippets from `snippets` on, for tracebacks."""
+        if self._start is not None:
+            await check_fits(cast("LoadedSession", self._start), self._limits)
         await self._start_process()
         if self._installer is not None:  # the policy may have lowered it
             self._installer.native = self.process().fiber.limits.module_size != 0

@@ -25,6 +25,7 @@ from wetware.kept.node.claim_guard import ClaimGuard
 from wetware.kept.node.index import RETRY_SECONDS, SandboxIndex
 from wetware.kept.node.joint_stop import SHUTDOWN_SECONDS
 from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record, saving
+from wetware.kept.node.stranded import CANNOT_WAKE, StrandedFiles, waking
 from wetware.kept.records import NoSandboxError
 from wetware.sandbox.core.lifecycle import Lifecycle, Saving
 from wetware.sandbox.core.losses import Receipt
@@ -68,6 +69,7 @@ class Keeper:
         self.ledger, self.launcher, self._reach = ledger, launcher, reach
         self.awake: dict[Address, AwakeSandbox] = {}
         self.index = SandboxIndex(ledger.store, ledger.timeouts, self._check_claims)
+        self.stranded = StrandedFiles(ledger)
         self._locks: WeakValueDictionary[Address, asyncio.Lock] = WeakValueDictionary()
         self.lease, lease.on_doubt = lease, self._freeze_all
         self._guards: dict[ClaimGuard, Callable[[], Awaitable[str]]] = {}
@@ -189,7 +191,10 @@ class Keeper:
         if (entry := await self._claim(asleep)) is None:
             return None
         try:
-            python = await self._launch(entry.address.account, entry.record, entry.cid or None, renewed=False)
+            with waking():
+                python = await self._launch(
+                    entry.address.account, entry.record, entry.cid or None, renewed=False
+                )
         except BaseException:
 
             def undo(record: Record) -> Record:
@@ -216,13 +221,13 @@ class Keeper:
                 if (bucket := self.ledger.sessions.bucket) is not None and bucket.problem:
                     remedy = "try again when the bucket is back"
                 raise BrokenError(f"cannot load the sandbox's saved state ({error}): {remedy}") from None
-            except LimitError:
+            except LimitError as error:
                 unused = [
                     box
                     for address, box in self.awake.items()
                     if address.account == account and not (box.life.uses or box.lock.locked() or box in tried)
                 ]
-                if not unused or len(tried) == _MAX_SLEEPS_FOR_ROOM:
+                if error.error_code == CANNOT_WAKE or not unused or len(tried) == _MAX_SLEEPS_FOR_ROOM:
                     raise
             tried.append(box := min(unused, key=lambda each: each.life.last_used))
             async with box.lock:

@@ -26,6 +26,7 @@ from wetware.kept.node.commands import (
     describe_command,
 )
 from wetware.kept.node.ledger import Address, Entry, Record
+from wetware.kept.node.stranded import CANNOT_WAKE, READ_OPERATIONS, waking
 from wetware.kept.records import NoSandboxError, SandboxOptions, StateLostError, new_id, timeout_from_wire
 from wetware.sandbox.core.losses import Losses, Receipt
 from wetware.sandbox.replies import Snippet
@@ -184,7 +185,8 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
             else:
                 return {"info": (await found.fork(key=key, force=force)).info}
             record = replace(record, created=time.time(), running=False, paused=False)
-            return {"info": (await keeper.create(address, record, start)).info().encode()}
+            with waking() if isinstance(found, Entry) else contextlib.nullcontext():
+                return {"info": (await keeper.create(address, record, start)).info().encode()}
 
     # --- code
     async def run(
@@ -280,6 +282,23 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
             "content": content,
             "target": target,
         }
+        keeper = self._access.keeper()
+        # A leash sees only the requests that go through a process.
+        may_read = operation in READ_OPERATIONS and not keeper.launcher.is_leashed(self._access.account)
+        try:
+            if not (may_read and await keeper.stranded.is_open(self._address)):
+                return await self._file_of_process(request)
+        except WetwareError as error:
+            if not may_read or error.error_code != CANNOT_WAKE:
+                raise
+        async with self._sending_errors(), keeper.lock_of(self._address):
+            reply = await keeper.stranded.read(self._address, self._known, operation, path, offset)
+        self._access.keeper()  # the account may have been revoked meanwhile
+        return reply
+
+    async def _file_of_process(
+        self, request: sandbox_capnp.Sandbox_FileParams_Fields
+    ) -> sandbox_capnp.Sandbox_FileResults_Fields:
         async with self._use() as box:
             if isinstance(box, AwakeSandbox):
                 await box.report_loss(self._known)  # or the rest of an upload would go to an earlier state

@@ -509,7 +509,7 @@ class SessionStore:
             saved = await self.open(saved.cid)
         return await with_saved_modules(self._loader, program, saved.files, limits, self._account)
 
-    async def open(self, cid: BlobCid) -> LoadedSession:
+    async def open(self, cid: BlobCid, *, files_only: bool = False) -> LoadedSession:
         """Load a session from this node or another node of the cluster. See `Sessions.find` for errors."""
         if self._account and not await self._copies().is_owned_by(cid, self._account):
             raise NoBlobError(f"this account has no saved session {cid}")
@@ -524,7 +524,8 @@ class SessionStore:
             with contextlib.suppress(BrokenError):  # the next attempt names the file
                 await repair(fetcher, cid)
             files = await asyncio.to_thread(self._open_files, fetcher.store, cid)
-        loading = self._loader.compiler.turns.run(lambda: self._load(cid, files), is_session=True)
+        load = partial(self._load, cid, files, files_only=files_only)
+        loading = self._loader.compiler.turns.run(load, is_session=True)
         return await (on_behalf_of(self._account, loading) if self._account else loading)
 
     def _open_files(self, store: BlobStore, cid: BlobCid) -> SessionFiles:
@@ -539,14 +540,14 @@ class SessionStore:
         self._verify_file_hashes(files.entries.values())
         return files
 
-    async def _load(self, cid: BlobCid, files: SessionFiles) -> LoadedSession:
+    async def _load(self, cid: BlobCid, files: SessionFiles, *, files_only: bool) -> LoadedSession:
         if files.entries[layout.DESCRIPTION_PATH][0].size > MAX_INLINE_DESCRIPTION_BYTES:
             found = await self._loader.compiler.call(await asyncio.to_thread(files.description_decoder))
         else:
             found = await asyncio.to_thread(files.describe)
         for entry, file in files.entries.values():  # they have been verified, so no save need read them
             self._hashed[file] = entry
-        if not found.memory:
+        if files_only or not found.memory:
             return LoadedSession(
                 await self._read_files(files, found), found.limits, cid=cid, step_limits=found.step_limits
             )
