@@ -17,7 +17,7 @@ from wetware.kv.bucket.objects import BucketError, open_bucket
 
 @pytest.fixture
 async def s3(monkeypatch):
-    monkeypatch.setattr(objects, "MAX_RETRIES", 0)
+    monkeypatch.setattr(objects, "RETRY_SECONDS", 0)
     monkeypatch.setattr(objects, "PROBE_WAIT_SECONDS", 120)
     async with fake_s3(monkeypatch) as server:
         yield server
@@ -38,6 +38,7 @@ async def s3(monkeypatch):
         (f"s3://{ACCESS_KEY}:{SECRET_KEY}@blobs/ww", {}, "use s3://BUCKET/PREFIX"),
         (f"s3://blobs/ww?secret={SECRET_KEY}", {}, "use s3://BUCKET/PREFIX"),
         ("s3://blobs/ww/../elsewhere", {}, "use s3://BUCKET/PREFIX"),
+        ("s3://blobs/ww?delete_after=soon", {}, "invalid delete_after"),
         ("blobs/ww", {}, "use s3://BUCKET/PREFIX"),
     ],
 )

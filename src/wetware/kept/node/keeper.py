@@ -26,6 +26,7 @@ from wetware.kept.node.claim_guard import ClaimGuard
 from wetware.kept.node.index import RETRY_SECONDS, SandboxIndex
 from wetware.kept.node.joint_stop import SHUTDOWN_SECONDS
 from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record, saving
+from wetware.kept.node.stranded import CANNOT_WAKE, StrandedFiles, waking
 from wetware.kept.records import NoSandboxError
 from wetware.sandbox.core.lifecycle import Lifecycle, Saving
 from wetware.sandbox.core.losses import Receipt
@@ -47,7 +48,6 @@ __all__ = ["Keeper"]
 
 HOLDER_WAIT_SECONDS: Final = 30.0
 """How long a request waits for an unreachable holder to answer, or to lose its lease."""
-_SHUTDOWN_RETRY_SECONDS: Final = 15.0
 _REACH_SECONDS: Final = 2.0
 _POLL_SECONDS: Final = 0.2
 _EXPIRY_TASKS: Final = 4
@@ -73,6 +73,7 @@ class Keeper:
         self.ledger, self.launcher, self._reach = ledger, launcher, reach
         self.awake: dict[Address, AwakeSandbox] = {}
         self.index = SandboxIndex(ledger.store, ledger.timeouts, self._check_claims)
+        self.stranded = StrandedFiles(ledger)
         self._locks: WeakValueDictionary[Address, asyncio.Lock] = WeakValueDictionary()
         self.lease, lease.on_doubt = lease, self._freeze_all
         self._guards: dict[ClaimGuard, Callable[[], Awaitable[str]]] = {}
@@ -172,6 +173,8 @@ class Keeper:
     async def _create(self, address: Address, record: Record, start: Start | None) -> Entry | None:
         if (former := self.awake.get(address)) is not None:  # it was killed through another node
             await former.end()
+        with saving():
+            await self.ledger.sessions.check_reserve(address.account, [each.account for each in self.awake])
         # The process comes first, so that a refusal leaves no record.
         python, entry, cid = await self._launch(address.account, record, start, renewed=True), None, ""
         try:
@@ -198,7 +201,10 @@ class Keeper:
         if (entry := await self._claim(asleep)) is None:
             return None
         try:
-            python = await self._launch(entry.address.account, entry.record, entry.cid or None, renewed=False)
+            with waking():
+                python = await self._launch(
+                    entry.address.account, entry.record, entry.cid or None, renewed=False
+                )
         except BaseException:
 
             def undo(record: Record) -> Record:
@@ -231,7 +237,8 @@ class Keeper:
                     for address, box in self.awake.items()
                     if address.account == account and not (box.life.uses or box.lock.locked() or box in tried)
                 ]
-                if error.limit == NODE_MEMORY_LIMIT_NAME or not unused or len(tried) == _MAX_SLEEPS_FOR_ROOM:
+                is_final = error.limit == NODE_MEMORY_LIMIT_NAME or error.error_code == CANNOT_WAKE
+                if is_final or not unused or len(tried) == _MAX_SLEEPS_FOR_ROOM:
                     raise
             tried.append(box := min(unused, key=lambda each: each.life.last_used))
             async with box.lock:
@@ -408,7 +415,7 @@ class Keeper:
 
     async def close(self) -> list[str]:
         """Save the sandboxes and named sessions that run here, and end them. Describe each failure."""
-        self._closing, self.ledger.retries_until = True, time.monotonic() + _SHUTDOWN_RETRY_SECONDS
+        self._closing, self.ledger.stop_deadline = True, time.monotonic() + SHUTDOWN_SECONDS
         if (bucket := self.ledger.sessions.bucket) is not None:
             bucket.is_stopping = True
         problems: dict[ClaimGuard, str] = {}

@@ -50,9 +50,8 @@ async def bucket_report(store: ClusterStore) -> BucketReport:
             if home is not None:
                 await blobs.collector.check_history()
     except (TimeoutError, BucketError):
-        report["problem"] = (
-            f"work waits for the bucket, because {blobs.bucket.failure or 'it does not respond'}"
-        )
+        cause = blobs.bucket.failure or blobs.bucket.last_cause or "it does not respond"
+        report["problem"] = f"work waits for the bucket, because {cause}"
     except WetwareError as error:
         report["problem"] = str(error)
     else:
@@ -70,6 +69,8 @@ def _lasting_problem(blobs: BucketBlobs) -> str:
     """Return a problem that a successful probe does not disprove."""
     if damaged := blobs.catalog.count_damaged():
         return f"{damaged} objects are missing or damaged: see the node's log"
+    if blobs.bucket.delete_after is None and blobs.catalog.listing.retained:
+        return "its --blob-store lacks the cluster's ?delete_after=…: add that, or use 0 to end the delay"
     if slow := blobs.bucket.problem:
         return f"work waits for the bucket, because {slow}"
     return next((f"{task} blobs fails: {error}" for task, error in blobs.problems.items()), "")

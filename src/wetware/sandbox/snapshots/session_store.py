@@ -44,6 +44,7 @@ from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.local_files import LocalBlob, scan
 from wetware.services.blobs.local_source import LocalSource
 from wetware.services.blobs.repair import repair
+from wetware.services.blobs.reserve import check_reserve
 from wetware.services.blobs.store import NoBlobError
 from wetware.services.holder_quota import HolderQuota
 from wetware.wasm.fiber import Fiber
@@ -64,7 +65,7 @@ from wetware.wasm.python.session_format import InvalidSessionError, SessionDescr
 from wetware.wasm.wasi2.saved_files import SavedFiles
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterable
+    from collections.abc import Callable, Coroutine, Iterable, Sequence
     from pathlib import Path
 
     from wetware.base.limit_table import Values
@@ -291,6 +292,11 @@ class SessionStore:
                 raise
         return cid
 
+    async def check_reserve(self, account: str, awake: Sequence[str]) -> None:
+        """Raise `LimitError` if there is no space for another sandbox. See `services/blobs/reserve.py`."""
+        store = (await self._blobs.ensure_open()).store
+        await check_reserve(store, self.bucket, account, self._blobs.rights_of(account).limit, awake)
+
     @property
     def bucket(self) -> BlobBucket | None:
         """The bucket to which a session is uploaded before a record can name it, if the node has one."""
@@ -503,7 +509,7 @@ class SessionStore:
             saved = await self.open(saved.cid)
         return await with_saved_modules(self._loader, program, saved.files, limits, self._account)
 
-    async def open(self, cid: BlobCid) -> LoadedSession:
+    async def open(self, cid: BlobCid, *, files_only: bool = False) -> LoadedSession:
         """Load a session from this node or another node of the cluster. See `Sessions.find` for errors."""
         if self._account and not await self._copies().is_owned_by(cid, self._account):
             raise NoBlobError(f"this account has no saved session {cid}")
@@ -518,7 +524,8 @@ class SessionStore:
             with contextlib.suppress(BrokenError):  # the next attempt names the file
                 await repair(fetcher, cid)
             files = await asyncio.to_thread(self._open_files, fetcher.store, cid)
-        loading = self._loader.compiler.turns.run(lambda: self._load(cid, files), is_session=True)
+        load = partial(self._load, cid, files, files_only=files_only)
+        loading = self._loader.compiler.turns.run(load, is_session=True)
         return await (on_behalf_of(self._account, loading) if self._account else loading)
 
     def _open_files(self, store: BlobStore, cid: BlobCid) -> SessionFiles:
@@ -533,14 +540,14 @@ class SessionStore:
         self._verify_file_hashes(files.entries.values())
         return files
 
-    async def _load(self, cid: BlobCid, files: SessionFiles) -> LoadedSession:
+    async def _load(self, cid: BlobCid, files: SessionFiles, *, files_only: bool) -> LoadedSession:
         if files.entries[layout.DESCRIPTION_PATH][0].size > MAX_INLINE_DESCRIPTION_BYTES:
             found = await self._loader.compiler.call(await asyncio.to_thread(files.description_decoder))
         else:
             found = await asyncio.to_thread(files.describe)
         for entry, file in files.entries.values():  # they have been verified, so no save need read them
             self._hashed[file] = entry
-        if not found.memory:
+        if files_only or not found.memory:
             return LoadedSession(
                 await self._read_files(files, found), found.limits, cid=cid, step_limits=found.step_limits
             )
