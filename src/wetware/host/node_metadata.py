@@ -27,9 +27,11 @@ if TYPE_CHECKING:
     from wetware.cluster.net.addresses import Address
     from wetware.host.extension import Extension
 
-__all__ = ["NodeMetadata", "check_user_metadata"]
+__all__ = ["NO_WORK_META_ENTRY", "NodeMetadata", "check_user_metadata"]
 
 RESERVED_META_PREFIX: Final = "ww."
+NO_WORK_META_ENTRY: Final = "ww.work=no"
+"""Published by a node that declines the cluster's work. It still runs what is addressed to it directly."""
 
 
 def check_user_metadata(entries: Iterable[str]) -> None:
