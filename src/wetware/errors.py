@@ -132,3 +132,5 @@ class NodeLostError(OutcomeUnknownError):
 
 class InternalError(WetwareError):
     """An internal invariant was violated. This is a bug in wetware; please report it."""
+
+    error_code = "internal"

@@ -25,9 +25,13 @@ _STATUSES: Final = (
     (StateLostError, 410),  # clients and proxies would repeat a 503 in silence
     (BrokenError, 503),
     (ClosedError, 503),
-    (InternalError, 500),
 )
-_STATUS_BY_CODE: Final = {"token-revoked": 401, "no-template": 404, "output-dropped": 410}
+_STATUS_BY_CODE: Final = {
+    "token-revoked": 401,
+    "no-template": 404,
+    "output-dropped": 410,
+    InternalError.error_code: 500,
+}
 _HEADERS: Final = {401: {"www-authenticate": "Bearer"}, 429: {"retry-after": "1"}, 503: {"retry-after": "1"}}
 
 

@@ -4,7 +4,8 @@
 2. Each kind also belongs to wetware's hierarchy: `overloaded` is a `LimitError`, `disconnected` a
    `BrokenError`, and the others are `RemoteError`s.
 3. A peer receives a kind, one line of text, and details (`encode_error_for_peer`). For an exception that is
-   not a `WetwareError` it gets only the type, because the message may contain paths or secrets.
+   not a `WetwareError` it gets only the type, because the message may contain paths or secrets. Its code is
+   that of `InternalError`.
 4. The details are `wetware|code|limit|used|allowed` in `Exception.trace`, whose format the protocol
    leaves open. They only refine the kind, and invalid or additional fields are ignored.
 5. A callee's `LocalError` arrives as a `FailedError` with its code. If it were also a `LocalError`, handlers
@@ -18,6 +19,7 @@ from typing import ClassVar, Final
 from wetware.errors import (
     BrokenError,
     ClosedError,
+    InternalError,
     LimitError,
     LocalError,
     OutcomeUnknownError,
@@ -145,7 +147,7 @@ def encode_error_for_peer(error: BaseException) -> tuple[int, str, str]:
     if isinstance(error, NotImplementedError) and not isinstance(error, CallError):
         return 3, "not implemented", NO_DETAILS
     if not isinstance(error, WetwareError):
-        return 0, f"the callee failed with {_sanitize_reason(type(error).__name__)}", NO_DETAILS
+        error = InternalError(f"the callee failed with {type(error).__name__}")
     kind, reason, details = 0, str(error), NO_DETAILS + _valid_name(error.error_code)
     if isinstance(error, LimitError):
         kind = 1
