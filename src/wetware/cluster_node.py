@@ -58,7 +58,7 @@ from wetware.host.cluster_peers import PEERING_GRANT, ClusterPeers
 from wetware.host.cluster_services import ClusterServices
 from wetware.host.extension import ClusterContext, log_extension_errors
 from wetware.host.handoffs import NodeHandoffs
-from wetware.host.node_metadata import NodeMetadata, check_user_metadata
+from wetware.host.node_metadata import NO_WORK_META_ENTRY, NodeMetadata, check_user_metadata
 from wetware.host.required_isolation import check_nodes_enforce_isolation
 from wetware.host.terminal import Terminal
 from wetware.schema.pubsub_capnp import Router
@@ -138,6 +138,7 @@ class Cluster:
         serve: the addresses at which programs may serve HTTP on this node, each `HOST:PORT` or `HOST:*`.
         vote: whether this node may vote in the key-value store; by default, only if it can be dialled.
         bootstrap: allow creating a key-value store although none of `peers` has responded.
+        work: whether to take the cluster's work. If false, the node runs only work that names it.
 
     Attributes:
         me: this node's peer id.
@@ -169,6 +170,7 @@ class Cluster:
         serve: str | Iterable[str] = (),
         vote: bool | None = None,
         bootstrap: bool = False,
+        work: bool = True,
     ) -> None:
         if listen is None and ring is None:
             listen = "127.0.0.1:0"
@@ -181,7 +183,9 @@ class Cluster:
             raise LocalError(f"policy must be a wetware.Policy, not {policy!r}: use Policy.parse(text)")
         if not isinstance(vote, bool | None):
             raise LocalError(f"invalid vote {vote!r}: use True, False or None")
-        self._vote, self._bootstrap = vote, bootstrap
+        if not isinstance(work, bool):
+            raise LocalError(f"invalid work {work!r}: use True or False")
+        self._vote, self._bootstrap, self._takes_work = vote, bootstrap, work
         self.meta = tuple(meta)
         check_user_metadata(self.meta)
         ns = default_namespace() if ns is None else ns
@@ -455,9 +459,8 @@ class Cluster:
     def _metadata(self, *, starting: bool = False) -> tuple[str, ...]:
         """Return the metadata that this node publishes."""
         addresses = self._endpoint.advertised_addresses(self._static)
-        return self._node_metadata.collect(
-            self.meta, addresses, self.node.guests.extensions, starting=starting
-        )
+        meta = self.meta if self._takes_work else (*self.meta, NO_WORK_META_ENTRY)
+        return self._node_metadata.collect(meta, addresses, self.node.guests.extensions, starting=starting)
 
     def _latest_heartbeat(self) -> Heartbeat:
         """Return this node's latest heartbeat."""

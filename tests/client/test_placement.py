@@ -104,3 +104,13 @@ def test_spreading_gives_each_node_nearly_the_same_number_of_processes(count, th
     numbers = [chosen[node.peer] for node in nodes]
     assert sum(numbers) == things
     assert max(numbers) - min(numbers) <= 1
+
+
+def test_node_that_declines_work_matches_only_if_it_is_named():
+    nodes = [NODES[0], Candidate("12D3KooWd", "dora", 13, ("ww.work=no", "gpu=yes", "name=laptop"))]
+    for where in [], ["gpu=yes"], ["host=*"]:
+        assert names(matching(nodes, where)) == ["bert"]
+    for name in "peer=12D3KooWd", "host=dora", "name=laptop":
+        assert names(matching(nodes, ["gpu=yes", name])) == ["dora"]
+    with pytest.raises(NoNodeError, match="declines work"):
+        matching(nodes[1:], [])

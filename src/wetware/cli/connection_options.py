@@ -109,7 +109,7 @@ def client_options(command: F) -> F:
     return command
 
 
-def where_option(command: Callable[..., Any]) -> Callable[..., Any]:
+def where_option(command: F) -> F:
     """Add the `--where` option to a command."""
     return click.option(
         "--where",

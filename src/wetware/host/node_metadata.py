@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.build_info import current_commit
 from wetware.base.cpus import usable_cpus
 from wetware.cluster.core.heartbeat import check_metadata
-from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
+from wetware.cluster.core.load import LOAD_KEY, NO_WORK_META_ENTRY, PROCESSORS_KEY, coarse_load
 from wetware.cluster.core.versions import VERSION_META_ENTRY
 from wetware.cluster.net.membership import ADDRESS_META_KEY
 from wetware.errors import LocalError, WetwareError
@@ -30,8 +30,6 @@ if TYPE_CHECKING:
 __all__ = ["NO_WORK_META_ENTRY", "NodeMetadata", "check_user_metadata"]
 
 RESERVED_META_PREFIX: Final = "ww."
-NO_WORK_META_ENTRY: Final = "ww.work=no"
-"""Published by a node that declines the cluster's work. It still runs what is addressed to it directly."""
 
 
 def check_user_metadata(entries: Iterable[str]) -> None:

@@ -37,6 +37,7 @@ __all__ = [
     "NodeAccess",
     "VersionedStore",
     "list_queues_and_services",
+    "refusal_by_node",
     "require_version",
 ]
 
@@ -53,6 +54,7 @@ _POLICY_CHECKED_ARGUMENTS: Final = (
     "serve",
     "grants",
     "packages",
+    "where",
 )
 """The arguments that a node checks against its policy. Other arguments may be large, and are not sent."""
 
@@ -91,6 +93,17 @@ async def require_version(node: NodeSession, needs: Version, feature: str) -> No
         reason = f"{feature} needs wetware {needs} on all nodes: upgrade {node.session.local.peer} first"
     if reason:
         raise OutdatedNodesError(reason)
+
+
+async def refusal_by_node(node: NodeSession, spec: Mapping[str, object]) -> str | None:
+    """Return why a node would refuse work with these arguments: "" if it would not, None if it cannot say."""
+    from wetware.schema.accounts_capnp import Accounts
+
+    if not node.session.accounts:  # a program's session, or a node without features
+        return None
+    checked = plain_data.encode({name: spec[name] for name in _POLICY_CHECKED_ARGUMENTS if name in spec})
+    accounts = node.session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability
+    return (await node.ask(accounts.work_refusal(spec=checked))).reason
 
 
 class VersionedStore(Store):
@@ -136,18 +149,8 @@ class ClientAccess:
         return await self._client.repeat(lambda node: request(blobs_of(node.session)))
 
     async def refusal_reason(self, spec: Mapping[str, Any], /) -> str:
-        from wetware.schema.accounts_capnp import Accounts
-
-        checked = plain_data.encode({name: spec[name] for name in _POLICY_CHECKED_ARGUMENTS if name in spec})
-
-        async def call_node(node: NodeSession) -> str:
-            if not node.session.accounts:  # a program's session, or a node without features
-                return ""
-            accounts = node.session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability
-            return (await node.ask(accounts.work_refusal(spec=checked))).reason
-
         try:
-            return await self._client.repeat(call_node)
+            return await self._client.repeat(partial(refusal_by_node, spec=spec)) or ""
         except CallError:  # the check is only advice: the write that follows reports real failures
             return ""
 

@@ -8,6 +8,8 @@ import time
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.cluster.core.load import NO_WORK_META_ENTRY
+from wetware.errors import WetwareError
 from wetware.host.extension import Extension
 
 if TYPE_CHECKING:
@@ -121,10 +123,27 @@ class WorkExtension(Extension):
 
         return [CARRIED_KEYS_META_ENTRY]
 
+    def _check_placement(self, where: object) -> None:
+        me = self._cluster.heartbeat()
+        if where or NO_WORK_META_ENTRY in me.meta:
+            from wetware.work.placement import check_placement
+
+            peers, beats = self._cluster.peers(), (each.beat for each in self._cluster.members())
+            check_placement(where, me, (beat for beat in beats if peers and peers.is_accepted(beat.peer)))
+
     async def refusal_reason(self, account: str, spec: Mapping[str, Any]) -> str:
-        """Return why this node would refuse an account's work with these arguments, or "" if it would not."""
+        """Return why this node would refuse an account's work with these arguments, or "" if it would not.
+
+        If they include a `where` that selects other nodes, this node has no objection.
+        """
+        from wetware.work.core.waiting import RunsElsewhereError
         from wetware.work.node.admission import AdmissionControl
 
+        try:
+            if "where" in spec:
+                self._check_placement(spec["where"])
+        except WetwareError as error:
+            return "" if isinstance(error, RunsElsewhereError) else str(error)
         admission = self._admission or AdmissionControl(self._accounts, self._open_session)
         reason = await admission.refusal_reason(account, spec)
         return reason and f"node {self._cluster.heartbeat().peer}: {reason}"
@@ -196,6 +215,7 @@ class WorkExtension(Extension):
                 self._sandbox.sessions,
                 self._guests.executor,
                 self.lease,
+                self._check_placement,
             )
         finally:
             self._admission = None

@@ -24,11 +24,12 @@ from wetware.work.core.functions import (
     FunctionDefinition,
 )
 from wetware.work.core.records import needs_newer_node
+from wetware.work.placement import stored_conditions
 from wetware.work.programs import check_packages_and_imports
 from wetware.work.stored_spec import SourceWorkSpec, stored_spec
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Mapping, Sequence
     from datetime import timedelta
 
     from wetware.kv.client import Store
@@ -58,6 +59,7 @@ def build_definition(
     method: str,
     execution_timeout: float | str | timedelta | None,
     filename: str,
+    where: Sequence[str] = (),
 ) -> tuple[FunctionDefinition, Origin]:
     """Validate a function and its settings, and return its records, which have no arguments yet."""
     if "secrets" in spec:
@@ -91,6 +93,7 @@ def build_definition(
     given = FunctionDefinition(
         source, called, [], stored, timeout, "continue_as_new" in source, after_format_6=is_isolated
     )
+    given = replace(given, where=stored_conditions(where))
     return given, Origin(
         called, code=given.code_version, file=str(filename)[-MAX_TEXT_LENGTH:], offset=offset
     )
@@ -112,7 +115,12 @@ def encode_definition(given: FunctionDefinition, encoded: bytes = b"") -> bytes:
 
 def new_execution(given: FunctionDefinition, now: float) -> Function:
     """Return the record of a function that has not run yet, hidden from the nodes that would fail it."""
-    task = Function(started=now, named=needs_newer_node(given.spec), after_format_6=given.after_format_6)
+    task = Function(
+        started=now,
+        named=needs_newer_node(given.spec),
+        after_format_6=given.after_format_6,
+        where=given.where,
+    )
     if given.timeout or given.continues or given.after_format_6:
         timeout = to_seconds("execution_timeout", given.timeout)
         return replace(task, runtime=RUNTIME_VERSION, unique=True, expires=timeout and now + timeout)

@@ -85,7 +85,7 @@ from wetware.work.stored_spec import referenced_blobs
 from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
+    from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
     from datetime import timedelta
 
     from wetware.capnp.runtime import Server
@@ -178,6 +178,7 @@ class Functions:
         execution_timeout: float | str | timedelta | None = None,
         filename: str = "",
         fetch_packages: bool = True,
+        where: Sequence[str] = (),
         **spec: Unpack[FunctionSpec],
     ) -> str:
         """Start a function, and return its name. With a `name`, this call is idempotent.
@@ -190,6 +191,7 @@ class Functions:
             execution_timeout: the maximum time from now until it ends, including all suspensions.
             filename: the file name that tracebacks show for source code.
             fetch_packages: whether to add the packages in the header of source code to `packages`.
+            where: the conditions that a node must meet to run the function, such as "gpu=yes".
             **spec: its inputs, rights and limits: see `FunctionSpec`.
 
         Raises:
@@ -197,14 +199,14 @@ class Functions:
             LimitError: the arguments are too large.
         """
         if isinstance(function, str) and function.isidentifier():
-            if spec or execution_timeout is not None or not fetch_packages:
-                other = "execution_timeout" if fetch_packages else "fetch_packages"
+            if spec or where or execution_timeout is not None or not fetch_packages:
+                other = "where" if where else "execution_timeout" if fetch_packages else "fetch_packages"
                 raise LocalError(
                     f"{min(spec, default=other)!r} cannot be set when starting the registered "
                     f"function {function!r}: pass it to `register`"
                 )
             return await self.start_registered(function, *arguments, name=name)
-        given, origin = build_definition(function, spec, "start", execution_timeout, filename)
+        given, origin = build_definition(function, spec, "start", execution_timeout, filename, where)
         return await self._start(
             replace(given, arguments=list(arguments)), origin, name, fetch=fetch_packages
         )
@@ -218,7 +220,7 @@ class Functions:
         return await self._start(replace(found[0], arguments=list(arguments)), found[1], name)
 
     async def _warn_if_refused(self, given: FunctionDefinition) -> None:
-        self._queue.warn(await self._access.refusal_reason(given.spec))
+        self._queue.warn(await self._access.refusal_reason({**given.spec, "where": given.where}))
 
     async def _with_header(
         self, given: FunctionDefinition, origin: Origin
@@ -288,6 +290,7 @@ class Functions:
         execution_timeout: float | str | timedelta | None = None,
         filename: str = "",
         fetch_packages: bool = True,
+        where: Sequence[str] = (),
         **spec: Unpack[FunctionSpec],
     ) -> str:
         """Register a function so that guests with this capability can start it, and return its name.
@@ -300,9 +303,10 @@ class Functions:
             execution_timeout: as for `start`, counted from each start.
             filename: as for `start`.
             fetch_packages: as for `start`.
+            where: as for `start`.
             **spec: the inputs, rights and limits of each start: see `FunctionSpec`.
         """
-        given, origin = build_definition(function, spec, "register", execution_timeout, filename)
+        given, origin = build_definition(function, spec, "register", execution_timeout, filename, where)
         if fetch_packages:
             given, origin = await self._with_header(given, origin)
         name = name or given.name

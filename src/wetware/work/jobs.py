@@ -83,6 +83,7 @@ from wetware.work.job_records import (
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
 from wetware.work.ownership import Part, owner_key
 from wetware.work.pausable_queue import PausableQueue, is_paused
+from wetware.work.placement import stored_conditions
 from wetware.work.programs import check_packages_and_imports, packages_with_header, uses_wasi_http
 from wetware.work.results import pack
 from wetware.work.stored_spec import stored_spec
@@ -90,7 +91,7 @@ from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
     import datetime as dt
-    from collections.abc import AsyncIterator, Callable, Iterable
+    from collections.abc import AsyncIterator, Callable, Iterable, Sequence
     from pathlib import Path
     from zoneinfo import ZoneInfo
 
@@ -164,6 +165,7 @@ class Jobs(PausableQueue, JobOutputs):
         backoff: float | str | dt.timedelta | None = None,
         max_backoff: float | str | dt.timedelta | None = None,
         fetch_packages: bool = True,
+        where: Sequence[str] = (),
         **spec: Unpack[JobSpec],
     ) -> None:
         """Set the program and the settings of the queue. They also apply to waiting jobs and stored results.
@@ -185,6 +187,7 @@ class Jobs(PausableQueue, JobOutputs):
             backoff: the delay before the first retry, by default one second. It doubles with each attempt.
             max_backoff: the longest delay; by default five minutes, or `backoff` if that is longer.
             fetch_packages: whether to add the packages that a script or a folder declares.
+            where: the conditions that a node must meet to run a job, such as "gpu=yes".
             **spec: the inputs, rights and limits of each job: see `JobSpec`.
 
         Raises:
@@ -218,6 +221,7 @@ class Jobs(PausableQueue, JobOutputs):
             max_backoff=None if max_backoff is None else to_seconds("max_backoff", max_backoff),
             group_at_once=group_concurrency or 0,
             group_rate=0.0 if group_rate is None else parse_rate(group_rate),
+            where=stored_conditions(where),
         )
         if isinstance(source, bytes) and (
             len(source) > MAX_PROGRAM_BYTES or len(use.content()) > MAX_PROGRAM_BYTES
@@ -226,7 +230,7 @@ class Jobs(PausableQueue, JobOutputs):
             use = replace(use, source=b"", blob=str(cid))
         check_size("the program of a queue", use.content(), MAX_PROGRAM_BYTES)
         self._program_just_set = True
-        self.warn(await self._access.refusal_reason(stored))
+        self.warn(await self._access.refusal_reason({**stored, "where": use.where}))
         while True:
             before = await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY)
             use = replace(use, paused=is_paused(before))

@@ -18,7 +18,7 @@ import asyncio
 import contextlib
 import logging
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
@@ -28,8 +28,6 @@ from wetware.base.renamed import renamed_keywords
 from wetware.base.versions import TooNewError
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.client import Store
-from wetware.pool.core.placement import Condition
-from wetware.spawn.arguments import is_text
 from wetware.spawn.host_objects import exported
 from wetware.work.access import list_queues_and_services
 from wetware.work.answers import delete_keys_with_prefix
@@ -57,6 +55,7 @@ from wetware.work.core.replicas import Service as DesiredState
 from wetware.work.core.scaling import MAX_REPLICAS, SCALING_KEY, Scaling, service_writes
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.guest_objects import ServiceObject
+from wetware.work.placement import stored_conditions
 from wetware.work.programs import read_program, uses_wasi_http, warn_about_packages
 from wetware.work.service_states import (
     CopyState,
@@ -494,11 +493,7 @@ class Service:
         """Validate the arguments. Return the record of a new version, and the blobs that it refers to."""
         if max_surge is not None and (type(max_surge) is not int or max_surge not in (0, 1)):
             raise LocalError(f"invalid max_surge {max_surge!r}: use 0 or 1")
-        given: object = where
-        if not isinstance(given, Collection) or isinstance(given, str) or not all(map(is_text, given)):
-            raise LocalError(f"`where` must be a list of strings, not {where!r}")
-        for each in where:
-            Condition.parse(each)
+        where = stored_conditions(where)
         check, drain = HealthCheck.parse(spec), drain_seconds(spec.get("drain"))
         if (check or drain) and spec.get("serve") is None:
             raise LocalError(
@@ -519,10 +514,10 @@ class Service:
             # A folder may list packages only for the host, such as a web server, and need no index.
             source = await read_program(program, fetch=False)
             warn_about_packages(f"the service {self.name!r}", error)
-        if refusal := await self._access.refusal_reason(stored):
+        if refusal := await self._access.refusal_reason({**stored, "where": where}):
             _log.warning("the service %r has to wait or run elsewhere: %s", self.name, refusal)
         name = "program" if isinstance(program, bytes) else Path(program).name
-        version = Version(b"", "", name, list(where), stored, named=needs_newer_node(stored, "capabilities"))
+        version = Version(b"", "", name, where, stored, named=needs_newer_node(stored, "capabilities"))
         version = replace(version, max_surge=max_surge or 0, grants="grants" in stored)
         version = replace(version, health=asdict(check) if check else {}, drain=drain, **asdict(readiness))
         version = replace(version, wasi_http=await uses_wasi_http(source))

@@ -36,12 +36,19 @@ def choose_nodes(
     Raises:
         CommandError: no node matches.
     """
-    from wetware.pool.core.placement import least_loaded
+    from wetware.admin.nodes import parse_condition
+    from wetware.pool.core.placement import NO_WORK_HINT, is_eligible, least_loaded
     from wetware.pool.core.placement import spread as spread_evenly
 
     rows = cluster.select_nodes([on] if on is not None else [], where)
     if not rows:
         raise CommandError("no node of the cluster matches --where", exit_code=ExitCode.USAGE)
+    if on is None:
+        conditions = list(map(parse_condition, where))
+        addressed = cluster.here if spread is None and not where else None
+        rows = [row for row in rows if row == addressed or is_eligible(row.placement_candidate, conditions)]
+        if not rows:
+            raise CommandError(NO_WORK_HINT, exit_code=ExitCode.USAGE)
     having = [row for row in rows if row.peer in (missing or ())]
     if missing is not None and having:  # if no node has the volumes, spawning reports that
         rows = having

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from wetware.admin.command_error import CommandError
+from wetware.cli.connection_options import where_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.network import headers_by_host
 from wetware.cli.options import (
@@ -101,7 +102,7 @@ def source_options(command: F, *, deadline: str = "") -> F:
     packages = click.option(
         "--package", "packages", multiple=True, help="A package that may be imported. Repeatable."
     )
-    return file_option(packages(resource_options(limit_options(command, deadline=deadline))))
+    return where_option(file_option(packages(resource_options(limit_options(command, deadline=deadline)))))
 
 
 def read_input(name: str) -> bytes:
@@ -172,6 +173,7 @@ async def source_spec(client: ClusterClient, given: dict[str, Any]) -> dict[str,
     spec = {"files": read_file_options(given.pop("files")), "packages": list(given.pop("packages"))}
     found = {
         **spec,
+        "where": given.pop("where", ()),
         **await pop_resource_options(client, given),
         "limits": limit_arguments_from_options(given),
     }

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
-__all__ = ["LOAD_KEY", "MAX_LOAD", "PROCESSORS_KEY", "coarse_load"]
+__all__ = ["LOAD_KEY", "MAX_LOAD", "NO_WORK_META_ENTRY", "PROCESSORS_KEY", "coarse_load"]
 
 LOAD_KEY: Final = "ww.load"
 """The metadata key under which a node publishes its load: runnable processes per processor."""
+NO_WORK_META_ENTRY: Final = "ww.work=no"
+"""Published by a node that declines the cluster's work. It still runs what is addressed to it directly."""
 PROCESSORS_KEY: Final = "ww.processors"
 """The metadata key under which a node publishes the number of its processors."""
 MIN_PUBLISHED_LOAD_CHANGE: Final = 0.25

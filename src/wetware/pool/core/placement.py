@@ -15,6 +15,8 @@ Invariants:
 4. A node that publishes no load is assumed to have the average load (test_unknown_load_counts_as_average).
 5. If no node matches, the error names the condition that eliminated the last candidate
    (test_placement_raises_an_error_if_no_node_matches).
+6. A node that declines work matches only if a condition names it
+   (test_node_that_declines_work_matches_only_if_it_is_named).
 
 The named tests are in `tests/client/test_placement.py`.
 """
@@ -24,7 +26,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from wetware.cluster.core.load import LOAD_KEY, MAX_LOAD, PROCESSORS_KEY, coarse_load
+from wetware.cluster.core.load import LOAD_KEY, MAX_LOAD, NO_WORK_META_ENTRY, PROCESSORS_KEY, coarse_load
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -34,12 +36,14 @@ if TYPE_CHECKING:
 
 __all__ = [
     "LOAD_KEY",
+    "NO_WORK_HINT",
     "PROCESSORS_KEY",
     "Candidate",
     "Condition",
     "NoNodeError",
     "coarse_load",
     "here",
+    "is_eligible",
     "least_loaded",
     "matching",
     "named",
@@ -49,6 +53,10 @@ __all__ = [
 
 MISSING_DATA_PENALTY: Final = 1.0
 """The load penalty for a node that has none of the required data."""
+NO_WORK_HINT: Final = (
+    "every matching node declines work: start one without --no-work, or name one in `where`, as peer=ID"
+)
+_NAMING_KEYS: Final = ("peer", "host", "server", "name")
 
 
 class NoNodeError(LocalError):
@@ -155,19 +163,29 @@ def _only(found: Sequence[Candidate], name: str) -> Candidate:
     return found[0]
 
 
+def is_eligible(node: Candidate, conditions: Sequence[Condition]) -> bool:
+    """Return whether a node meets all conditions, and either takes any work or is named by one of them."""
+    return all(each.holds(node) for each in conditions) and (
+        NO_WORK_META_ENTRY not in node.meta
+        or any(each.key in _NAMING_KEYS and not each.prefix for each in conditions)
+    )
+
+
 def matching(nodes: Iterable[Candidate], conditions: Iterable[Condition | str]) -> list[Candidate]:
-    """Return the nodes that meet all conditions, sorted by peer id. Raises `NoNodeError` if none does."""
+    """Return the nodes that `is_eligible` accepts, sorted by peer id. Raises `NoNodeError` if none is."""
     left = sorted(nodes, key=lambda node: node.peer)
     if not left:
         raise NoNodeError("there are no nodes")
-    for wanted in conditions:
-        condition = Condition.parse(wanted) if isinstance(wanted, str) else wanted
+    parsed = [Condition.parse(each) if isinstance(each, str) else each for each in conditions]
+    for condition in parsed:
         fit = [node for node in left if condition.holds(node)]
         if not fit:
             raise NoNodeError(
                 f"no node matches: none of the {len(left)} remaining candidates has {condition}"
             )
         left = fit
+    if not (left := [node for node in left if is_eligible(node, parsed)]):
+        raise NoNodeError(NO_WORK_HINT)
     return left
 
 

@@ -61,6 +61,7 @@ from hashlib import blake2b
 from typing import Any, Final, Self
 
 from wetware.base import plain_data
+from wetware.base.versions import Version
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Limit
 from wetware.work.core.records import WORK_PREFIX, Record, RecordKey, Task
@@ -206,7 +207,7 @@ class Function(Task):
         closed: a hash of each question that was removed from `asks`, by wait number. The hash is kept until a
             saved state has reached that wait.
         expires: when its `execution_timeout` ends, in seconds since the epoch; 0 if it has none.
-        after_format_6: as in its `FunctionDefinition`.
+        after_format_6, where: as in its `FunctionDefinition`.
     """
 
     turn: int = 0
@@ -223,6 +224,12 @@ class Function(Task):
     closed: Mapping[str, Any] = field(default_factory=dict)
     expires: float = 0.0
     after_format_6: bool = False
+    where: Sequence[str] = field(default_factory=list)
+
+    @property
+    def needs(self) -> Version | None:
+        """See `Record`."""
+        return Version(0, 3) if self.where else super(Function, self).needs
 
     def content(self) -> bytes:
         """Encode the record.
@@ -449,6 +456,7 @@ class FunctionDefinition(Record):
         timeout: its `execution_timeout` in seconds; 0 if it has none.
         continues: True if the source mentions `continue_as_new`, so that older clients do not start it.
         after_format_6: True if nodes of format 6 and earlier cannot honour `spec`, and must leave it alone.
+        where: the placement conditions, which need 0.3.
     """
 
     source: str = ""
@@ -458,6 +466,12 @@ class FunctionDefinition(Record):
     timeout: float = 0.0
     continues: bool = False
     after_format_6: bool = False
+    where: Sequence[str] = field(default_factory=list)
+
+    @property
+    def needs(self) -> Version | None:
+        """See `Record`."""
+        return Version(0, 3) if self.where else super(FunctionDefinition, self).needs
 
     @property
     def code_version(self) -> str:

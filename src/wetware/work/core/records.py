@@ -45,7 +45,7 @@ from wetware.base.versions import (
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
     from wetware.kv.core.transaction import Item
 
@@ -280,6 +280,7 @@ class QueueConfig(Record):
         job_api: set only by earlier versions, so that nodes of format 5 skipped the queue.
         blob: the CID of a large program file, in place of `source`. Nodes of format 6 skip such a queue.
         wasi_http: True if the program uses wasi:http, which needs 0.3.
+        where: the placement conditions, which need 0.3.
     """
 
     source: str | bytes = field(default="", metadata={"types": (str, bytes)})
@@ -299,6 +300,12 @@ class QueueConfig(Record):
     job_api: bool = False
     blob: str = ""
     wasi_http: bool = False
+    where: Sequence[str] = field(default_factory=list)
+
+    @property
+    def needs(self) -> Version | None:
+        """See `Record`."""
+        return Version(0, 3) if self.where else super(QueueConfig, self).needs
 
     @property
     def kind(self) -> str:

@@ -23,6 +23,7 @@ __all__ = [
     "OUTCOME_NOT_STORED",
     "WAITING_REASON_PREFIX",
     "RefusedError",
+    "RunsElsewhereError",
     "StartError",
     "WaitingReason",
     "classify_start_error",
@@ -37,6 +38,10 @@ _SHORTAGES: Final = (errno.EAGAIN, errno.EDQUOT, errno.EMFILE, errno.ENFILE, err
 
 class RefusedError(RemoteError):
     """This node's policy or installation does not allow the work, but another node may accept it."""
+
+
+class RunsElsewhereError(RefusedError):
+    """The work is for other nodes, of which the cluster has at least one. That is not a reason to wait."""
 
 
 class StartError(Enum):

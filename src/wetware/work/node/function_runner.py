@@ -51,7 +51,7 @@ from wetware.work.core.functions import (
 from wetware.work.core.records import RecordKey
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.stalls import SteadyReasons
-from wetware.work.core.waiting import NO_FREE_SLOT, WaitingReason
+from wetware.work.core.waiting import NO_FREE_SLOT, RunsElsewhereError, WaitingReason
 from wetware.work.node.attempts import mark_lost_attempts, read_stored_attempts, start_attempt
 from wetware.work.node.function_step import FunctionExecutionStep
 from wetware.work.node.task_runner import Claim, TaskRunner
@@ -259,11 +259,20 @@ class FunctionRunner(TaskRunner[Function]):
                 if each == place and place not in self.ending:  # a client has removed or restarted it
                     execution.cancel()
         if task is not None:
+            if task.holder not in (0, self.worker.mine):
+                self._forget_missing_node(place, task)
             self._function_records[place] = task, version
             self.schedule.set_queue_limits(place.queue, QueueLimits(MAX_ATTEMPTS_PER_STEP))
         super().on_task(place, task, version)
         if task is not None:
             self._wake_if_answered_or_cancelled(place)
+
+    def _forget_missing_node(self, place: RecordKey, task: Function) -> None:
+        """Withdraw any report that no node matches a function, which another node has now claimed."""
+        try:
+            self.worker.check_placement(task.where)
+        except WetwareError:
+            self.end_postponement(place)
 
     def _wake_if_answered_or_cancelled(self, place: RecordKey) -> None:
         """Schedule a suspended function now if it was answered or cancelled, or else for its timeout."""
@@ -278,6 +287,12 @@ class FunctionRunner(TaskRunner[Function]):
 
     # --- running
     async def check_task(self, place: RecordKey, task: Function) -> None:
+        try:
+            self.worker.check_placement(task.where)
+        except WetwareError as error:
+            # Ending it runs its cleanup. Only if no node may run that does this one end it without.
+            if isinstance(error, RunsElsewhereError) or not self.must_end(place, task):
+                raise
         admission = self.worker.admission
         if admission is not None and not self.must_end(place, task):
             given = await self.worker.read_record(place.sibling(DEFINITION_PREFIX))

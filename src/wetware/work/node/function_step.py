@@ -125,6 +125,7 @@ class FunctionExecutionStep(StepRecords):
     async def _resolve_session_and_spec(self) -> tuple[AccountSession, Any]:
         """Return the account's session and the arguments of the function's interpreter."""
         place, runner = self._place, self._runner
+        self._worker.check_placement(self._definition.where)
         node = runner.session(place.account)
         left_out = NEW_SESSION_ARGUMENTS if self._state.cid else ()
         given = {name: what for name, what in self._definition.spec.items() if name not in left_out}

@@ -164,8 +164,10 @@ class JobRunner(TaskRunner[Job]):
         return self._config_of_queue(target.queue) is not None
 
     def check_queue(self, queue: str) -> None:
-        if self.worker.admission is not None and (use := self._config_of_queue(queue)) is not None:
-            self.worker.admission.check_queue(queue, use.spec)
+        if (use := self._config_of_queue(queue)) is not None:
+            self.worker.check_placement(use.where)
+            if self.worker.admission is not None:
+                self.worker.admission.check_queue(queue, use.spec)
         self._slot_use.check_parents(queue)
 
     def on_task(self, place: RecordKey, task: Job | None, version: int) -> None:
@@ -339,6 +341,7 @@ class JobRunner(TaskRunner[Job]):
 
         The configuration is the queue's, with the job's limits and files applied.
         """
+        self.worker.check_placement(use.where)  # it may have changed since the claim
         if self.worker.admission is not None:
             limits = self.worker.admission.check_queue(place.queue, use.spec)
             last = self._last_limited

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from wetware.cluster.net.addresses import advertised_addresses
 from wetware.errors import LocalError, NodeLostError, WetwareError
 from wetware.kv.core.transaction import Space
-from wetware.pool.core.placement import Condition
+from wetware.pool.core.placement import Condition, is_eligible
 from wetware.process.reasons import NodeLost, Shutdown
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.program_source import ProgramSource
@@ -176,17 +176,18 @@ class ReplicaRunner(TaskRunner[Replica]):
         for record in self._run_records.values():
             record.report_stopping("its node is shutting down")
 
-    def _unmet_conditions(self, version: Version) -> list[str]:
-        """Return the placement conditions of a service version that this node does not meet."""
-        return [each for each in version.where if not Condition.parse(str(each)).holds(self._me())]
+    def _is_eligible(self, version: Version) -> bool:
+        return is_eligible(self._me(), [Condition.parse(str(each)) for each in version.where])
 
     async def _refusal_reason(self, queue: str, version: Version) -> str:
         """Return why this node cannot run a service version, or "" if it can."""
         try:
-            if self._unmet_conditions(version):
+            if not (is_for_me := self._is_eligible(version)) and version.where:
                 return f"it needs a node where {' and '.join(version.where)}"
             if refusal := await self._policy_refusal(queue, version):
                 return refusal
+            if not is_for_me:  # after the policy, whose refusal other nodes probably share
+                return "it needs a node that was started without --no-work"
             await resolve_spec(self._session(queue.split("/")[1]), version.spec, ServiceSpec)
         except (WetwareError, AttributeError, LookupError, TypeError, ValueError) as error:
             return str(error)
@@ -216,7 +217,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         else:
             known.versions[place.key_as_int] = Version.read(value)
         wanted = None if known.service is None else known.versions.get(known.service.version)
-        fits = wanted is not None and not self._unmet_conditions(wanted)
+        fits = wanted is not None and self._is_eligible(wanted)
         self.schedule.set_queue_limits(
             place.queue, QueueLimits(spread_delay=BALANCING_DELAY_SECONDS) if fits else None
         )

@@ -6,7 +6,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 from wetware.kv.internal_records import InternalRecords
-from wetware.pool.core.placement import Candidate
 from wetware.spawn.tree_status import TreeStatus
 from wetware.work.node.admission import AdmissionControl
 from wetware.work.node.function_runner import FunctionRunner
@@ -14,6 +13,7 @@ from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.replica_runner import ReplicaRunner
 from wetware.work.node.timer_runners import ExpiryRunner, ScheduleRunner
 from wetware.work.node.worker import Worker
+from wetware.work.placement import candidate_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -39,6 +39,7 @@ async def run_worker(
     sessions: SessionStore,
     executor: Executor,
     lease: NodeLease,
+    check_placement: Callable[[object], None],
 ) -> None:
     """Run the cluster's work on this node until cancelled.
 
@@ -50,12 +51,9 @@ async def run_worker(
         sessions: the node's saved sessions.
         executor: runs the node's processes.
         lease: the node's lease.
+        check_placement: see `Worker`.
     """
     session_of = admission.create_session
-
-    def candidate() -> Candidate:
-        beat = me()
-        return Candidate(str(beat.peer), beat.host, beat.server, tuple(beat.meta))
 
     def site_of(replica: ReplicaProcess) -> Site | None:
         process = executor.find(replica.pid)
@@ -69,11 +67,15 @@ async def run_worker(
 
     kinds: list[Callable[[Worker], TaskRunner[Any]]] = [
         partial(JobRunner, session=admission.recent_session),
-        partial(ReplicaRunner, session=session_of, me=candidate, site_of=site_of, tree_of=tree_of),
+        partial(
+            ReplicaRunner, session=session_of, me=lambda: candidate_of(me()), site_of=site_of, tree_of=tree_of
+        ),
         ScheduleRunner,
         ExpiryRunner,
         partial(FunctionRunner, session=session_of, sessions=sessions),
     ]
-    worker = Worker(InternalRecords(service), str(me().peer), kinds, accounts.quota, admission, lease)
+    worker = Worker(
+        InternalRecords(service), str(me().peer), kinds, accounts.quota, admission, lease, check_placement
+    )
     accounts.drain = worker.drain
     await worker.run()

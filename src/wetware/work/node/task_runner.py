@@ -26,7 +26,7 @@ from wetware.errors import LocalError, WetwareError
 from wetware.kv.core.transaction import Space
 from wetware.work.core.records import Task
 from wetware.work.core.schedule import TaskScheduler
-from wetware.work.core.waiting import StartError, WaitingReason, classify_start_error
+from wetware.work.core.waiting import RunsElsewhereError, StartError, WaitingReason, classify_start_error
 from wetware.work.node.cpu_load import CpuLoad
 
 if TYPE_CHECKING:
@@ -189,8 +189,12 @@ class TaskRunner(ABC, Generic[T]):
             )
             hold.count += 1
         busy, reason = classify_start_error(error) is StartError.BUSY, str(error)[:MAX_REASON_LENGTH]
+        if isinstance(error, RunsElsewhereError):
+            if hold.reason:
+                self.worker.set_waiting_reason(target, None)
+            hold.reason, hold.busy = "", False
         # Messages about capacity contain figures that change: storing each would be a write per attempt.
-        if reason != hold.reason and not (busy and hold.busy):
+        elif reason != hold.reason and not (busy and hold.busy):
             _log.log(logging.INFO if busy else logging.WARNING, "%s waits: %s", target, reason)
             task = f"{target.kind}{target.key}"
             self.worker.set_waiting_reason(target, WaitingReason(task, self.worker.name, reason, hold.since))
@@ -202,7 +206,8 @@ class TaskRunner(ABC, Generic[T]):
         if (hold := self._holds.pop(target, None)) is not None:
             if hold.probing is not None:
                 hold.probing.cancel()
-            self.worker.set_waiting_reason(target, None)
+            if hold.reason:
+                self.worker.set_waiting_reason(target, None)
             self.schedule.resume(target, time.time())
             self.wakeup.set()
 

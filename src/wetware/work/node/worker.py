@@ -101,9 +101,10 @@ class Worker:
         quota: counts the records of accounts; by default, no account has a quota.
         admission: checks work against the node's policy; by default, all work is accepted.
         lease: the node's lease, if it has other users.
+        check_placement: raises `WetwareError` unless work with this `where` is for this node.
 
     Attributes:
-        name, quota, admission: as above.
+        name, quota, admission, check_placement: as above.
         mine: the number of this node's lease; 0 until it has one.
         cut_off: set while this node cannot reach the store. Other nodes may then have taken over this node's
             tasks.
@@ -117,7 +118,9 @@ class Worker:
         quota: WorkQuota | None = None,
         admission: AdmissionControl | None = None,
         lease: NodeLease | None = None,
+        check_placement: Callable[[object], None] = lambda _where: None,
     ) -> None:
+        self.check_placement = check_placement
         self._node_lease = lease or NodeLease(store, name)
         self.admission = admission
         self.quota = quota or WorkQuota()

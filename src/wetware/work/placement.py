@@ -1,0 +1,62 @@
+"""Validates the `where` of queues, functions and services, and decides whether their work is for a node."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import LocalError
+from wetware.pool.core.placement import NO_WORK_HINT, Candidate, Condition, is_eligible
+from wetware.spawn.arguments import is_text
+from wetware.work.core.waiting import RefusedError, RunsElsewhereError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from wetware.cluster.core.heartbeat import Heartbeat
+
+__all__ = ["candidate_of", "check_placement", "stored_conditions"]
+
+MAX_CONDITIONS: Final = 64
+MAX_CONDITION_LENGTH: Final = 1024
+
+
+def stored_conditions(where: object) -> list[str]:
+    """Return the conditions of a caller or a record as a list. Raises `LocalError`."""
+    if not isinstance(where, Collection) or isinstance(where, str):
+        raise LocalError(f"`where` must be a list of strings, not {where!r:.60}")
+    if len(where) > MAX_CONDITIONS:
+        raise LocalError(f"`where` has {len(where)} conditions: use at most {MAX_CONDITIONS}")
+    for each in where:
+        if not is_text(each) or len(each) > MAX_CONDITION_LENGTH:
+            raise LocalError(
+                f"`where` must be a list of strings of up to {MAX_CONDITION_LENGTH} characters, "
+                f"but contains {each!r:.60}"
+            )
+        Condition.parse(each)
+    return list(where)
+
+
+def candidate_of(beat: Heartbeat) -> Candidate:
+    """Return the attributes of a node that conditions refer to."""
+    return Candidate(str(beat.peer), beat.host, beat.server, tuple(beat.meta))
+
+
+def check_placement(where: object, me: Heartbeat, nodes: Iterable[Heartbeat]) -> None:
+    """Check that work with these conditions is for the node `me`.
+
+    Raises:
+        RunsElsewhereError: it is for another one of `nodes`.
+        RefusedError: it is for none of them.
+        LocalError: the conditions are invalid.
+    """
+    conditions = list(map(Condition.parse, stored_conditions(where)))
+    if is_eligible(candidate_of(me), conditions):
+        return
+    reason = f"it needs a node where {' and '.join(map(str, conditions))}: `ww ls` lists the nodes"
+    for node in map(candidate_of, nodes):
+        if is_eligible(node, conditions):
+            raise RunsElsewhereError("this work is for other nodes")
+        if all(each.holds(node) for each in conditions):
+            reason = NO_WORK_HINT
+    raise RefusedError(reason)
