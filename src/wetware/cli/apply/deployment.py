@@ -2,7 +2,8 @@
 
 Invariants:
 
-1. Nothing is written until every call has passed a dry run.
+1. Nothing is written until every call has passed a dry run, and some node accepts each new version of a queue
+   or function.
 2. The plan comes from the cluster's records, so a repetition finishes an interrupted deployment.
 3. Only `delete_jobs` leads to a call that can delete jobs or results. No call ends a durable function.
 
@@ -20,6 +21,7 @@ from typing import TYPE_CHECKING, Literal
 import click
 
 from wetware.admin.command_error import CommandError
+from wetware.cli.apply.acceptance import check_accepted
 from wetware.cli.apply.calls import Call, prepare_call
 from wetware.cli.apply.differences import changes_since, differences, isolation_of
 from wetware.cli.apply.replica_checks import port_holder_hint, reasons_to_restart, secret_hint
@@ -115,9 +117,25 @@ class Deployment:
             if name not in existing:
                 application.report(path, f"there is no secret {name!r}: store it with `ww secret set`")
         application.raise_problems()
+        await self._check_accepted()
         for step in self._steps:
             if step.version:
                 await self._plan_restart(step, existing)
+
+    async def _check_accepted(self) -> None:
+        for declared, step in zip(self._application.declarations, self._steps, strict=True):
+            part = declared.part
+            try:
+                for key, value in step.writes.items() if self.changes[part].action != "unchanged" else ():
+                    await check_accepted(self._client, key, value)
+            except LocalError as error:
+                self._application.report(declared.path, f"no node accepts it: {error}")
+            except BrokenError as error:
+                raise CommandError(
+                    f"{part.kind} {part.full_name}: no reachable node accepts it: {error}",
+                    hint="nothing was changed; check the nodes with `ww doctor`, and repeat `ww apply`",
+                ) from None
+        self._application.raise_problems()
 
     async def _plan_restart(self, step: _Step, revisions: dict[str, int]) -> None:
         change = self.changes[step.call.part]

@@ -1,0 +1,138 @@
+"""`where` for queues and functions, and nodes that decline work."""
+
+import asyncio
+
+import pytest
+from cluster_of_nodes import all_see_all
+from guests_fixtures import PYTHON_GUESTS
+from tenant_cluster import SLEEPER, TenantCluster
+
+from wetware import Node
+from wetware.admin.command_error import CommandError
+from wetware.admin.fleet import Fleet
+from wetware.admin.nodes import NodeRow
+from wetware.base.versions import PREVIOUS_VERSION, Version
+from wetware.cli.apply.application_file import ApplicationFile
+from wetware.cli.apply.deployment import Deployment
+from wetware.cli.cluster.node_selection import choose_nodes
+from wetware.errors import LocalError
+from wetware.pool.core.placement import NoNodeError
+from wetware.work.core import replicas
+from wetware.work.core.functions import Function, FunctionDefinition
+from wetware.work.core.records import QueueConfig, needed_version
+from wetware.work.function_definitions import new_execution
+from wetware.work.placement import stored_conditions
+
+pytestmark = PYTHON_GUESTS
+
+CLEANS_UP = "async def f():\n    try:\n        await sleep('1 day')\n    finally:\n        print('cleaned')"
+
+
+@pytest.fixture
+async def cluster(tmp_path):
+    """A laptop that declines work, and a client of it. `join` adds a server."""
+    cluster = TenantCluster(tmp_path, 1, {"ada": 'grant = "all"', "server": 'grant = "all"'})
+
+    async def join(**options):
+        node = await cluster.stack.enter_async_context(Node(runners=1, blob_dir=tmp_path / "server"))
+        cluster.stack.push_async_callback(cluster.place.stack.aclose)  # it leaves before its node closes
+        server = await cluster.place.start(node, key=cluster.keys["server"], meta=["gpu=yes"], **options)
+        await all_see_all([*cluster.clusters, server])
+        return str(server.me)
+
+    async with cluster.stack:
+        await cluster.start(work=False, meta=["name=laptop"])
+        cluster.client, cluster.join = (await cluster.login("ada")).client, join
+        yield cluster
+
+
+async def eventually(query, holds=bool):
+    while not holds(found := await query()):  # noqa: ASYNC110 - there is no event for it
+        await asyncio.sleep(0.02)
+    return found
+
+
+def nodes_of(*results):
+    return {attempt.node for result in results for attempt in result.attempts}
+
+
+@pytest.mark.parametrize("where", ["a=b", None, [1], ["a"], ["a=b"] * 65, ["a=" + "b" * 1024]])
+def test_invalid_conditions_are_refused(where):
+    with pytest.raises(LocalError):
+        stored_conditions(where)
+
+
+def test_previous_release_can_read_conditions_only_of_services():
+    function = FunctionDefinition(where=["a=b"])
+    task = new_execution(function, 1.0).with_current_runtime()
+    assert Function.read(task.content()).where == ["a=b"]
+    for record in function, task, QueueConfig(where=["a=b"]):
+        assert needed_version(record.content()) == Version(0, 3)
+    for record in replicas.Version(where=["a=b"]), new_execution(FunctionDefinition(), 1.0), QueueConfig():
+        assert needed_version(record.content()) == PREVIOUS_VERSION
+
+
+@pytest.mark.slow
+async def test_work_waits_with_a_reason_only_until_a_node_for_it_joins(cluster, caplog):
+    client, functions = cluster.client, cluster.client.functions
+    await (service := await client.service("web")).run(SLEEPER)
+    assert "declines work" in caplog.text
+    plain, gpu, named, forged = [await client.jobs(name) for name in ("plain", "gpu", "named", "forged")]
+    for jobs, where in (plain, []), (gpu, ["gpu=yes"]), (named, ["name=laptop"]):
+        await jobs.use("item", where=where)
+        await jobs.add(["a", "b"])
+    await (await client.reached()).work.put("forged/program", QueueConfig("1", where=[{}]).content())
+    for jobs, reason in (plain, "declines work"), (gpu, "where gpu=yes"), (forged, "list of strings"):
+        assert reason in str(await eventually(jobs.waiting))
+    assert nodes_of(*[each async for each in named.results()]) == {str(client.node)}
+    with pytest.raises(NoNodeError, match="declines work"):
+        await client.pool().run("1")
+    assert (await client.pool(where=["name=laptop"]).run("1")).value == 1
+
+    await functions.register(CLEANS_UP, where=["gpu=yes"])
+    with pytest.raises(LocalError, match="'where' cannot be set"):
+        await functions.start("f", where=["name=laptop"])
+    for name in "early", "late":
+        await functions.start("f", name=name)
+    await eventually(lambda: functions.state("late"), lambda state: "gpu=yes" in str(state.stays))
+    await functions.cancel("early")
+    assert not (await functions.wait("early")).ok
+    assert {each.state for each in (await service.state()).replicas} == {"waiting"}
+
+    server = await cluster.join()
+    for jobs in plain, gpu:
+        assert nodes_of(*[each async for each in jobs.results()]) == {server}
+        await eventually(jobs.waiting, lambda reasons: not reasons)
+    await eventually(lambda: functions.state("late"), lambda state: state.until and not state.stays)
+    await functions.cancel("late")
+    result = await functions.wait("late")
+    assert (nodes_of(result), result.stdout) == ({server}, "cleaned\n")
+    await eventually(service.state, lambda state: state.replicas[0].state != "waiting")
+
+    fleet = Fleet(client, list(map(NodeRow.of, await client.nodes())), 60)
+    assert [row.peer for row in choose_nodes(fleet, None, 2, ())] == [server, server]
+    assert choose_nodes(fleet, "laptop", None, ()) == choose_nodes(fleet, None, None, ()) == [fleet.here]
+
+
+@pytest.mark.slow
+async def test_apply_needs_one_matching_node_that_accepts_the_version(cluster, tmp_path):
+    (tmp_path / "f.py").write_text("def f(): pass")
+    (tmp_path / "photos").mkdir()
+    await cluster.join(volumes={"photos": tmp_path / "photos"})
+
+    async def apply(kind, keys):
+        (file := tmp_path / "app.toml").write_text(f'name = "a"\n[{kind}.f]\nprogram = "f.py"\n{keys}')
+        await (deployment := Deployment(cluster.client, ApplicationFile(str(file)))).plan()
+        await deployment.write()
+        return [line for each in deployment.changes.values() for line in each.details]
+
+    for kind in "queue", "function":
+        await apply(kind, 'volume = "photos"')  # which the connected node lacks
+        for keys, reason in {
+            'memory = "3GiB"': "memory limit",
+            'where = ["gpu=no"]': "gpu=no",
+            'volume = "photos"\nwhere = ["name=laptop"]': "photos",
+        }.items():
+            with pytest.raises(CommandError, match=f"line 2: .*no node accepts it: .*{reason}"):
+                await apply(kind, keys)
+        assert await apply(kind, 'volume = "photos"\nwhere = ["gpu=yes"]') == ['where: [] -> ["gpu=yes"]']
