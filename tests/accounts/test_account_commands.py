@@ -10,7 +10,7 @@ from tenant_cluster import SLEEPER, TENANT, TenantCluster
 
 from wetware import Cluster, Node
 from wetware.cli.app import run_command_line
-from wetware.cli.start import node_key
+from wetware.cli.node_options import node_key
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.keys.key_paths import account_key, cluster_key_path, load_ring
 

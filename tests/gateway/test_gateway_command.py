@@ -35,14 +35,19 @@ def test_gateway_without_options_prints_working_variables_and_replaces_its_token
         assert run_code(first.environment["SANDBOX_FUSION_ENDPOINT"]).json()["status"] == "Success"
         metrics = httpx2.get(re.search(r"metrics at (\S+)", first.log())[1], trust_env=False).text
         assert 'wetware_gateway_requests_total{outcome="ok"} 1.0' in metrics
+        assert "wetware_blob_space_used_bytes" in metrics
         fleet.ww("template", "set", "default", "-", stdin=b'accounts = "all"\nenv = { A = "b" }', code=0)
         assert ask(fleet, "template", "ls")["templates"]["default"]["env"] == {"A": "b"}
     assert first.process.returncode == 0
 
     token = first.environment["E2B_API_KEY"]
-    with gateway_process(fleet.env, "--no-token") as second:
+    (policy := fleet.folder / "policy.toml").write_text('[login]\npolicy = "allow"\n[default]\ngrant = "all"')
+    with gateway_process(fleet.env, "--no-token", "--policy", policy) as second:
         assert run_code(second.url, token).json()["run_result"]["stdout"] == "b\n"
         assert ask(fleet, "template", "rm", "default", "none", code=127)["missing"] == ["none"]
+        policy.write_text('[login]\npolicy = "deny"')
+        until(lambda: "reloaded the policy" in second.log())
+        assert run_code(second.url, token).is_client_error
 
     with gateway_process(fleet.env) as third:
         assert run_code(third.url, token).status_code == 401

@@ -82,7 +82,8 @@ def is_running(pid):
 
 @pytest.mark.slow
 def test_processes_act_as_one_gateway_through_kills_and_a_restart(fleet):
-    with gateway_process(fleet.env, "--processes", 2, "--metrics", "127.0.0.1:0") as gateway:
+    sizes = "--blob-space", "40GiB", "--max-memory", "4GiB"
+    with gateway_process(fleet.env, "--processes", 2, "--metrics", "127.0.0.1:0", *sizes) as gateway:
         client = Client(gateway)
         assert "1000 requests per second" in gateway.log()
         assert "not divided" in gateway.log()
@@ -90,6 +91,9 @@ def test_processes_act_as_one_gateway_through_kills_and_a_restart(fleet):
         for _, access in boxes:
             assert [client.value(access, "n = globals().get('n', 0) + 1; n") for _ in "ab"] == ["1", "2"]
         assert client.metric("gateway_request_seconds_count") == 6
+        whole = {"blob_space_max_bytes": 40 << 30, "memory_max_bytes": 4 << 30, "store_voters": 1}
+        whole |= {"cluster_sandboxes": 2, "awake_sandboxes": 2}
+        until(lambda: {name: client.metric(name) for name in whole} == whole)
 
         client.tool("word = 'kept'")
         with ThreadPoolExecutor(1) as pool:

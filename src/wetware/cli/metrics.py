@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from wetware.cluster_node import Cluster
     from wetware.node import Node
 
-__all__ = ["metrics_server", "metrics_text", "plain_metrics_server"]
+__all__ = ["NodeMetrics", "metrics_server", "metrics_text", "plain_metrics_server"]
 
 LAG_PROBE_INTERVAL_SECONDS: Final = 0.25
 STORE_TIMEOUT_SECONDS: Final = 1.5
@@ -80,39 +80,18 @@ class _Scrape(Collector):
         yield from map(_metric_family, self._metrics)
 
 
-class _MetricsServer(HttpServer):
-    def __init__(
-        self,
-        address: Address,
-        node: Node,
-        cluster: Cluster,
-        is_draining: Callable[[], bool],
-        traefik: TraefikSettings | None,
-    ) -> None:
-        super().__init__(address, self._respond)
+class NodeMetrics:
+    """The metrics of a node that has joined its cluster, except those whose prefixes are `omitted`."""
+
+    def __init__(self, node: Node, cluster: Cluster, omitted: tuple[str, ...] = ()) -> None:
+        self._omitted = omitted
         self._node = node
         self._cluster = cluster
-        self._is_draining = is_draining
-        self._traefik = TraefikProvider(traefik, node.features.kv.store, cluster.policy) if traefik else None
         self._lag = Histogram()
-        self._runtime = CollectorRegistry()
-        ProcessCollector(registry=self._runtime)
-        GCCollector(registry=self._runtime)
 
-    async def __aenter__(self) -> Self:
-        await super().__aenter__()
-        self._probe = asyncio.create_task(self._measure_event_loop_lag(), name="event loop lag")
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        self._probe.cancel()
-        await asyncio.wait([self._probe])
-        await super().__aexit__()
-
-    async def _measure_event_loop_lag(self) -> None:
-        await (
-            self._gather_metrics()
-        )  # starts the counters, so that they include events before the first scrape
+    async def observe(self) -> None:
+        """Count events, and measure the lag of the event loop, until cancelled."""
+        await self.gather()  # starts the counters, so that they include events before the first scrape
         loop = asyncio.get_running_loop()
         while True:
             due = loop.time() + LAG_PROBE_INTERVAL_SECONDS
@@ -150,13 +129,14 @@ class _MetricsServer(HttpServer):
             return False
         return True
 
-    async def _gather_metrics(self) -> list[Metric]:
+    async def gather(self) -> list[Metric]:
+        """Return the current metrics."""
         features = [extension.metrics for extension in self._node.guests.extensions]
         metrics: list[Metric] = []
         failures = 0
         for source in (self._node_metrics, self._blob_metrics, *features):
             try:
-                metrics += await source()
+                metrics += [each for each in await source() if not each.name.startswith(self._omitted)]
             except (WetwareError, OSError) as error:
                 failures += 1
                 _log.info("some metrics are unavailable: %s", error)
@@ -167,6 +147,33 @@ class _MetricsServer(HttpServer):
             ]
             metrics, failures = current, failures or 1
         return [*metrics, Metric("collector_failures", "Features whose metrics are missing.", failures)]
+
+
+class _MetricsServer(HttpServer):
+    def __init__(
+        self,
+        address: Address,
+        node: Node,
+        cluster: Cluster,
+        is_draining: Callable[[], bool],
+        traefik: TraefikSettings | None,
+    ) -> None:
+        super().__init__(address, self._respond)
+        self._node = node
+        self._cluster = cluster
+        self._is_draining = is_draining
+        self._traefik = TraefikProvider(traefik, node.features.kv.store, cluster.policy) if traefik else None
+        self._metrics = NodeMetrics(node, cluster)
+
+    async def __aenter__(self) -> Self:
+        await super().__aenter__()
+        self._probe = asyncio.create_task(self._metrics.observe(), name="event loop lag")
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self._probe.cancel()
+        await asyncio.wait([self._probe])
+        await super().__aexit__()
 
     async def _not_ready_reason(self) -> str:
         store = self._node.features.kv.store
@@ -182,7 +189,7 @@ class _MetricsServer(HttpServer):
             return Response(HTTPStatus.METHOD_NOT_ALLOWED, headers={"allow": "GET, HEAD"})
         match request.path:
             case "/metrics":
-                body = generate_latest(_Scrape(await self._gather_metrics())) + generate_latest(self._runtime)
+                body = metrics_text(await self._metrics.gather()).encode()
                 return Response(body=body, content_type=_CONTENT_TYPE)
             case "/traefik" if self._traefik is not None:
                 return await self._traefik.respond(request)
@@ -205,11 +212,12 @@ def metrics_text(metrics: Sequence[Metric]) -> str:
     """Return metrics in the Prometheus format, with those of this operating-system process."""
     runtime = CollectorRegistry()
     ProcessCollector(registry=runtime)
+    GCCollector(registry=runtime)
     return (generate_latest(_Scrape(metrics)) + generate_latest(runtime)).decode()
 
 
 def plain_metrics_server(address: Address, gather: Callable[[], Awaitable[str]]) -> HttpServer:
-    """Return an HTTP server for the `/metrics` of a program that is not a node."""
+    """Return an HTTP server for the `/metrics` of a gateway."""
 
     async def respond(request: Request) -> Response:
         if request.path != "/metrics":

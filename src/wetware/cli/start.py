@@ -23,36 +23,35 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.admin.command_error import CommandError, check_all_saved
+from wetware.admin.command_error import check_all_saved
 from wetware.cli.app import JSON_FLAG_KEY, json_option
 from wetware.cli.connection_options import (
     ADDRESS,
     LISTEN_ADDRESS_TYPE,
-    blob_store_option,
     cluster_key_option,
     find_cluster_key_file,
     ns_option,
 )
 from wetware.cli.network import network_options, pop_network_options
-from wetware.cli.options import DURATION_TYPE, SIZE_TYPE, TextParamType
+from wetware.cli.node_options import NodeOptions, node_options
+from wetware.cli.options import DURATION_TYPE
 from wetware.cli.render import note, print_event_json
 from wetware.cli.results import SilentResult
 from wetware.cli.service_manager import notify_service_manager
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Sequence
+    from collections.abc import AsyncIterator
 
     from wetware.admin.traefik import TraefikSettings
     from wetware.cli.background import BackgroundNode, DetachedNode
     from wetware.cluster.keys.cluster_key import KeyRing
-    from wetware.cluster.keys.identity import NodeKey
     from wetware.cluster_node import Cluster
     from wetware.node import Node
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
 
-__all__ = ["handle_signals", "node_key", "start"]
+__all__ = ["handle_signals", "start"]
 
 DRAIN_TIMEOUT_SECONDS = 75.0
 """The time allowed for saving sandboxes and draining, in addition to the grace period for jobs."""
@@ -111,16 +110,6 @@ class _WarningHandler(logging.Handler):
         self._log.emit("warning", message, message=message)
 
 
-class _MetaParamType(TextParamType):
-    name = "key=value"
-
-    def read(self, text: str) -> str:
-        """Check that the entry has a key, and return it unchanged."""
-        if text.find("=") < 1:
-            raise ValueError(f"{text!r} is not KEY=VALUE")
-        return text
-
-
 @click.command(
     short_help="Start a node and join a cluster.",
     epilog="Example: ww start --peer anna:7000 --meta gpu=yes",
@@ -138,13 +127,6 @@ class _MetaParamType(TextParamType):
     metavar="HOST[:PORT]",
     help="The address to advertise to other nodes.",
 )
-@click.option(
-    "--meta",
-    type=_MetaParamType(),
-    multiple=True,
-    metavar="KEY=VALUE",
-    help="Label the node with metadata, for use with --where. Repeatable.",
-)
 @ns_option
 @click.option(
     "--peer",
@@ -161,24 +143,6 @@ class _MetaParamType(TextParamType):
     help="Persist the node's key and data in this directory; without it, each start is a new node.",
 )
 @click.option(
-    "--volume",
-    "volumes",
-    multiple=True,
-    metavar="NAME=DIR",
-    help="Offer a local directory to programs as a named volume. Repeatable.",
-)
-@click.option(
-    "--policy", type=click.Path(path_type=Path), help="The policy file: each account's grants and limits."
-)
-@click.option(
-    "--compile-time",
-    type=DURATION_TYPE,
-    help="Time limit for compiling an uploaded program, such as 5m; by default 1m.",
-)
-@click.option(
-    "--compile-memory", type=SIZE_TYPE, help="Memory limit for compiling a program; by default 2GiB."
-)
-@click.option(
     "--store",
     default="",
     metavar="etcd://HOST:2379",
@@ -191,19 +155,12 @@ class _MetaParamType(TextParamType):
 )
 @click.option("--bootstrap", is_flag=True, help="Allow creating a store although no --peer has responded.")
 @click.option(
-    "--blobs",
-    type=click.Path(path_type=Path),
-    help="Store blobs in this directory; by default in --data, or in your data directory.",
+    "--no-work",
+    is_flag=True,
+    help="Decline the cluster's work; run only what is sent to this node, or names it.",
 )
-@click.option("--blob-space", type=SIZE_TYPE, help="Maximum disk space for blobs; by default 20GiB.")
-@blob_store_option
+@node_options
 @network_options
-@click.option(
-    "--serve",
-    metavar="HOST:PORT",
-    multiple=True,
-    help="Allow programs to serve HTTP at this local address; HOST:* allows every port. Repeatable.",
-)
 @click.option(
     "--metrics",
     type=LISTEN_ADDRESS_TYPE,
@@ -261,7 +218,8 @@ def start(
     log = Log(as_json=bool(ctx.meta.get(JSON_FLAG_KEY)), background=background)
     log.install()
     http, tcp = pop_network_options(options)
-    stopped = asyncio.run(_serve(log, http=http, tcp=tcp, **options))
+    shared = NodeOptions.pop_from(options)
+    stopped = asyncio.run(_serve(log, shared, http=http, tcp=tcp, **options))
     if background is not None:
         ctx.meta[JSON_FLAG_KEY] = False  # already logged, and the log may contain only events
     return stopped
@@ -269,40 +227,29 @@ def start(
 
 async def _serve(
     log: Log,
+    options: NodeOptions,
     *,
     listen: str | None,
     advertise: str | None,
-    meta: tuple[str, ...],
     ns: str,
     peers: tuple[str, ...],
     data: Path | None,
-    volumes: tuple[str, ...],
-    policy: Path | None,
     cluster_key: Path | None,
     multicast: bool | None,
     http: Http | None,
     tcp: Tcp | None,
-    serve: tuple[str, ...],
     metrics: str | None,
     traefik_token_file: Path | None,
     traefik_domain: str | None,
     store: str,
     vote: bool | None,
     bootstrap: bool,
-    compile_time: float | None,
-    compile_memory: int | None,
-    blobs: Path | None,
-    blob_space: int | None,
-    blob_store: str,
+    no_work: bool,
     grace: float,
 ) -> StoppedNode:
-    from wetware import Node
-    from wetware.base.private_paths import check_grantable, keep_private
     from wetware.cli.loop_errors import LoopErrorHandler, raise_open_file_limit
     from wetware.cli.membership_log import log_membership_events
-    from wetware.cli.policy_file import PolicyFile
     from wetware.cluster.keys.key_paths import load_ring
-    from wetware.cluster_node import Cluster
     from wetware.wasm.installation import guard_imports
 
     def warn(message: str) -> None:
@@ -313,44 +260,26 @@ async def _serve(
     # Read before the key, or a change to the file while the node starts would never be noticed.
     key_version = None if key_path is None else _file_version(key_path)
     ring = None if key_path is None else load_ring(key_path)
-    policy_file = None if policy is None else PolicyFile(policy)
-    rules = None if policy_file is None else policy_file.load()
-    directories = _parse_volumes(volumes)
     traefik = _traefik_settings(metrics, traefik_token_file, traefik_domain)
-    private_files = {"cluster key": key_path, "policy file": policy, "token for Traefik": traefik_token_file}
-    with keep_private({"data directory": data, **private_files, "blobs": blobs}):
-        check_grantable(directories.values())  # before the node creates any file
-    with keep_private(private_files), node_key(data) as key:
+    private_files = {"cluster key": key_path, "token for Traefik": traefik_token_file}
+    with options.prepare(data, private_files) as setup:
         stop: asyncio.Future[signal.Signals] = asyncio.get_running_loop().create_future()
         with handle_signals(stop, grace):
             async with (
-                Node(
-                    compile_seconds=compile_time,
-                    compile_memory=compile_memory,
-                    blob_dir=blobs,
-                    blob_space=blob_space,
-                    blob_store=blob_store,
-                    data=data,
-                    store=store,
-                    command=True,
-                ) as node,
-                Cluster(
+                setup.node(store=store) as node,
+                setup.cluster(
                     node,
                     listen=listen,
                     advertise=advertise,
                     ring=ring,
-                    key=key,
                     peers=peers,
-                    meta=meta,
                     ns=ns,
-                    policy=rules,
-                    volumes=directories,
                     multicast=multicast,
                     http=http,
                     tcp=tcp,
-                    serve=serve,
                     vote=vote,
                     bootstrap=bootstrap,
+                    work=not no_work,
                 ) as cluster,
             ):
                 if log.background is not None:
@@ -368,7 +297,7 @@ async def _serve(
                         watching.append(
                             tasks.create_task(_watch_key_file(log, cluster, key_path, key_version))
                         )
-                    if policy_file is not None:
+                    if (policy_file := setup.policy_file) is not None:
                         watching.append(tasks.create_task(policy_file.watch(cluster.use_policy, log.emit)))
                     received = await stop
                     notify_service_manager("STOPPING=1")
@@ -454,36 +383,6 @@ def handle_signals(stop: asyncio.Future[signal.Signals], grace: float) -> Any:
         for number in handled:
             loop.remove_signal_handler(number)
             signal.signal(number, before[number])
-
-
-@contextlib.contextmanager
-def node_key(data: Path | None) -> Any:
-    """Lock the data directory and yield the node's key. Without a directory, yield an ephemeral key."""
-    from wetware.base.locks import lock
-    from wetware.cluster.keys.key_file import ephemeral_key, load_or_create_key
-
-    if data is None:
-        yield ephemeral_key()
-        return
-    key: NodeKey = load_or_create_key(data / "node.key")
-    with (data / "node.lock").open("ab") as file:
-        if not lock(file):
-            raise CommandError(
-                f"another running node already uses the data directory {data} and its node key",
-                hint="give each node its own --data directory",
-            )
-        yield key
-
-
-def _parse_volumes(pairs: Sequence[str]) -> dict[str, Path]:
-    """Parse `NAME=DIR` pairs. Raises `CommandError`."""
-    volumes: dict[str, Path] = {}
-    for pair in pairs:
-        name, equals, path = pair.partition("=")
-        if not (name and equals and path) or name in volumes:
-            raise CommandError(f"invalid --volume {pair!r}: use NAME=DIR, with a unique name")
-        volumes[name] = Path(path)
-    return volumes
 
 
 def _traefik_settings(

@@ -18,7 +18,6 @@ from wetware.tokens.errors import InvalidTokenError
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from wetware.base.metrics import Metric
     from wetware.cluster_client import ClusterClient
     from wetware.node import Node
     from wetware.tokens.credentials import Credential
@@ -46,9 +45,6 @@ class Backend(Protocol):
     async def ask(self, request: Callable[[Gateway], Awaitable[T]], /) -> T:
         """Send an idempotent request."""
 
-    def metrics(self) -> list[Metric]:
-        """Return the node's metrics that only the gateway can export."""
-
 
 class ClusterBackend:
     """Reaches a cluster as a client, and fails over to another node."""
@@ -60,10 +56,6 @@ class ClusterBackend:
     def is_connected(self) -> bool:
         """See `Backend`."""
         return not self._client.connection.is_closed
-
-    def metrics(self) -> list[Metric]:
-        """See `Backend`."""
-        return []
 
     async def ask(self, request: Callable[[Gateway], Awaitable[T]], /) -> T:
         """See `Backend`."""
@@ -80,11 +72,6 @@ class EmbeddedBackend:
     def __init__(self, node: Node) -> None:
         self.node = node
         self._gateway = Gateway(hook_of(node.features.tokens.gateway()))
-        self._store = node.features.kv.store
-
-    def metrics(self) -> list[Metric]:
-        """See `Backend`."""
-        return [] if self._store.blobs.bucket is None else self._store.blobs.bucket.bucket.metrics()
 
     async def ask(self, request: Callable[[Gateway], Awaitable[T]], /) -> T:
         """See `Backend`."""

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.cpus import usable_cpus
 from wetware.base.units import format_size
@@ -14,10 +15,13 @@ from wetware.cli.network import pop_network_options
 from wetware.cli.render import note
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Mapping
+    from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
     from pathlib import Path
 
+    from wetware.base.metrics import Metric
     from wetware.cli.gateway.operator import ClientOptions
+    from wetware.cli.node_options import NodeOptions
+    from wetware.gateway.server import HttpGateway
     from wetware.gateway.sessions import Backend
     from wetware.gateway.settings import Settings
     from wetware.tokens.client import TokenAdmin
@@ -29,6 +33,22 @@ _MAX_TEMPLATE_MEMORY: Final = 4 << 30
 _CPUS_PER_PROCESS: Final = 2
 """About as many as one node keeps busy with short runs (docs/guides/capacity.md)."""
 _MIN_AUTOMATIC_MEMORY_BYTES: Final = 2 << 30
+_SHARED_METRICS: Final = ("cluster_", "blob_space_")
+"""The prefixes of the metrics that are the same in all processes. Only the first reports them for the sum."""
+
+
+class _Running(NamedTuple):
+    """The backend of a process, the new token if there is one, and the metrics of its embedded node."""
+
+    backend: Backend
+    token: str = ""
+    node_metrics: Callable[[], Awaitable[list[Metric]]] | None = None
+
+    async def metrics(self, server: HttpGateway) -> str:
+        """Return all metrics of the process, in the Prometheus format."""
+        from wetware.cli.metrics import metrics_text
+
+        return metrics_text([*(await self.node_metrics() if self.node_metrics else ()), *server.metrics()])
 
 
 def automatic_process_count() -> int:
@@ -48,19 +68,21 @@ class Plan:
         processes: the number of processes that serve requests.
         client: selects the cluster, or the namespace of the embedded nodes.
         data: the directory of the embedded nodes; None for a client of a cluster.
-        blob_store: the bucket of the embedded nodes.
+        node: the options of the embedded nodes.
         network: their `network_options`.
         installable: what their built-in templates may install.
         with_token: whether to replace the token `startup`.
+        with_metrics: whether metrics are served.
     """
 
     settings: Settings
     processes: int
     client: ClientOptions
     data: Path | None
-    blob_store: str
+    node: NodeOptions
     network: Mapping[str, object]
     with_token: bool
+    with_metrics: bool
     installable: tuple[str, ...] = ()
 
     def divided_settings(self) -> Settings:
@@ -76,7 +98,8 @@ class Plan:
         """Return the memory limit of each embedded node."""
         from wetware.wasm.memory.node_memory import default_node_memory_limit
 
-        return default_node_memory_limit() // self.processes
+        given = self.node.max_memory
+        return (default_node_memory_limit() if given is None else given) // self.processes
 
     def describe_division(self) -> list[str]:
         """Return what a user must know about the limits of several processes."""
@@ -95,31 +118,28 @@ class Plan:
             f"these limits are not divided, and apply to each process: {', '.join(whole)}",
         ]
 
-    def backend(self, number: int = 1) -> contextlib.AbstractAsyncContextManager[tuple[Backend, str]]:
-        """Provide the backend of a process, and the new token if there is one. Number 1 holds the store."""
+    def backend(self, number: int = 1) -> contextlib.AbstractAsyncContextManager[_Running]:
+        """Provide the backend of a process. Number 1 holds the store."""
         return self._cluster_client(number) if self.data is None else self._embedded_node(self.data, number)
 
     @contextlib.asynccontextmanager
-    async def _cluster_client(self, number: int) -> AsyncIterator[tuple[Backend, str]]:
+    async def _cluster_client(self, number: int) -> AsyncIterator[_Running]:
         from wetware.gateway.sessions import ClusterBackend
 
         options, peers = self.client.copy(), self.client["peers"]
         first = (number - 1) % max(1, len(peers))
         options["peers"] = peers[first:] + peers[:first]
         async with cluster_connection(reconnect=True, **options) as client:
-            yield ClusterBackend(client), ""
+            yield _Running(ClusterBackend(client))
 
     @contextlib.asynccontextmanager
-    async def _embedded_node(self, data: Path, number: int) -> AsyncIterator[tuple[Backend, str]]:
+    async def _embedded_node(self, data: Path, number: int) -> AsyncIterator[_Running]:
         from wetware.admin.command_error import check_all_saved
-        from wetware.cli.start import node_key
         from wetware.cluster.core.policy import AccountLimits, Grant, Policy
         from wetware.cluster.core.settings import Settings as Timing
         from wetware.cluster.keys.key_paths import account_key
-        from wetware.cluster_node import Cluster
         from wetware.gateway.endpoint import SHUTDOWN_SECONDS
         from wetware.gateway.sessions import EmbeddedBackend
-        from wetware.node import Node
         from wetware.tokens.client import TokenAdmin
 
         os.environ["WW_HINTS_FOR"] = "cluster"
@@ -131,20 +151,18 @@ class Plan:
         policy = Policy("allow", Grant(everything=True, limits=AccountLimits(memory=_MAX_TEMPLATE_MEMORY)))
         # On one machine, a closed connection reports a death. Fewer heartbeats cost less, and bear a stall.
         timing = Timing(tick=0.5, interval=2, suspect_after=6, dead_after=10) if self.processes > 1 else None
-        with node_key(own) as key:
+        options = replace(self.node, blobs=self.node.blobs or data / "blobs", max_memory=self.node_memory())
+        with options.prepare(own, {"TLS key": self.settings.tls_key}, policy) as setup:
             async with (
-                Node(
-                    data=own,
-                    blob_dir=data / "blobs",
-                    blob_store=self.blob_store,
-                    max_memory=self.node_memory(),
+                setup.node(
                     runners=min(cpus, 2 * -(-cpus // self.processes)),  # twice its share, for uneven load
-                    command=True,
                 ) as node,
-                Cluster(
-                    node, key=key, ns=ns, policy=policy, http=http, tcp=tcp, vote=vote, settings=timing
-                ) as member,
+                setup.cluster(node, ns=ns, http=http, tcp=tcp, vote=vote, settings=timing) as member,
+                contextlib.AsyncExitStack() as tasks,
             ):
+                if setup.policy_file is not None:
+                    watch = setup.policy_file.watch(member.use_policy, lambda _, words, **_facts: note(words))
+                    tasks.callback(asyncio.create_task(watch, name="policy file").cancel)
                 if self.installable:
                     registry = node.features.tokens.service().registry
                     if (stored := await registry.allow_installing(self.installable)) and number == 1:
@@ -157,7 +175,14 @@ class Plan:
                     token = await _replace_startup_token(admin, str(account))
                 elif self.processes > 1:
                     await admin.tokens()  # a process gets no connection until it reaches the store
-                yield EmbeddedBackend(node), token
+                gather = None
+                if self.with_metrics:
+                    from wetware.cli.metrics import NodeMetrics
+
+                    metrics = NodeMetrics(node, member, omitted=() if number == 1 else _SHARED_METRICS)
+                    tasks.callback(asyncio.create_task(metrics.observe(), name="event loop lag").cancel)
+                    gather = metrics.gather
+                yield _Running(EmbeddedBackend(node), token, gather)
                 check_all_saved(await member.drain(SHUTDOWN_SECONDS))
 
 

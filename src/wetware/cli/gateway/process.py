@@ -21,9 +21,6 @@ from wetware.cli.render import note
 from wetware.gateway.handover import Share
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from wetware.base.metrics import Metric
     from wetware.cli.gateway.plan import Plan
 
 __all__ = ["STOP_SIGNALS"]
@@ -65,12 +62,17 @@ async def _serve(plan: Plan, share: Share, end: socket.socket) -> None:
     Compiler.waits_for_others = True
     CALLS.forward = lambda key: control.send("cancel", key)
     server = HttpGateway(plan.divided_settings(), share)
-    async with plan.backend(share.number) as (backend, token), contextlib.AsyncExitStack() as serving:
-        await serving.enter_async_context(server.serving(backend))
-        control.send("serving", token)
+
+    async def report_metrics() -> None:
+        control.send("metrics", await running.metrics(server))
+
+    async with plan.backend(share.number) as running, contextlib.AsyncExitStack() as serving:
+        await serving.enter_async_context(server.serving(backend := running.backend))
+        control.send("serving", running.token)
+        reporting: asyncio.Task[None] | None = None  # it can wait for the store, and must not delay a stop
         async for kind, text in control.messages():
-            if kind == "metrics":
-                control.send("metrics", _text_of(server.metrics, backend.metrics))
+            if kind == "metrics" and (reporting is None or reporting.done()):
+                reporting = asyncio.create_task(report_metrics(), name="metrics")
             elif kind == "ping":
                 control.send("ping")
             elif kind == "cancel":
@@ -82,12 +84,6 @@ async def _serve(plan: Plan, share: Share, end: socket.socket) -> None:
                 await backend.node.features.kept.drain()
             elif kind == "exit":
                 break
-
-
-def _text_of(*sources: Callable[[], list[Metric]]) -> str:
-    from wetware.cli.metrics import metrics_text
-
-    return metrics_text([metric for source in sources for metric in source()])
 
 
 if __name__ == "__main__":

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import shlex
+from dataclasses import asdict
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -14,12 +16,12 @@ import click
 from wetware.base.extras import extra_command
 from wetware.cli.connection_options import (
     LISTEN_ADDRESS_TYPE,
-    blob_store_option,
     client_options,
 )
 from wetware.cli.gateway.operator import ClientOptions, is_namespace_given
 from wetware.cli.gateway.plan import Plan, automatic_process_count
 from wetware.cli.network import network_options, pop_network_options
+from wetware.cli.node_options import NodeOptions, node_options
 from wetware.cli.options import DURATION_TYPE, SIZE_TYPE, TextParamType
 from wetware.cli.render import note
 from wetware.cli.results import SilentResult
@@ -29,7 +31,7 @@ from wetware.gateway.settings import Settings
 
 if TYPE_CHECKING:
     import signal
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Collection
 
     from wetware.gateway.endpoint import Endpoint
 
@@ -78,7 +80,6 @@ class _ProcessCountType(TextParamType):
     type=click.Path(path_type=Path),
     help="The embedded node's directory; by default `gateway` in the data directory.",
 )
-@blob_store_option
 @click.option(
     "--installable",
     multiple=True,
@@ -108,13 +109,13 @@ class _ProcessCountType(TextParamType):
     metavar="HOST:PORT",
     help="Serve Prometheus metrics at this address, without authentication.",
 )
+@node_options
 @network_options
 @client_options
 def gateway(
     *,
     cluster: bool,
     data: Path | None,
-    blob_store: str,
     installable: tuple[str, ...],
     no_token: bool,
     processes: int,
@@ -124,14 +125,16 @@ def gateway(
     """Serve sandboxes to clients of E2B, MCP and SandboxFusion, until Ctrl-C (docs/guides/gateway.md).
 
     By default, start an embedded node, create a token, and print the environment variables for clients. The
-    network options apply to that node, for templates that have `network = true`.
+    options from --meta to --connect apply to that node, as for `ww start`. Only templates that have
+    `network = true` get its network.
 
     With --peer or --cluster, the gateway is a client of a cluster, and keeps no state.
     """
     if not all(map(find_spec, ("fastapi", "mcp", "python_multipart", "uvicorn"))):
         raise LocalError(f"ww gateway requires the extra `gateway`: {extra_command('gateway')}")
+    node = NodeOptions.pop_from(options)
     given = dict(options)
-    http, tcp = pop_network_options(options)
+    pop_network_options(options)
     network = {name: value for name, value in given.items() if name not in options}
     client = ClientOptions(
         peers=options.pop("peers"),
@@ -144,27 +147,39 @@ def gateway(
 
         client["ns"] = client["ns"] if is_namespace_given() else EMBEDDED_NAMESPACE
         data = data or data_path() / "gateway"
-    elif blob_store or (data, http, tcp) != (None, None, None):
-        raise click.UsageError(
-            "--data, --blob-store, --http and --connect are for the embedded node: give them to `ww start`"
-        )
+        _refuse(["cluster_key", "timeout"], "is for a client of a cluster: add --peer or --cluster")
+        if processes > 1:  # a node locks its volumes, and a policy cannot name nodes without a lasting id
+            _refuse(["volumes", "policy"], "needs --processes 1: for more, use `ww start` and --cluster")
     elif installable:
         raise click.UsageError(
             "--installable is for the embedded node: in a cluster, store a template that has `installable`, "
             "with `ww template set default FILE`"
         )
+    else:
+        _refuse(["data", *asdict(node), *network], "is for the embedded node: give it to `ww start`")
     plan = Plan(
         settings=Settings(**{name: value for name, value in options.items() if value is not None}),
         processes=processes,
         client=client,
         data=data,
-        blob_store=blob_store,
+        node=node,
         network=network,
         with_token=not no_token,
+        with_metrics=metrics is not None,
         installable=installable,
     )
     asyncio.run(_serve(plan, metrics))
     return SilentResult()
+
+
+def _refuse(names: Collection[str], problem: str) -> None:
+    """Raise a usage error if one of these options is set, unless by a variable that all commands share."""
+    context, sources = click.get_current_context(), click.core.ParameterSource
+    for option in context.command.params:
+        source = context.get_parameter_source(option.name or "")
+        is_set = source is sources.COMMANDLINE or (source is sources.ENVIRONMENT and not option.envvar)
+        if is_set and option.name in names:
+            raise click.UsageError(f"{option.opts[0]} {problem}")
 
 
 async def _serve(plan: Plan, metrics: str | None) -> None:
@@ -202,15 +217,9 @@ async def _start_one(
 
     server = stack.enter_context(contextlib.closing(HttpGateway(plan.settings)))
     stack.enter_context(handle_signals(stop, 2 * SHUTDOWN_SECONDS))
-    backend, token = await stack.enter_async_context(plan.backend())
-    await stack.enter_async_context(server.serving(backend))
-
-    async def gather() -> str:
-        from wetware.cli.metrics import metrics_text
-
-        return metrics_text([*server.metrics(), *backend.metrics()])
-
-    return server, token, gather
+    running = await stack.enter_async_context(plan.backend())
+    await stack.enter_async_context(server.serving(running.backend))
+    return server, running.token, partial(running.metrics, server)
 
 
 async def _start_several(
