@@ -106,7 +106,9 @@ def test_file_saved_on_windows_means_the_same(write, encoding):
 def cluster(tmp_path_factory):
     fleet = Fleet(tmp_path_factory.mktemp("apply"))
     try:
-        fleet.start("--data", str(fleet.folder / "node"), "--serve", "127.0.0.1:*")
+        (photos := fleet.folder / "photos").mkdir()
+        grants = "--serve", "127.0.0.1:*", "--http", "a.test", "--volume", f"photos={photos}"
+        fleet.start("--data", str(fleet.folder / "node"), *grants)
         yield fleet
     finally:
         fleet.close()

@@ -57,11 +57,13 @@ async def value_of(jobs, key):
     return result.value
 
 
-async def with_auto_isolation(client):
+async def with_new_features(client):
     return [
         (await client.jobs("queue")).use("item", isolation="auto"),
         client.functions.start("def f(): return 2", name="f", isolation="auto"),
         (await client.service("sleeper")).run(SLEEP, isolation="auto"),
+        (await client.jobs("placed")).use("item", where=["host=*"]),
+        client.functions.start("def f(): return 2", name="placed", where=["host=*"]),
         TokenAdmin(await client.reached()).set_template("auto", {"accounts": "all", "isolation": "auto"}),
     ]
 
@@ -80,14 +82,14 @@ async def test_feature_is_refused_through_either_node_until_the_previous_release
                 with pytest.raises(OutdatedNodesError, match=f"magic needs .*upgrade {old.peer}"):
                     await ClientAccess(client).require_version(CURRENT_VERSION, "magic")
         async with client_of(new, tmp_path) as client:
-            for submit in await with_auto_isolation(client):
+            for submit in await with_new_features(client):
                 with pytest.raises(WetwareError, match=f"needs wetware 0.3.*upgrade {old.peer}"):
                     await submit
         assert old.stop() == 0
         new.event("left", peer=old.peer)
         async with client_of(new, tmp_path) as client:
             await ClientAccess(client).require_version(CURRENT_VERSION, "magic")
-            for submit in await with_auto_isolation(client):
+            for submit in await with_new_features(client):
                 await submit
             await (jobs := await client.jobs("queue")).add({"job": 1})
             assert await value_of(jobs, "job") == 1

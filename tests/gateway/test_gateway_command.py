@@ -41,7 +41,7 @@ def test_gateway_without_options_prints_working_variables_and_replaces_its_token
     assert first.process.returncode == 0
 
     token = first.environment["E2B_API_KEY"]
-    (policy := fleet.folder / "policy.toml").write_text('[login]\npolicy = "allow"\n[default]\ngrant = "all"')
+    (policy := fleet.folder / "policy.toml").write_text('[login]\npolicy = "allow"\ngrant = "all"')
     with gateway_process(fleet.env, "--no-token", "--policy", policy) as second:
         assert run_code(second.url, token).json()["run_result"]["stdout"] == "b\n"
         assert ask(fleet, "template", "rm", "default", "none", code=127)["missing"] == ["none"]
