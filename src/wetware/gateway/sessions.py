@@ -22,7 +22,6 @@ from wetware.tokens.errors import InvalidTokenError
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
 
-    from wetware.base.metrics import Metric
     from wetware.client.remote import RemoteNode
     from wetware.cluster_client import ClusterClient
     from wetware.node import Node
@@ -55,9 +54,6 @@ class Backend(Protocol):
     async def ask(self, request: Callable[[Gateway], Awaitable[T]], peer: str = "", /) -> T:
         """Send an idempotent request to a node, by default to any."""
 
-    def metrics(self) -> list[Metric]:
-        """Return the node's metrics that only the gateway can export."""
-
 
 class ClusterBackend:
     """Reaches a cluster as a client, and fails over to another node."""
@@ -69,10 +65,6 @@ class ClusterBackend:
     def is_connected(self) -> bool:
         """See `Backend`."""
         return not self._client.connection.is_closed
-
-    def metrics(self) -> list[Metric]:
-        """See `Backend`."""
-        return []
 
     async def ask(self, request: Callable[[Gateway], Awaitable[T]], peer: str = "", /) -> T:
         """See `Backend`."""
@@ -91,11 +83,6 @@ class EmbeddedBackend:
     def __init__(self, node: Node) -> None:
         self.node = node
         self._gateway = Gateway(hook_of(node.features.tokens.gateway()))
-        self._store = node.features.kv.store
-
-    def metrics(self) -> list[Metric]:
-        """See `Backend`."""
-        return [] if self._store.blobs.bucket is None else self._store.blobs.bucket.bucket.metrics()
 
     async def ask(self, request: Callable[[Gateway], Awaitable[T]], _peer: str = "", /) -> T:
         """See `Backend`."""
