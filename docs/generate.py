@@ -54,6 +54,7 @@ MEANINGS: Final = {
     "command that has a timeout. The default deadline is five minutes; "
     "it does not shorten a command's timeout.",
     "values": "Variables that the code starts with, as a table.",
+    "where": 'The conditions that a node must meet, as a list such as `["gpu=yes"]`.',
 }
 """The keys that no command has as an option."""
 TABLES: Final = {

@@ -28,6 +28,9 @@ def now():
     return asyncio.get_running_loop().time()
 
 
+OPEN_GATE = SimpleNamespace(check_open=lambda: None, turn=lambda *_: contextlib.nullcontext())
+
+
 class Process:
     """Its files and its variables are each a counter."""
 
@@ -42,6 +45,9 @@ class Process:
     alive = property(lambda self: self.ended is None)
     losses = property(lambda self: self.life.losses.pending)
     has_saved_variables = property(lambda self: self.start.has_memory)
+
+    def process(self):
+        return self
 
     def on_exit(self, callback):
         self._on_exit.append(callback)
@@ -178,7 +184,7 @@ class World:
             self.write(box.python)
 
     async def snippet(self):
-        async with self.use() as box, box.turn():
+        async with self.use() as box, box.turn(OPEN_GATE):
             process = box.python
             self.receive(self.record.losses.pending)
             if process.variables != self.variables:

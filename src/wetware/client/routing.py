@@ -22,7 +22,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final, Generic, NamedTuple, Protocol, TypeVar
 
 from wetware.errors import BrokenError, LocalError, NodeStoppingError, OutcomeUnknownError, WetwareError
-from wetware.kept.placement import UNSUITABLE_NODE
+from wetware.kept.placement import CANNOT_WAKE, UNSUITABLE_NODE
 from wetware.pool.core.placement import Candidate, least_loaded, matching
 
 if TYPE_CHECKING:
@@ -141,7 +141,7 @@ class Router:
                     if session is not None and not excluded:  # it may have waited long in that node's queue
                         until = time.monotonic() + STOP_WAIT_SECONDS
                 is_first = peer not in excluded
-                is_refused = is_first and (is_unreached or error.error_code == UNSUITABLE_NODE)
+                is_refused = is_first and (is_unreached or _is_for_another_node(error))
                 if not (is_stopping or is_refused) or time.monotonic() > until:
                     raise
             finally:
@@ -231,6 +231,10 @@ class Router:
         if (asking := self._offers.get((peer, work), _OFFER_SECONDS)) is None:
             self._offers.put((peer, work), asking := asyncio.create_task(ask(), name="offer of a node"))
         return await asyncio.shield(asking)
+
+
+def _is_for_another_node(error: WetwareError) -> bool:
+    return error.error_code in (UNSUITABLE_NODE, CANNOT_WAKE)
 
 
 def _offers_less(offer: Sandboxes_OfferResults, other: Sandboxes_OfferResults) -> bool:

@@ -132,10 +132,9 @@ class KeptExtension(Extension):
         """Raise `RemoteError` unless this node meets a template's conditions."""
         if where:
             from wetware.kept.placement import check_where
-            from wetware.pool.core.placement import Candidate
+            from wetware.work.placement import candidate_of
 
-            beat = self._cluster.heartbeat()
-            check_where(Candidate(str(beat.peer), beat.host, self._cluster.start, tuple(beat.meta)), where)
+            check_where(candidate_of(self._cluster.heartbeat()), where)
 
     def keeper(self) -> Keeper:
         """Return this node's sandboxes. Raises `BrokenError` unless the node is in a cluster."""

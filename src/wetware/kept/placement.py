@@ -10,10 +10,12 @@ from wetware.pool.core.placement import Candidate, Condition
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-__all__ = ["UNSUITABLE_NODE", "check_where", "has_volume"]
+__all__ = ["CANNOT_WAKE", "UNSUITABLE_NODE", "check_where", "has_volume"]
 
 UNSUITABLE_NODE: Final = "unsuitable-node"
 """The error code of a request that has not begun, because its template needs another node."""
+CANNOT_WAKE: Final = "cannot-wake"
+"""The same for a sleeping sandbox, which its template or the policy does not let wake on this node."""
 
 
 def has_volume(spec: Mapping[str, object]) -> bool:

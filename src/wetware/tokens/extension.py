@@ -76,9 +76,7 @@ class TokensExtension(Extension):
         if self._service is None:
             from wetware.tokens.service import TokenService
 
-            self._service = TokenService(
-                self._kv.store, self._policy, self._work.accounts, self._kept, self._blobs
-            )
+            self._service = TokenService(self._kv.store, self._policy, self._work, self._kept, self._blobs)
         return self._service
 
     def _service_for(self, account: PeerId | None, name: str) -> TokenService:

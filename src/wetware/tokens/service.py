@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.services.blobs.server import NodeBlobs
     from wetware.tokens.methods import Methods
-    from wetware.work.node.names import Accounts
+    from wetware.work.extension import WorkExtension
 
 __all__ = ["TokenService"]
 
@@ -72,7 +72,7 @@ class TokenService:
     Args:
         store: the cluster's store.
         policy: the login policy.
-        accounts: the rights of accounts on this node.
+        work: has the rights of accounts on this node.
         kept: the node's sandboxes, and its queue.
         blobs: the node's blobs.
     """
@@ -81,13 +81,13 @@ class TokenService:
         self,
         store: ClusterStore,
         policy: Policy,
-        accounts: Accounts,
+        work: WorkExtension,
         kept: KeptExtension,
         blobs: NodeBlobs[PeerId],
     ) -> None:
         self.registry = Registry(store, policy)
         self._policy = policy
-        self._accounts = accounts
+        self._work, self._accounts = work, work.accounts
         self._kept, self._sandboxes = kept, kept.for_token
         self._blobs = blobs
         self._membranes: dict[_Use, Membrane] = {}
@@ -308,7 +308,7 @@ class TokenService:
         return await self.registry.templates()
 
     async def _template_users(self) -> object:
-        return await template_users(self._store, self.registry, self._accounts)
+        return await template_users(self._store, self.registry, self._work)
 
     async def _gateways(self) -> object:
         return [report for expires, report in self._reports.values() if expires > time.monotonic()]

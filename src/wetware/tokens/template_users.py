@@ -9,6 +9,7 @@ from wetware.errors import LocalError
 from wetware.kept.node.ledger import RECORD_PREFIX, Address, Entry
 from wetware.kv.internal_records import InternalRecords
 from wetware.wasm.limits import Limits
+from wetware.work.core.waiting import RefusedError, RunsElsewhereError
 from wetware.work.node.admission import AdmissionControl
 
 if TYPE_CHECKING:
@@ -16,7 +17,8 @@ if TYPE_CHECKING:
 
     from wetware.kv.cluster_store import ClusterStore
     from wetware.tokens.registry import Registry
-    from wetware.work.node.names import Accounts
+    from wetware.tokens.templates import Template
+    from wetware.work.extension import WorkExtension
 
 __all__ = ["TemplateUser", "template_users"]
 
@@ -31,24 +33,32 @@ class TemplateUser(TypedDict):
     problem: str
 
 
-async def template_users(store: ClusterStore, registry: Registry, accounts: Accounts) -> list[TemplateUser]:
+async def template_users(store: ClusterStore, registry: Registry, work: WorkExtension) -> list[TemplateUser]:
     """Describe all kept sandboxes, under this node's policy."""
     groups: dict[tuple[str, str], list[str]] = {}
     async for item in InternalRecords(store.service).items(RECORD_PREFIX):
         entry = Entry.decode(address := Address(*item.key.split("/")[-2:]), item.value)
         if not (entry.record.name or entry.is_damaged):
             groups.setdefault((address.account, entry.record.template_name), []).append(address.id)
-    users, admission = [], AdmissionControl(accounts, WorkSession)
+    users, admission = [], AdmissionControl(work.accounts, WorkSession)
     for (account, name), ids in groups.items():
         users.append(
             user := TemplateUser(account=account, template=name, sandboxes=ids, limits={}, problem="")
         )
         try:
             template = await registry.sandbox_template(account, name)
-        except LocalError as error:
+            if where := template.sandbox_spec.get("where"):
+                work.check_placement(where)
+        except RunsElsewhereError:  # this node's policy and volumes say nothing about it
+            user["limits"] = _sizes(template)
+        except (LocalError, RefusedError) as error:
             user["problem"] = str(error)
         else:
-            limits = Limits.of(given := cast("Mapping[str, object]", template.sandbox_spec["limits"]))
-            user["limits"] = {"memory": limits.memory, "files": limits.file_bytes}
+            user["limits"], given = _sizes(template), template.sandbox_spec["limits"]
             user["problem"] = await admission.refusal_reason(account, {**template.run_spec, "limits": given})
     return users
+
+
+def _sizes(template: Template) -> dict[str, int]:
+    limits = Limits.of(cast("Mapping[str, object]", template.sandbox_spec["limits"]))
+    return {"memory": limits.memory, "files": limits.file_bytes}

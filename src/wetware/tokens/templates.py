@@ -10,7 +10,6 @@ from wetware.base.keyword_arguments import to_seconds
 from wetware.base.limit_table import resolve
 from wetware.base.versions import Version
 from wetware.errors import LocalError
-from wetware.pool.core.placement import Condition
 from wetware.sandbox.agent_limits import AGENT_STEP_SECONDS, with_agent_defaults
 from wetware.sandbox.step_limits import checked_step_limits
 from wetware.spawn.arguments import check_values
@@ -25,6 +24,7 @@ from wetware.wasm.python.data_package import (
 from wetware.wasm.python.index_wheels import check_requirements
 from wetware.work.core.records import version_for_spec
 from wetware.work.job_types import JobSpec
+from wetware.work.placement import stored_conditions
 from wetware.work.stored_spec import stored_spec
 
 if TYPE_CHECKING:
@@ -102,7 +102,7 @@ class Template:
         if "installable" in given:
             sandbox["installable"] = _strings(given, "installable")
         if "where" in given:
-            sandbox["where"] = [str(Condition.parse(each)) for each in _strings(given, "where")]
+            sandbox["where"] = stored_conditions(_strings(given, "where"))
         if "idle" in given:
             sandbox["idle"] = to_seconds("idle", given["idle"])
         given_limits = Limits.of(cast("Mapping[str, object] | None", given.get("limits")))

@@ -123,7 +123,8 @@ class WorkExtension(Extension):
 
         return [CARRIED_KEYS_META_ENTRY]
 
-    def _check_placement(self, where: object) -> None:
+    def check_placement(self, where: object) -> None:
+        """See `placement.check_placement`."""
         me = self._cluster.heartbeat()
         if where or NO_WORK_META_ENTRY in me.meta:
             from wetware.work.placement import check_placement
@@ -141,7 +142,7 @@ class WorkExtension(Extension):
 
         try:
             if "where" in spec:
-                self._check_placement(spec["where"])
+                self.check_placement(spec["where"])
         except WetwareError as error:
             return "" if isinstance(error, RunsElsewhereError) else str(error)
         admission = self._admission or AdmissionControl(self._accounts, self._open_session)
@@ -215,7 +216,7 @@ class WorkExtension(Extension):
                 self._sandbox.sessions,
                 self._guests.executor,
                 self.lease,
-                self._check_placement,
+                self.check_placement,
             )
         finally:
             self._admission = None

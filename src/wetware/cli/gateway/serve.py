@@ -31,7 +31,7 @@ from wetware.gateway.settings import Settings
 
 if TYPE_CHECKING:
     import signal
-    from collections.abc import Awaitable, Callable, Collection
+    from collections.abc import Awaitable, Callable, Collection, Iterator
 
     from wetware.gateway.endpoint import Endpoint
 
@@ -147,7 +147,8 @@ def gateway(
 
         client["ns"] = client["ns"] if is_namespace_given() else EMBEDDED_NAMESPACE
         data = data or data_path() / "gateway"
-        _refuse(["cluster_key", "timeout"], "is for a client of a cluster: add --peer or --cluster")
+        for flag in _given(["cluster_key", "timeout"]):  # earlier releases have accepted them
+            note(f"{flag} has no effect: it is for a client of a cluster, with --peer or --cluster")
         if processes > 1:  # a node locks its volumes, and a policy cannot name nodes without a lasting id
             _refuse(["volumes", "policy"], "needs --processes 1: for more, use `ww start` and --cluster")
     elif installable:
@@ -173,13 +174,18 @@ def gateway(
 
 
 def _refuse(names: Collection[str], problem: str) -> None:
-    """Raise a usage error if one of these options is set, unless by a variable that all commands share."""
+    for flag in _given(names):
+        raise click.UsageError(f"{flag} {problem}")
+
+
+def _given(names: Collection[str]) -> Iterator[str]:
+    """Yield the flags of those options that are set, unless by a variable that all commands share."""
     context, sources = click.get_current_context(), click.core.ParameterSource
     for option in context.command.params:
         source = context.get_parameter_source(option.name or "")
         is_set = source is sources.COMMANDLINE or (source is sources.ENVIRONMENT and not option.envvar)
         if is_set and option.name in names:
-            raise click.UsageError(f"{option.opts[0]} {problem}")
+            yield option.opts[0]
 
 
 async def _serve(plan: Plan, metrics: str | None) -> None:

@@ -14,8 +14,8 @@ from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.host.run_clock import own_time_limit
 from wetware.kept.node.ledger import saving
 from wetware.kept.node.steps import Steps
-from wetware.kept.placement import UNSUITABLE_NODE, has_volume
 from wetware.kept.node.stranded import check_fits
+from wetware.kept.placement import UNSUITABLE_NODE, has_volume
 from wetware.kept.records import SandboxBusyError
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.interpreter import Interpreter, InterpreterSpec

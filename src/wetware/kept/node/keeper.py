@@ -26,7 +26,8 @@ from wetware.kept.node.claim_guard import ClaimGuard
 from wetware.kept.node.index import RETRY_SECONDS, SandboxIndex
 from wetware.kept.node.joint_stop import SHUTDOWN_SECONDS
 from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record, saving
-from wetware.kept.node.stranded import CANNOT_WAKE, StrandedFiles, waking
+from wetware.kept.node.stranded import StrandedFiles, waking
+from wetware.kept.placement import CANNOT_WAKE, UNSUITABLE_NODE
 from wetware.kept.records import NoSandboxError
 from wetware.sandbox.core.lifecycle import Lifecycle, Saving
 from wetware.sandbox.core.losses import Receipt
@@ -173,8 +174,13 @@ class Keeper:
     async def _create(self, address: Address, record: Record, start: Start | None) -> Entry | None:
         if (former := self.awake.get(address)) is not None:  # it was killed through another node
             await former.end()
-        with saving():
-            await self.ledger.sessions.check_reserve(address.account, [each.account for each in self.awake])
+        try:
+            with saving():
+                await self.ledger.sessions.check_reserve(
+                    address.account, [each.account for each in self.awake]
+                )
+        except LimitError as error:  # another node may have space
+            raise error.with_code(UNSUITABLE_NODE if error.limit == "blob-space" else "") from None
         # The process comes first, so that a refusal leaves no record.
         python, entry, cid = await self._launch(address.account, record, start, renewed=True), None, ""
         try:

@@ -26,7 +26,8 @@ from wetware.kept.node.commands import (
     describe_command,
 )
 from wetware.kept.node.ledger import Address, Entry, Record
-from wetware.kept.node.stranded import CANNOT_WAKE, READ_OPERATIONS, waking
+from wetware.kept.node.stranded import READ_OPERATIONS, waking
+from wetware.kept.placement import CANNOT_WAKE
 from wetware.kept.records import NoSandboxError, SandboxOptions, StateLostError, new_id, timeout_from_wire
 from wetware.sandbox.core.losses import Losses, Receipt
 from wetware.sandbox.replies import Snippet
@@ -294,7 +295,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                 raise
         async with self._sending_errors(), keeper.lock_of(self._address):
             reply = await keeper.stranded.read(self._address, self._known, operation, path, offset)
-        self._access.keeper()  # the account may have been revoked meanwhile
+        self._access.check()  # the account may have been revoked meanwhile
         return reply
 
     async def _file_of_process(

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.units import format_size
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
+from wetware.kept.placement import CANNOT_WAKE
 from wetware.kept.records import NoSandboxError
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.store import NoBlobError
@@ -38,9 +39,8 @@ if TYPE_CHECKING:
     from wetware.schema.sandbox_capnp import Sandbox_FileResults_Fields as Reply
     from wetware.wasm.limits import Limits
 
-__all__ = ["CANNOT_WAKE", "READ_OPERATIONS", "StrandedFiles", "check_fits", "waking"]
+__all__ = ["READ_OPERATIONS", "StrandedFiles", "check_fits", "waking"]
 
-CANNOT_WAKE: Final = "cannot-wake"
 READ_OPERATIONS: Final = frozenset({"read", "stat", "readlink", "list", "list-mounts"})
 OPEN_SECONDS: Final = 10.0
 """How long reads use a loaded save, before one tries again to wake its sandbox."""
