@@ -17,7 +17,7 @@ Invariants:
 3. Failover candidates are the members that the node has reported: at login, at each `nodes()`, and every
    `REFRESH_INTERVAL_SECONDS`. A node reports only those that its policy accepts (`client/node_trust.py`).
 4. `at` connects directly to the other node. If that fails, the node is dialled through the connected node
-   from then on (test_client_connects_directly_and_falls_back_to_relaying). If it takes longer than
+   for now (test_client_connects_directly_and_falls_back_to_relaying). If it takes longer than
    `DIRECT_CONNECT_TIMEOUT_SECONDS`, that detour is used until the connection is ready.
 
 Tests: `tests/client/test_reconnecting.py`.
@@ -27,6 +27,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
+import time
 from collections import defaultdict
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, TypeVar
@@ -79,6 +81,8 @@ T = TypeVar("T")
 
 DIRECT_CONNECT_TIMEOUT_SECONDS: Final = 1.0
 """How long a request waits for a direct connection to another node, in seconds."""
+REDIAL_SECONDS: Final = 3.0
+"""How long after a failed direct connection a request starts another attempt, for which it does not wait."""
 FAILOVER_TIMEOUT_SECONDS: Final = 3.0
 """The timeout for finding a replacement for an unresponsive node, in seconds."""
 REFRESH_INTERVAL_SECONDS: Final = 1.0
@@ -127,6 +131,7 @@ class ClusterClient(RemoteWorkMethods):
         self._search: NodeSearch | None = None
         self._others: dict[PeerId, NodeLogin | None] = {}
         self._connect_locks: defaultdict[PeerId, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._redial_at: defaultdict[PeerId, float] = defaultdict(float)
         self._pacer = DialPacer()
         self._records: list[View_Record] = []
         self._members: list[Candidate] | None = None
@@ -233,12 +238,22 @@ class ClusterClient(RemoteWorkMethods):
             if search is not None and (peer not in self._others or (known and known.connection.is_closed)):
                 await self._pacer.wait_turn()
                 self._others[peer] = None
-                dialling = asyncio.create_task(self._log_in_directly(search, peer), name=f"dial {peer}")
-                self._direct_dials.add(dialling)
-                dialling.add_done_callback(self._direct_dials.discard)
-                await asyncio.wait([dialling], timeout=DIRECT_CONNECT_TIMEOUT_SECONDS)
+                await asyncio.wait([self._dial(search, peer)], timeout=DIRECT_CONNECT_TIMEOUT_SECONDS)
                 known = self._others.get(peer)
+            elif search is not None and known is None and time.monotonic() >= self._redial_at[peer]:
+                self._dial(search, peer)  # it may have been restarting
         return None if known is None else self._remote_node(known.session)
+
+    def _dial(self, search: NodeSearch, peer: PeerId) -> asyncio.Task[None]:
+        def on_done(task: asyncio.Task[None]) -> None:
+            self._direct_dials.discard(task)
+            self._redial_at[peer] = time.monotonic() + REDIAL_SECONDS
+
+        self._redial_at[peer] = math.inf
+        dialling = asyncio.create_task(self._log_in_directly(search, peer), name=f"dial {peer}")
+        self._direct_dials.add(dialling)
+        dialling.add_done_callback(on_done)
+        return dialling
 
     async def _log_in_directly(self, search: NodeSearch, peer: PeerId) -> None:
         with contextlib.suppress(WetwareError, TimeoutError):

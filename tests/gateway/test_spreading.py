@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import time
 from types import SimpleNamespace
 
 import httpx2
@@ -14,7 +15,7 @@ from wetware.errors import RemoteError
 from wetware.gateway.server import HttpGateway
 from wetware.gateway.sessions import ClusterBackend
 from wetware.gateway.settings import Settings
-from wetware.host.run_gate import Kind
+from wetware.host.run_clock import RunClock
 from wetware.tokens.client import TokenAdmin
 
 pytestmark = pytest.mark.slow
@@ -41,6 +42,11 @@ async def run_code(http, code, template="default", seconds=200):
     return done.json()["run_result"]
 
 
+@pytest.fixture(autouse=True)
+def stay_awake(monkeypatch):
+    monkeypatch.setattr("wetware.kept.node.interpreter.DEFAULT_IDLE_SECONDS", 3000)
+
+
 @pytest.fixture
 async def world(tmp_path, monkeypatch):
     """Node 0 holds the store. The gateway and the client are connected to node 1."""
@@ -48,7 +54,7 @@ async def world(tmp_path, monkeypatch):
     monkeypatch.setattr("wetware.client.routing._OFFER_TIMEOUT_SECONDS", 200)
     monkeypatch.setattr("wetware.cluster_client.DIRECT_CONNECT_TIMEOUT_SECONDS", 200)
     monkeypatch.setattr("wetware.tokens.service.MAX_UNCONFIRMED_SECONDS", 200)
-    monkeypatch.setattr("wetware.kept.node.interpreter.DEFAULT_IDLE_SECONDS", 3000)
+    monkeypatch.setattr("wetware.client.routing._PROBE_SECONDS", 200)
     monkeypatch.setattr("wetware.client.routing._AWAKE_SECONDS", 3000)
     nodes, clusters = [], []
 
@@ -151,24 +157,48 @@ async def test_idle_sandboxes_of_any_account_sleep_for_one_that_grows(tmp_path, 
             memory = kept.gate().executor.memory
             memory.allowed = max(memory.committed * 3 // 2, 70 << 20)
             await execute(bob, growing, f"y = b'b' * {memory.allowed - memory.committed + (10 << 20)}")
-            await until(lambda: [each.id for each in kept.keeper().awake] == [growing])
+            await until(lambda: idle not in [each.id for each in kept.keeper().awake])
             await execute(bob, growing, "del y")
         assert "30000000" in await execute(ada, idle, "x.count(b'a')")
 
 
 @pytest.mark.parametrize("template", ["default", "isolated"])
-async def test_time_in_which_the_node_holds_a_run_does_not_count(gateway, template):
-    gate, loop = gateway.node.features.kept.gate(), asyncio.get_running_loop()
+async def test_time_in_which_the_node_holds_a_run_does_not_count(gateway, template, monkeypatch):
+    def held_clock(process, *arguments):
+        process.executor.hold(process, held=True)
+        started.set_result(process)
+        return RunClock(process, *arguments)
 
-    def hold_once_started():
-        for process in (each.process for each in gate._active if each.kind is Kind.RUN and each.process):
-            gate.executor.hold(process, held=True)
-            loop.call_later(1, lambda process=process: gate.executor.hold(process, held=False))
-            return
-        loop.call_soon(hold_once_started)
-
+    started = asyncio.Future()
+    monkeypatch.setattr("wetware.tokens.scripts.RunClock", held_clock)
     async with gateway.client() as http:
-        await run_code(http, "", template)
-        hold_once_started()
-        result = await run_code(http, "while True: pass", template, 0.5)
-    assert (result["status"], result["cpu_time"] > 0.1) == ("TimeLimitExceeded", True)
+        running = asyncio.create_task(run_code(http, "while True: pass", template, 0.5))
+        process = await started
+        assert not (await asyncio.wait([running], timeout=1))[0]
+        process.executor.hold(process, held=False)
+        assert (await running)["status"] == "TimeLimitExceeded"
+
+
+async def test_fork_and_queued_command_finish_on_a_node_that_is_short_of_everything(world, monkeypatch):
+    box = world.client.sandboxes[(await world.client.sandboxes.create()).id]
+    gate = world.nodes[1].features.kept.gate()
+    gate.cores = 0
+    running = asyncio.create_task(box.commands.run(["python", "-c", "while True: pass"], timeout=0.01))
+    await until(lambda: gate.waiting)
+    assert not (await asyncio.wait([running], timeout=0.1))[0], "the queue counts against the timeout"
+    gate.cores = 1
+    assert (await running).reason.which == "deadline"
+    monkeypatch.setattr(type(gate.memory), "is_short", True)
+    monkeypatch.setattr("wetware.host.run_gate._MAX_START_INTERVAL_SECONDS", 3000)
+    assert (await asyncio.wait_for(box.fork(), 200)).id != box.id
+
+
+async def test_node_that_could_not_be_dialled_gets_work_again(world, monkeypatch):
+    monkeypatch.setattr("wetware.client.routing._RESTART_SECONDS", 200)
+    await world.admin.set_template("placed", {**SHARED, "where": ["number=0"]})
+    world.client._others[world.clusters[0].me] = None  # as after a dial during its restart
+    world.server._guard._sessions.backend.router._avoided.entries[str(world.clusters[0].me)] = (
+        time.monotonic() - 3,
+        True,
+    )
+    assert (await run_code(world.http, "print(1)", "placed"))["stdout"] == "1\n"

@@ -94,6 +94,7 @@ class FakeNode:
 def fakes(monkeypatch):
     monkeypatch.setattr(memory_pressure, "Process", FakeProcess)
     monkeypatch.setattr(run_gate, "_SHORT_RUNS_PER_CORE", 3)
+    monkeypatch.setattr(run_gate, "_MAX_START_INTERVAL_SECONDS", 1e12)
 
 
 @in_virtual_time
@@ -210,13 +211,25 @@ async def test_growth_waits_for_other_runs_and_then_only_the_largest_is_killed(s
 
 
 @in_virtual_time
+async def test_one_of_the_processes_that_wait_for_each_other_continues():
+    node = FakeNode()
+    first, second = node.run(seconds=5), node.run()
+    await asyncio.sleep(0.1)
+    first.grow(500), second.grow(500), first.grow(50), second.grow(50)
+    await asyncio.sleep(1)
+    assert (first.is_held, second.is_held) == (False, True)
+    await asyncio.sleep(20)
+    assert (first.reason, second.reason, second.is_held) == ("ended", None, False)
+
+
+@in_virtual_time
 async def test_overdraft_is_bounded_and_needs_memory_that_may_become_free():
     node = FakeNode()
     FakeProcess(node).grow(900)
     assert FakeProcess(node).grow(200).which == "node-memory"
     node.add_idle(50)
-    refused = [FakeProcess(node).grow(size) is not None for size in (1001, 200, 200, 1)]
-    assert refused == [True, False, False, True]
+    refused = [FakeProcess(node).grow(size) is not None for size in (1001, 200, 200, 5, 1)]
+    assert refused == [True, False, False, True, False]
 
 
 @in_virtual_time

@@ -45,7 +45,7 @@ class _RoutedSandboxes:
     """Stands in for a `Sandboxes` capability."""
 
     def __init__(self, router: Router, account: str, reach: Callable[[str], Awaitable[NodeAccess]]) -> None:
-        self.account, self._router, self._reach = account, router, reach
+        self.account, self.router, self._reach = account, router, reach
 
     async def send(
         self, call: Callable[[wire.Sandboxes], Awaitable[_T]], work: Work | None
@@ -58,12 +58,12 @@ class _RoutedSandboxes:
             there = node.sandboxes
             return await there._call(call(there.capability)), peer  # noqa: SLF001 - it notices a frozen node
 
-        return await self._router.send(reach, request, work)
+        return await self.router.send(reach, request, work)
 
     async def create(self, *, options: bytes, key: str) -> wire.Sandboxes_CreateResults:
         work = Work(self.account, SandboxOptions.decode(options).template_name)
         reply, peer = await self.send(lambda there: there.create(options=options, key=key), work)
-        self._router.note_created(Work(self.account, sandbox=SandboxInfo.decode(reply.info).id), peer)
+        self.router.note_created(Work(self.account, sandbox=SandboxInfo.decode(reply.info).id), peer)
         return reply
 
     async def list(self, **fields: object) -> object:
@@ -93,7 +93,10 @@ class _Opened:
                 opened = cast("wire.Sandboxes_OpenResults_Promise", self._open(there))
                 return _call(method, fields, opened.sandbox)
 
-            return (await self._sandboxes.send(call, None if method in _RECORD_METHODS else self._work))[0]
+            reply, _ = await self._sandboxes.send(call, None if method in _RECORD_METHODS else self._work)
+            if method == "kill":
+                self._sandboxes.router.note_ended(self._work)
+            return reply
 
         return send
 

@@ -21,23 +21,26 @@ import time
 from collections import Counter
 from typing import TYPE_CHECKING, Final, Generic, NamedTuple, Protocol, TypeVar
 
-from wetware.errors import BrokenError, LocalError, NodeStoppingError, OutcomeUnknownError, WetwareError
-from wetware.kept.placement import CANNOT_WAKE, UNSUITABLE_NODE
+from wetware.capnp.rpc.exceptions import UnimplementedError
+from wetware.errors import BrokenError, LocalError, NodeStoppingError, WetwareError
+from wetware.kept.placement import CANNOT_WAKE, NO_MATCHING_NODE, UNSUITABLE_NODE
 from wetware.pool.core.placement import Candidate, least_loaded, matching
+from wetware.schema.kept_capnp import Sandboxes_OfferResults
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.client.connections import FailoverClient
     from wetware.kept.client import KeptSandboxes
-    from wetware.schema.kept_capnp import Sandboxes_OfferResults
 
 __all__ = ["NodeAccess", "Router", "Work"]
 
 STOP_WAIT_SECONDS: Final = 90.0
 """How long a request waits if only a stopping node can take it. That is as long as a stop may take."""
-_RETRY_SECONDS: Final = 0.1
+_RETRY_SECONDS: Final = 0.25
 _AVOID_SECONDS: Final = 3.0
+_RESTART_SECONDS: Final = 30.0
+_PROBE_SECONDS: Final = 2.0
 _OFFER_SECONDS: Final = 1.0
 _OFFER_TIMEOUT_SECONDS: Final = 10.0
 _LOCATION_SECONDS: Final = 5.0
@@ -90,6 +93,7 @@ class Router:
         self._client = client
         self._in_progress: Counter[str] = Counter()
         self._avoided: _Recent[str, bool] = _Recent()
+        self._responsive: _Recent[str, bool] = _Recent()
         self._locations: _Recent[Work, str] = _Recent()
         self._offers: _Recent[tuple[str, Work], asyncio.Task[Sandboxes_OfferResults | None]] = _Recent()
 
@@ -112,6 +116,10 @@ class Router:
         if sandbox not in self._locations.entries:
             self._locations.put(sandbox, peer)
 
+    def note_ended(self, sandbox: Work) -> None:
+        """Stop counting a sandbox as load."""
+        self._locations.entries.pop(sandbox, None)
+
     async def send(
         self,
         reach: Callable[[str], Awaitable[_S]],
@@ -122,33 +130,29 @@ class Router:
 
         Without `work`, any node can answer.
         """
-        until, excluded = time.monotonic() + STOP_WAIT_SECONDS, set[str]()
+        until, tried = 0.0, set[str]()
         while True:
             if self._client.connection.is_closed:
                 await self._client.reached()
-            peer, session = await self._choose(reach, work, excluded), None
-            is_connected_node = peer == str(self._client.node)
+            peer, session = await self._choose(reach, work, tried), None
             self._in_progress[peer] += 1  # before any await, or a burst would go to one node
             try:
-                return await request(session := await reach(peer), peer)
+                reply = await request(session := await reach(peer), peer)
             except WetwareError as error:
-                is_stopping = error.error_code == NodeStoppingError.error_code
-                is_unreached = session is None and (
-                    not is_connected_node or isinstance(error, OutcomeUnknownError)
-                )
-                if is_stopping or (is_unreached and isinstance(error, BrokenError)):
-                    self._avoided.put(peer, True)
-                    if session is not None and not excluded:  # it may have waited long in that node's queue
-                        until = time.monotonic() + STOP_WAIT_SECONDS
-                is_first = peer not in excluded
-                is_refused = is_first and (is_unreached or _is_for_another_node(error))
-                if not (is_stopping or is_refused) or time.monotonic() > until:
+                until = until or time.monotonic() + STOP_WAIT_SECONDS
+                may_retry = self._may_retry(error, peer, was_sent=session is not None, is_last=peer in tried)
+                if not may_retry or time.monotonic() > until:
                     raise
+            else:
+                self._responsive.put(peer, True)
+                return reply
             finally:
                 self._in_progress -= Counter([peer])
-            excluded.add(peer)
-            if not is_first:
+            if peer in tried:  # no other node is left, so wait for one
+                tried.clear()
                 await asyncio.sleep(_RETRY_SECONDS)
+            else:
+                tried.add(peer)
             if work is not None:  # the template may just have changed
                 for each in peer, self.home:
                     self._offers.entries.pop((each, work), None)
@@ -156,43 +160,57 @@ class Router:
                 with contextlib.suppress(WetwareError):  # `view` may not be granted
                     await self._client.nodes()
 
+    def _may_retry(self, error: WetwareError, peer: str, *, was_sent: bool, is_last: bool) -> bool:
+        """Return whether a failed request is sent again, and remember a node that is out of service."""
+        is_stopping = error.error_code == NodeStoppingError.error_code
+        if is_stopping or (not was_sent and isinstance(error, BrokenError)):
+            self._avoided.put(peer, True)
+            return is_stopping or not is_last
+        if not was_sent:  # the home's word on the caller is final
+            return peer != self.home and not is_last
+        if error.error_code in (NO_MATCHING_NODE, CANNOT_WAKE):  # the right node may be restarting
+            return not is_last or any(
+                self._avoided.get(each, _RESTART_SECONDS) for each in self._avoided.entries
+            )
+        return error.error_code == UNSUITABLE_NODE and not is_last
+
     async def _choose(
         self, reach: Callable[[str], Awaitable[NodeAccess]], work: Work | None, excluded: set[str]
     ) -> str:
         connected, home, nodes = str(self._client.node), self._home(excluded), self._serving(excluded)
         if work is None or nodes.keys() <= {connected}:
             return home
-        if (known := self._locations.get(work, _LOCATION_SECONDS)) in nodes:
-            return known
-        if (wanted := await self._offer(reach, home, work)) is None:
-            return connected  # the template may have a volume
-        chosen: str | None = wanted.holder
-        if chosen not in nodes:  # if its holder is stopping, the chosen node waits for the save
-            chosen = (
-                connected if wanted.stays else await self._place(reach, work, wanted, [*nodes.values()], home)
-            )
-        if work.sandbox and chosen:
+        if (chosen := self._locations.get(work, _LOCATION_SECONDS)) not in nodes:
+            if (wanted := await self._offer(reach, home, work)) is None:
+                return connected  # the template may have a volume
+            if (chosen := wanted.holder) not in nodes:  # if it is stopping, the chosen node awaits its save
+                chosen = connected if wanted.stays else await self._place(reach, work, wanted, nodes, home)
+            if not work.sandbox:
+                return chosen
             self._locations.put(work, chosen)
-        return chosen or home
+        # A request to a frozen node could not be repeated. The home waits until that has lost its lease.
+        if chosen in (home, connected) or self._responsive.get(chosen, _OFFER_SECONDS):
+            return chosen
+        return home if await self._offer(reach, chosen, work, _PROBE_SECONDS) is None else chosen
 
     async def _place(
         self,
         reach: Callable[[str], Awaitable[NodeAccess]],
         work: Work,
         wanted: Sandboxes_OfferResults,
-        nodes: list[Candidate],
+        nodes: dict[str, Candidate],
         home: str,
-    ) -> str | None:
+    ) -> str:
         try:
-            left = matching(nodes, wanted.where)
+            left = matching(nodes.values(), wanted.where)
         except LocalError:
-            return None
+            return home
         is_reference = not wanted.refusal and any(each.peer == home for each in left)
         suitable = {home} if is_reference else set()
         while left:
             if (chosen := self._least_loaded(left, work, home)).peer in suitable:
                 return chosen.peer
-            offer = await self._offer(reach, chosen.peer, work)
+            offer = await self._offer(reach, chosen.peer, work, _PROBE_SECONDS if len(left) > 1 else None)
             if (
                 offer is None
                 or offer.refusal
@@ -202,7 +220,7 @@ class Router:
                 left.remove(chosen)
             else:
                 suitable.add(chosen.peer)  # the loads may have changed meanwhile
-        return None
+        return home
 
     def _least_loaded(self, nodes: list[Candidate], work: Work, home: str) -> Candidate:
         counts, since = self._in_progress.copy(), time.monotonic() - _AWAKE_SECONDS
@@ -214,27 +232,34 @@ class Router:
         return least_loaded([each for each in nodes if each.peer == preferred] or nodes, placed)
 
     async def _offer(
-        self, reach: Callable[[str], Awaitable[NodeAccess]], peer: str, work: Work
+        self,
+        reach: Callable[[str], Awaitable[NodeAccess]],
+        peer: str,
+        work: Work,
+        max_wait: float | None = None,
     ) -> Sandboxes_OfferResults | None:
         """Return a node's offer; None if it is of 0.2.0, refuses the caller, or does not answer."""
 
         async def ask() -> Sandboxes_OfferResults | None:
+            node = None
             try:
                 async with asyncio.timeout(_OFFER_TIMEOUT_SECONDS):
-                    sandboxes = (await reach(peer)).sandboxes.capability
-                    return await sandboxes.offer(template=work.template, id=work.sandbox)
-            except (WetwareError, TimeoutError) as error:
-                if isinstance(error, BrokenError | TimeoutError):
-                    self._avoided.put(peer, True)
-                return None
+                    node = await reach(peer)
+                    return await node.sandboxes.capability.offer(template=work.template, id=work.sandbox)
+            except (BrokenError, TimeoutError):
+                self._avoided.put(peer, True)
+            except WetwareError as error:
+                if node is not None and not isinstance(error, UnimplementedError):
+                    # There is no such sandbox or template, which this node can say as well as any.
+                    return Sandboxes_OfferResults.new(holder=peer, refusal=str(error))
+            return None
 
         if (asking := self._offers.get((peer, work), _OFFER_SECONDS)) is None:
             self._offers.put((peer, work), asking := asyncio.create_task(ask(), name="offer of a node"))
-        return await asyncio.shield(asking)
-
-
-def _is_for_another_node(error: WetwareError) -> bool:
-    return error.error_code in (UNSUITABLE_NODE, CANNOT_WAKE)
+        if asking.done() or (await asyncio.wait([asking], timeout=max_wait))[0]:
+            return asking.result()
+        self._avoided.put(peer, True)
+        return None
 
 
 def _offers_less(offer: Sandboxes_OfferResults, other: Sandboxes_OfferResults) -> bool:

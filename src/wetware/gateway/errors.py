@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from starlette.responses import Response
 
 from wetware.errors import BrokenError, ClosedError, InternalError, LimitError, LocalError, WetwareError
-from wetware.kept.placement import CANNOT_WAKE
+from wetware.kept.placement import CANNOT_WAKE, NO_MATCHING_NODE
 from wetware.kept.records import StateLostError
 from wetware.tokens.errors import InvalidTokenError
 
@@ -31,6 +31,7 @@ _STATUS_BY_CODE: Final = {
     "token-revoked": 401,
     "no-template": 404,
     CANNOT_WAKE: 409,
+    NO_MATCHING_NODE: 503,
     "output-dropped": 410,
     InternalError.error_code: 500,
 }

@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import math
 import time
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
 from wetware.capnp.client import hook_of
 from wetware.client.routing import Router
-from wetware.errors import BrokenError, ClosedError, NodeStoppingError, OutcomeUnknownError, WetwareError
+from wetware.errors import BrokenError, ClosedError, OutcomeUnknownError, WetwareError
 from wetware.gateway.errors import HttpError
 from wetware.gateway.spreading import SpreadSession
 from wetware.schema.gateway_capnp import Gateway
@@ -37,6 +38,8 @@ MAX_CACHED_SESSIONS: Final = 1024
 MAX_PENDING_CHECKS: Final = 512
 """The requests that may wait for a node to check their credential. Anyone can send these."""
 IDLE_SECONDS: Final = 30.0
+RECHECK_SECONDS: Final = 4.0
+"""How long requests outlive a lost node, unless another one accepts their credential."""
 RETRY_SECONDS: Final = 0.25
 
 
@@ -184,7 +187,7 @@ class Sessions:
         session.watching = asyncio.create_task(self._watch(key, session), name="token session")
 
     async def _watch(self, key: tuple[Credential, str], session: _OpenSession) -> None:
-        (credential, peer), router = key, self.backend.router
+        credential, reason = key[0], None
         try:
             while session.was_used or credential in self._requests:
                 session.was_used = False
@@ -194,13 +197,28 @@ class Sessions:
                 except TimeoutError:
                     continue
         except WetwareError as error:
-            # A node fails its own calls. Its trouble must not end the requests that other nodes serve.
-            has_left = error.error_code in (NodeStoppingError.error_code, OutcomeUnknownError.error_code)
-            if error.error_code == "token-revoked" or not router or (peer == router.home and not has_left):
-                self._end_requests(credential, BrokenError(str(error)).with_code(error.error_code))
+            reason = BrokenError(str(error)).with_code(error.error_code)
         finally:
             if self._open.get(key) is session:
                 del self._open[key]
+        if reason is not None and not await self._is_watched_elsewhere(credential, reason):
+            self._end_requests(credential, reason)
+
+    async def _is_watched_elsewhere(self, credential: Credential, reason: WetwareError) -> bool:
+        """Return whether another node vouches for a credential, whose requests can then continue there."""
+        if (
+            self.backend.router is None
+            or reason.error_code == "token-revoked"
+            or credential not in self._requests
+        ):
+            return False
+        if all(each != credential for each, _ in self._open):
+            seconds = RECHECK_SECONDS if reason.error_code == OutcomeUnknownError.error_code else 0
+            try:
+                await asyncio.wait_for(self.get(credential, math.inf), seconds)
+            except (WetwareError, TimeoutError):
+                return False
+        return True
 
     def _end_requests(self, credential: Credential, reason: WetwareError) -> None:
         for end in list(self._requests.get(credential, ())):

@@ -3,7 +3,8 @@
 Invariants:
 
 1. Growth beyond the node's limit is accepted only while memory may become free (`NodeMemory.on_overdraft`).
-2. A process that has borrowed more than `_SMALL_DEBT_BYTES` is held until the node is within its limit again.
+2. A process that has borrowed more than `SMALL_GROWTH_BYTES` is held until the node is within its limit
+   again. If all wait for each other, one continues, as far as the node has credit.
 3. Processes are killed one at a time, and only those that have borrowed.
 """
 
@@ -13,11 +14,12 @@ import asyncio
 import contextlib
 from collections import Counter
 from typing import TYPE_CHECKING, Final, Protocol
+from weakref import WeakSet
 
 from wetware.host.process import Process
 from wetware.process.reasons import Limit
 from wetware.process.stimuli import Kill
-from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
+from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME, SMALL_GROWTH_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -30,11 +32,7 @@ MAX_WAIT_SECONDS: Final = 10.0
 """How long held processes wait for other runs to end, if nothing can be reclaimed."""
 POLL_SECONDS: Final = 0.02
 _SAVE_SECONDS: Final = 60.0
-_SETTLE_SECONDS: Final = 1.0
-"""A sandbox whose code has ended is idle only once its request is answered."""
 _MAX_HEADROOM_BYTES: Final = 1 << 30
-_SMALL_DEBT_BYTES: Final = 4 << 20
-"""An interpreter grows a little while it is being saved. If that stopped it, nothing could be reclaimed."""
 
 
 class Reclaimer(Protocol):
@@ -55,6 +53,7 @@ class MemoryPressure:
     def __init__(self, memory: NodeMemory, active: Callable[[], list[Process]]) -> None:
         self._memory, self._active, self._loop = memory, active, asyncio.get_running_loop()
         self._debts: Counter[Process] = Counter()
+        self._favoured: WeakSet[Process] = WeakSet()
         self._task: asyncio.Task[None] | None = None
         self._reclaiming: asyncio.Task[None] | None = None
         self.within_limit = asyncio.Event()
@@ -62,13 +61,9 @@ class MemoryPressure:
         memory.on_overdraft = self._may_borrow
 
     @property
-    def _free(self) -> int:
-        return self._memory.allowed - self._memory.committed + self._memory.idle
-
-    @property
     def is_short(self) -> bool:
         """Whether the running processes have little room to grow."""
-        return self._free < min(self._memory.allowed // 4, _MAX_HEADROOM_BYTES)
+        return self._memory.free < min(self._memory.allowed // 4, _MAX_HEADROOM_BYTES)
 
     def _may_borrow(self, process: object, size: int) -> bool:
         has_hope = self._active() or (self.reclaimer is not None and self.reclaimer.has_processes())
@@ -80,7 +75,9 @@ class MemoryPressure:
 
     def _add_debt(self, process: Process, size: int) -> None:
         self._debts[process] += size
-        if self._debts[process] > _SMALL_DEBT_BYTES:
+        if self._debts[process] > SMALL_GROWTH_BYTES and not (
+            process in self._favoured and self._memory.has_credit
+        ):
             process.executor.hold(process, held=True)
         if self.within_limit.is_set():
             self.within_limit.clear()
@@ -93,24 +90,36 @@ class MemoryPressure:
             self._reclaiming = None if self.reclaimer is None else self.reclaimer.reclaim()
         return self._reclaiming is not None
 
+    def let_run(self, process: Process) -> None:
+        """Stop holding a process for a while, because only its progress can free memory."""
+        self._favoured.add(process)
+        process.executor.hold(process, held=False)
+
     async def _repay(self) -> None:
-        since, best = self._loop.time(), self._free
+        memory = self._memory
+        since, best = self._loop.time(), memory.free
         try:
-            while self._free < 0 and (debtors := [each for each in self._debts if each.reason is None]):
-                if self._free > best:
-                    since, best = self._loop.time(), self._free
-                others_run = any(not each.is_held for each in self._active())
-                patience = (
-                    _SAVE_SECONDS if self.reclaim() else MAX_WAIT_SECONDS if others_run else _SETTLE_SECONDS
-                )
+            while (free := memory.free) < 0 and (
+                debtors := [each for each in self._debts if each.reason is None]
+            ):
+                if free > best:
+                    since, best = self._loop.time(), free
+                patience = _SAVE_SECONDS if (is_saving := self.reclaim()) else MAX_WAIT_SECONDS
+                if not is_saving and all(each.is_held for each in self._active()):  # they wait for each other
+                    if not memory.has_credit:
+                        patience = 0
+                    elif held := [each for each in debtors if each.is_held and each not in self._favoured]:
+                        self.let_run(held[0])
                 if self._loop.time() - since >= patience:
-                    victim, allowed = max(debtors, key=self._debts.__getitem__), self._memory.allowed
-                    reason = Limit(NODE_MEMORY_LIMIT_NAME, allowed - self._free, allowed)
+                    victim = max(debtors, key=self._debts.__getitem__)
+                    reason = Limit(NODE_MEMORY_LIMIT_NAME, memory.allowed - free, memory.allowed)
                     victim.executor.apply(Kill(victim.entry, reason))
                     await victim.monitor()
+                    best = memory.free  # or each further victim would hold up the node as long
                 await asyncio.sleep(POLL_SECONDS)
         finally:
             self.within_limit.set()
+            self._favoured.clear()
             while self._debts:
                 process, _ = self._debts.popitem()
                 process.executor.hold(process, held=False)

@@ -68,8 +68,9 @@ class RunClock:
 
     def _sample(self) -> None:
         process, now = self._process, self._now()
-        if not (process.wants_core or process.is_held or not process.has_started):
-            self._asleep += min(max(now - self._sampled, 0), self._interval + _STALL_SECONDS)
+        is_late = now - self._sampled > self._interval + _STALL_SECONDS
+        if not (is_late or process.wants_core or process.is_held or not process.has_started):
+            self._asleep += max(now - self._sampled, 0)
         self._sampled, elapsed = now, now - self._began
         cpu = process.cpu_and_memory()[0] - self._cpu_before
         self.waited = max(0.0, elapsed - cpu - self._asleep)

@@ -4,8 +4,8 @@ Invariants:
 
 1. Accounts take turns. Each one's requests of one kind start in their order.
 2. A process that sleeps takes no core. After `LONG_SECONDS`, a run holds up only its own account's runs.
-3. While memory is short, new processes start one at a time, and only once nothing is left to reclaim. While
-   it is overdrawn, none starts.
+3. While memory is short, new processes start one at a time, behind the saves that reclaim it. While it is
+   overdrawn, none starts.
 
 Tests: `tests/host/test_run_gate.py`.
 """
@@ -42,6 +42,8 @@ _SHORT_RUNS_PER_CORE: Final = max(1, CONCURRENT_RUNS / usable_cpus())
 """Most of a short run's time goes to its start and its messages, so several are needed to fill a core."""
 _LONG_RUNS_PER_CORE: Final = 4
 """With one, a few endless loops would hold up their account's short runs until their timeouts."""
+_MAX_START_INTERVAL_SECONDS: Final = 3.0
+"""While memory is only short, neither a slow save nor a sleeping run stops new processes for longer."""
 _PROBES_PER_SECOND: Final = 1000
 
 
@@ -82,7 +84,8 @@ class RunGate:
         self._active: set[Turn] = set()
         self._queues: dict[tuple[str, Kind], deque[tuple[Turn, asyncio.Future[None]]]] = {}
         self._timer: asyncio.TimerHandle | None = None
-        self._next_probe = 0.0
+        self._next_probe = self._last_start = 0.0
+        self._lacking_memory = 0
 
     @property
     def waiting(self) -> int:
@@ -103,11 +106,12 @@ class RunGate:
     ) -> AsyncIterator[Turn]:
         """Wait for a turn, which lasts for the block. Raises `LimitError` after `max_wait` seconds."""
         self.check_open()
-        turn = Turn(account, kind, process, self._loop.time())
+        turn = Turn(account, kind, process)
         try:
             if self._queues or len(self._active) >= self.cores or self.memory.is_short:
                 await self._wait(turn, max_wait)
-            self._active.add(turn)
+            else:
+                self._begin(turn)
             yield turn
         finally:
             self._active.discard(turn)
@@ -130,13 +134,18 @@ class RunGate:
                     del self._queues[key]
         self.check_open()
 
+    def _begin(self, turn: Turn) -> None:
+        turn.began = self._loop.time()
+        self._active.add(turn)
+        if turn.kind is not Kind.STEP:
+            self._last_start = turn.began
+
     def _admit(self) -> None:
         while self._queues and (key := self._next()) is not None:
             turn, admitted = (queue := self._queues.pop(key)).popleft()
             if queue:
                 self._queues[key] = queue  # behind the other accounts
-            turn.began = self._loop.time()
-            self._active.add(turn)
+            self._begin(turn)
             if not admitted.done():  # or its task was cancelled, and is about to give the turn back
                 admitted.set_result(None)
         if self._queues and self._timer is None:  # nothing reports that a process has fallen asleep
@@ -166,6 +175,8 @@ class RunGate:
             load /= _SHORT_RUNS_PER_CORE
         is_short = self.memory.is_short
         no_starts = is_short and (self.memory.reclaim() or any(each.kind is not Kind.STEP for each in recent))
+        if now - self._last_start > _MAX_START_INTERVAL_SECONDS:
+            is_short = no_starts = False
         for account, kind in self._queues:
             has_long_runs = kind is Kind.RUN and account in long_runs
             lacks_memory = kind is not Kind.STEP and (no_starts or (is_short and has_long_runs))
@@ -192,10 +203,19 @@ class RunGate:
                     raise
                 before = memory.committed
                 while memory.committed >= before:
-                    if self._loop.time() > until or not (self.memory.reclaim() or self._processes()):
+                    if self._loop.time() > until or not await self._pause_for_memory():
                         raise
-                    self.check_open()
-                    await asyncio.sleep(POLL_SECONDS)
+
+    async def _pause_for_memory(self) -> bool:
+        """Wait briefly. Return False instead if nothing is idle, and every other turn lacks memory too."""
+        self._lacking_memory += 1
+        try:
+            if has_hope := self.memory.reclaim() or len(self._active) > self._lacking_memory:
+                self.check_open()
+                await asyncio.sleep(POLL_SECONDS)
+            return has_hope
+        finally:
+            self._lacking_memory -= 1
 
     async def close(self, grace: float) -> None:
         """Refuse the waiting and all later requests. Let each running one reach an age of `grace` seconds."""

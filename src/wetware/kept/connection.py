@@ -45,7 +45,13 @@ class KeptConnection(Connection):
 
     def commands(self) -> Commands:
         """Return the sandbox's commands. Their results report no CPU time and no memory."""
-        return Commands(lambda: nullcontext(self), partial(with_default_limits, Limits()), _no_usage, ())
+        return Commands(
+            lambda: nullcontext(self),
+            partial(with_default_limits, Limits()),
+            _no_usage,
+            (),
+            starts_may_queue=True,
+        )
 
     async def attach(self, pid: int) -> Command:
         """See `KeptSandbox.attach`."""

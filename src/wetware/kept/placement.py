@@ -10,10 +10,12 @@ from wetware.pool.core.placement import Candidate, Condition
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-__all__ = ["CANNOT_WAKE", "UNSUITABLE_NODE", "check_where", "has_volume"]
+__all__ = ["CANNOT_WAKE", "NO_MATCHING_NODE", "UNSUITABLE_NODE", "check_where", "has_volume"]
 
 UNSUITABLE_NODE: Final = "unsuitable-node"
 """The error code of a request that has not begun, because its template needs another node."""
+NO_MATCHING_NODE: Final = "no-matching-node"
+"""The same, if the cause is its `where`."""
 CANNOT_WAKE: Final = "cannot-wake"
 """The same for a sleeping sandbox, which its template or the policy does not let wake on this node."""
 
@@ -31,4 +33,4 @@ def check_where(node: Candidate, where: Sequence[str]) -> None:
             raise RemoteError(
                 f"the template needs a node with {each}, and the request has reached none that accepts it: "
                 "start one with --meta, or change the template's `where`"
-            ).with_code(UNSUITABLE_NODE)
+            ).with_code(NO_MATCHING_NODE)

@@ -192,8 +192,10 @@ class Commands:
         measure: Callable[[], Awaitable[tuple[float, int]]],
         granted: Sequence[object],
         timeout_note: Callable[[ExitReason, float], Awaitable[bytes]] | None = None,
+        *,
+        starts_may_queue: bool = False,
     ) -> None:
-        self._timeout_note = timeout_note
+        self._timeout_note, self._starts_may_queue = timeout_note, starts_may_queue
         self._connect, self._step_limits, self._measure, self._granted = (
             connect,
             step_limits,
@@ -296,9 +298,11 @@ class Commands:
         seconds, max_cpu = (limits.deadline or 0) if asked is None else asked, limits.cpu
         command, watch, limit = None, None, None
         try:
+            if self._starts_may_queue:  # that wait is not the command's time
+                command = await starting
             with contextlib.ExitStack() as tasks:
                 async with timeout_excluding_approval_waits(seconds, self._granted) as limit:
-                    command = await starting
+                    command = command or await starting
                     if step_output := command._step_output:  # noqa: SLF001 - of this module
                         collected.limit = step_output
                         limit.reschedule(None)  # only the node knows the template's deadline, and its load

@@ -32,7 +32,7 @@ from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import QUEUES
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
-from wetware.process.reasons import Killed, Limit
+from wetware.process.reasons import NODE_CPU, Killed, Limit
 from wetware.sandbox import old_guests
 from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.call_places import CallPlace
@@ -476,7 +476,9 @@ class Interpreter(StepRunner):
         self._is_starting = False  # only now, because a cancelled start must be repeated
         if on_output is not None and (text := startup.stdout + startup.stderr):
             on_output(text)
-        if not self.alive or (isinstance(startup.reason, Limit) and startup.reason.which == "deadline"):
+        if not self.alive or (
+            isinstance(startup.reason, Limit) and startup.reason.which in ("deadline", NODE_CPU)
+        ):
             return startup
         result = await self._run_snippet(message, seconds, on_output)
         # Output from startup, such as a warning about a preloaded module, is printed only once.

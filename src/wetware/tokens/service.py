@@ -24,14 +24,14 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.accounts.work_session import WorkSession
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.cluster.keys.identity import PeerId
-from wetware.errors import BrokenError, LocalError, NodeStoppingError, WetwareError
+from wetware.errors import BrokenError, LocalError, NodeStoppingError, OutcomeUnknownError, WetwareError
 from wetware.kv.internal_records import InternalRecords
 from wetware.tokens.agent_methods import AgentMethods
 from wetware.tokens.credentials import Credential, TokenRecord
 from wetware.tokens.directories import PRIVATE_PREFIX, reference_directories
 from wetware.tokens.methods import MethodServer
 from wetware.tokens.registry import Registry
-from wetware.tokens.session import TokenSession
+from wetware.tokens.session import TokenSession, wait_until_revoked
 from wetware.tokens.stalls import RunningClock
 from wetware.tokens.template_users import template_users
 from wetware.tokens.work import TokenWork
@@ -115,21 +115,20 @@ class TokenService:
         """Return the session of a credential, or no fields if it is invalid."""
         credential = Credential.parse(text)
         confirmed, found = await self._find_token(credential.token)
-        if self._is_closed or self._kept.gate().closed.is_set():
+        if self._is_closed:
             raise NodeStoppingError
         if not found or not credential.matches(found[0]):
             return {}
         account = PeerId.parse(found[0].account)
         if self._policy.grant_of(account) is None:
             return {}
-        methods: Methods = {"ended": self._wait_for_end}
+        methods: Methods = {"ended": wait_until_revoked}
         if not credential.sandbox:
             node = partial(self._session_of, account)
             # Not `has_name`: without a policy file, each token could then answer every person's requests.
             work = TokenWork(node, partial(self._policy.has_own_name, account))
             agent = AgentMethods(account, self.registry, self._sandboxes(account, ""), self._blobs)
             methods = {
-                **methods,
                 **TokenSession(account, node, self.registry, self._kept).methods(),
                 **work.methods(),
                 **agent.methods(),
@@ -144,11 +143,6 @@ class TokenService:
             "methods": membrane.wrap(MethodServer(lambda: methods)),
             "sandboxes": membrane.wrap(self._sandboxes(account, credential.sandbox)),
         }
-
-    async def _wait_for_end(self) -> None:
-        """Fail when the node begins to stop. A revocation fails it too, so the gateway ends the streams."""
-        await self._kept.gate().closed.wait()
-        raise NodeStoppingError
 
     async def _find_token(self, token: str) -> tuple[float, list[TokenRecord]]:
         """Return when the read began, and the token's record if it has one."""
@@ -246,7 +240,7 @@ class TokenService:
     async def close(self) -> None:
         """End all sessions."""
         self._is_closed = True
-        self._end(lambda _: True, "the node is stopping: retry later")
+        self._end(lambda _: True, "the node is stopping: retry later", OutcomeUnknownError.error_code)
         for task in filter(None, (self._watching, self._upgrading)):
             task.cancel()
             await asyncio.wait([task])

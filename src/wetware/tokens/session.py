@@ -9,6 +9,7 @@ Invariants:
 
 from __future__ import annotations
 
+import asyncio
 from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
@@ -33,13 +34,18 @@ if TYPE_CHECKING:
     from wetware.tokens.methods import Methods
     from wetware.tokens.registry import Registry
 
-__all__ = ["TokenSession"]
+__all__ = ["TokenSession", "wait_until_revoked"]
 
 _OFFLINE_KEYS: Final = frozenset({"packages", "imports", "env", "limits", "isolation", "dirs", "secrets"})
 
 
 def _has_network(spec: Mapping[str, object]) -> bool:
     return any(value for key, value in spec.items() if key not in _OFFLINE_KEYS)
+
+
+async def wait_until_revoked() -> None:
+    """Never return. A revocation fails this call, which tells the gateway to end the token's streams."""
+    await asyncio.Event().wait()
 
 
 class TokenSession:
@@ -61,6 +67,7 @@ class TokenSession:
     def methods(self) -> Methods:
         """Return the methods that a gateway can call."""
         return {
+            "ended": wait_until_revoked,
             "templates": self.templates,
             "has_network": self.has_network,
             "run": self.run,

@@ -17,6 +17,7 @@ from wetware.errors import BrokenError, WetwareError
 from wetware.gateway.e2b.common import KEEP_ALIVE_SECONDS, Strings, absolute, unsupported
 from wetware.gateway.e2b.connect import Service, frame
 from wetware.gateway.errors import HttpError
+from wetware.host.run_clock import elapsed_cap
 from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import StateLostError
 from wetware.process.reasons import Limit
@@ -132,12 +133,13 @@ async def _follow(
         await relayed.confirm()
     keeping = asyncio.create_task(keep_alive())
     try:
-        async with asyncio.timeout(seconds):
+        # The node times a command that it has started, and leaves out the wait for a core.
+        async with asyncio.timeout(elapsed_cap(seconds) if seconds and relayed else seconds):
             async for output in command:
                 await send_output(*output)
             code, reason = await command.wait(), await command._exit_reason()  # noqa: SLF001 - not public
         if relayed is not None and reason == Limit("deadline", seconds, seconds):
-            raise TimeoutError  # the node's timer was first
+            raise TimeoutError
     except TimeoutError:
         raise HttpError(504, f"the command did not end within {seconds} s") from None
     finally:

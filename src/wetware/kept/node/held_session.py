@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 
     from wetware.host.process import Process
     from wetware.kept.node.access import Access
+    from wetware.kept.node.keeper import Keeper
     from wetware.sandbox.snapshots.saved import SavedSession
     from wetware.schema import process_capnp
     from wetware.schema.core_capnp import State
@@ -169,10 +170,15 @@ class _HeldSession(wire.HeldSession_Server):
             self._process.kill()
         self._keeper.unguard(self._guard)
 
+    def _open_keeper(self) -> Keeper:
+        """Like `Access.keeper`, but a stopping node refuses only once it saves the session itself."""
+        self._access.check()
+        return self._access.keeper() if self._stopping.is_set() else self._keeper
+
     async def confirm(
         self, *, process: process_capnp.Process, files: State, timeout: float, context: object
     ) -> wire.HeldSession_ConfirmResults_Fields:
-        keeper, guard = self._access.keeper(), self._guard
+        keeper, guard = self._open_keeper(), self._guard
         # A stop would copy another account's memory into this session.
         if not isinstance(found := local(process), ProcessFacade) or not found.is_of(self._access.account):
             raise LocalError("cannot keep the session: use a process of this account on this node")
@@ -184,7 +190,7 @@ class _HeldSession(wire.HeldSession_Server):
                 await asyncio.wait_for(guard.thawed.wait(), _THAW_WAIT_SECONDS)
         if self._claim.new_lease is None:  # it is no longer guarded, and the store has the reason
             found.process.kill()
-            await self._access.keeper().ledger.check(self._claim)
+            await self._open_keeper().ledger.check(self._claim)
         return {"frozen": not guard.thawed.is_set()}
 
     async def save(
@@ -194,7 +200,7 @@ class _HeldSession(wire.HeldSession_Server):
         async with self._saving:
             if self._last_cid:  # the stopping node has saved the process, and ended it
                 return {"cid": self._last_cid}
-            ledger = self._access.keeper().ledger
+            ledger = self._open_keeper().ledger
             # After a failure, a client offers only the files, which the postponed state includes.
             snapshot = self._postponed or await wait_for_snapshot()
             try:
@@ -211,7 +217,7 @@ class _HeldSession(wire.HeldSession_Server):
             return {"cid": cid}
 
     async def end(self, *, delete: bool = False, context: object) -> wire.HeldSession_EndResults_Fields:
-        ledger = self._access.keeper().ledger
+        ledger = self._open_keeper().ledger
         async with self._saving:
             if delete:
                 while not await ledger.delete(await ledger.check(self._claim)):

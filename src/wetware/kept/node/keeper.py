@@ -16,7 +16,7 @@ import time
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
-from weakref import WeakValueDictionary
+from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, NodeStoppingError, WetwareError
@@ -53,6 +53,8 @@ _REACH_SECONDS: Final = 2.0
 _POLL_SECONDS: Final = 0.2
 _EXPIRY_TASKS: Final = 4
 _BACKUP_TASKS_PER_ACCOUNT: Final = 4
+_SLEEPLESS_SECONDS: Final = 300.0
+"""How long a sandbox that could not sleep is passed over, since each attempt delays new processes."""
 _MAX_SLEEPS_FOR_ROOM: Final = 3
 _NO_RECEIPT: Final = Receipt()
 
@@ -80,6 +82,7 @@ class Keeper:
         self._guards: dict[ClaimGuard, Callable[[], Awaitable[str]]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._closing = False
+        self._sleepless: WeakKeyDictionary[AwakeSandbox, float] = WeakKeyDictionary()  # until when
         self._background(self.index.follow())
         self._background(ledger.timeouts.count_uptime())
         self._background(self._release_replaced_states())
@@ -251,6 +254,11 @@ class Keeper:
                 with contextlib.suppress(WetwareError):  # another one is tried
                     await box.save(sleep=True)
 
+    async def wait_for_memory(self, address: Address) -> None:
+        """Delay a step while the node is overdrawn, so that its sandbox can be put to sleep meanwhile."""
+        if address in self.awake:
+            await self.gate.memory.within_limit.wait()
+
     def has_processes(self) -> bool:
         """See `Reclaimer`."""
         return bool(self.awake)
@@ -260,12 +268,24 @@ class Keeper:
         if self._closing or ((bucket := self.ledger.sessions.bucket) and bucket.problem):
             return None
 
-        async def sleep(box: AwakeSandbox) -> None:
-            async with box.lock:
-                await box.sleep_if_unused()
+        def is_idle(box: AwakeSandbox) -> bool:
+            # The holder of its lock may itself be waiting for memory, as a fork does.
+            return box.may_sleep and not box.lock.locked() and time.monotonic() > self._sleepless.get(box, 0)
 
-        idle = (each for each in self.awake.values() if each.may_sleep and not each.python.process().is_held)
-        box = min(idle, key=lambda each: (each.lock.locked(), each.life.last_used), default=None)
+        async def sleep(box: AwakeSandbox) -> None:
+            try:
+                await asyncio.wait_for(box.lock.acquire(), _POLL_SECONDS)  # another task may have been faster
+            except TimeoutError:
+                return
+            try:
+                if box.may_sleep:
+                    self._sleepless[box] = time.monotonic() + _SLEEPLESS_SECONDS
+                    self.gate.memory.let_run(box.python.process())
+                    await box.sleep_if_unused()
+            finally:
+                box.lock.release()
+
+        box = min(filter(is_idle, self.awake.values()), key=lambda each: each.life.last_used, default=None)
         return None if box is None else self._background(sleep(box))
 
     def _register(self, entry: Entry, python: KeptInterpreter, *, is_certain: bool = True) -> AwakeSandbox:
@@ -285,7 +305,11 @@ class Keeper:
                 return "" if box.has_ended else await box.force_sleep("its node was stopped")
 
         async def restart(unsaved: SavedSession, loss: Loss) -> None:
-            new = await self._launch(address.account, await box.check(), unsaved, renewed=False)
+            record = await box.check()
+            try:
+                new = await self._launch(address.account, record, unsaved, renewed=False)
+            except WetwareError as error:  # with its code, a client might repeat the snippet that has run
+                raise error.with_code("") from None
             try:
                 current = await self.ledger.update_claimed(claim, lambda each: each.with_losses(loss))
             except BaseException:

@@ -156,7 +156,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                 )  # or the caller would believe that its earlier changes are safe
                 await uninterrupted(found.save(force="it was saved" if force else ""))
                 if found.has_ended:  # only its files were saved
-                    record = (await self._access.keeper().ledger.get(self._address)).record
+                    record = (await self._keeper.ledger.get(self._address)).record
                     record.without_holder().check_losses(Receipt())
             elif not isinstance(found, Entry):
                 await found.save(force=force)
@@ -213,7 +213,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         (given,) = _bounded("stdin", [stdin], MAX_FILE_BYTES)
         async with self._in_order():
             contents = dict(await read_for(context, zip(parts, parts, strict=True), len(files)))
-            await self._keeper.gate.memory.within_limit.wait()  # meanwhile, it can be put to sleep
+            await self._keeper.wait_for_memory(self._address)
         step = SandboxOptions.variables_from_client(env) if env else {}
         relay, seconds = _OutputRelay(output), timeout_from_wire(timeout)
         with contextlib.closing(relay):
@@ -352,7 +352,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                 "step_output": box.python.output_limit if timeout else 0,
             }
 
-        await self._keeper.gate.memory.within_limit.wait()
+        await self._keeper.wait_for_memory(self._address)
         async with self._use() as found:
             if isinstance(found, AwakeSandbox):
                 await found.report_loss(self._known)

@@ -14,7 +14,8 @@ Invariants:
 4. Python programs share one initial memory, mapped from a file. Each process is charged only for the part
    that it modifies (`image_memory.py`).
 5. Idle workers are charged too, but give way to any process that needs their memory.
-6. If `on_overdraft` agrees, growth can exceed the limit, by a quarter of it plus one process's last growth.
+6. If `on_overdraft` agrees, growth can exceed the limit, by a quarter of it plus one process's last growth,
+   and by `SMALL_GROWTH_BYTES` at a time.
 """
 
 from __future__ import annotations
@@ -34,7 +35,13 @@ if TYPE_CHECKING:
 
     from wetware.process.budget import Budgets
 
-__all__ = ["NODE_MEMORY_LIMIT_NAME", "NodeMemory", "SharedCharge", "default_node_memory_limit"]
+__all__ = [
+    "NODE_MEMORY_LIMIT_NAME",
+    "SMALL_GROWTH_BYTES",
+    "NodeMemory",
+    "SharedCharge",
+    "default_node_memory_limit",
+]
 
 NODE_MEMORY_LIMIT_NAME: Final = "node-memory"
 """The limit's name in errors and exit reasons."""
@@ -42,6 +49,8 @@ FALLBACK_MACHINE_MEMORY_BYTES: Final = 4 * 1024 * 1024 * 1024
 """The memory that a machine is assumed to have if its size cannot be read."""
 FREE_SHARED_BYTES: Final = 4 << 20
 """The uncharged part of a `SharedCharge`, so that light traffic continues on a full node."""
+SMALL_GROWTH_BYTES: Final = 4 << 20
+"""An interpreter grows a little while it is being saved. If that stopped it, nothing could be reclaimed."""
 _RESERVED_MEMORY_DIVISOR: Final = 4
 """A quarter of the memory is left for the host program, its caches and the operating system."""
 
@@ -94,6 +103,17 @@ class NodeMemory:
             self.idle += count
             self.committed += 0 if stays_committed else count
 
+    @property
+    def free(self) -> int:
+        """The bytes that no running process uses; negative during an overdraft."""
+        with self._lock:  # `on_overdraft` is called before its charge is made
+            return self.allowed - self.committed + self.idle
+
+    @property
+    def has_credit(self) -> bool:
+        """Whether an overdraft may grow."""
+        return self.committed - self.idle <= self.allowed + self.allowed // _RESERVED_MEMORY_DIVISOR
+
     def _makes_room(self, count: int, growing: AccountedProcess | None) -> bool:
         """Return whether a charge beyond the limit is accepted, because memory will be freed for it."""
         used = self.committed - self.idle
@@ -103,7 +123,7 @@ class NodeMemory:
         return (
             growing is not None
             and growing.committed + count <= self.allowed
-            and used <= self.allowed + self.allowed // _RESERVED_MEMORY_DIVISOR
+            and (self.has_credit or count <= SMALL_GROWTH_BYTES)
             and self.on_overdraft(growing.owner, count)
         )
 
