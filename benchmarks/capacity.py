@@ -9,6 +9,7 @@ import http.client
 import json
 import os
 import re
+import signal
 import socket
 import subprocess
 import sys
@@ -32,10 +33,33 @@ end = time.process_time() + {sized(0.3, 0.01)}
 while time.process_time() < end: sum(range(9999))
 print(6 * 7000)
 """
+COUNT_ALLOCATIONS = """
+import ctypes, gc, signal
+from wetware.raft.node.options import Options
+
+def frequent_snapshots(self, init=Options.__init__, **given):
+    init(self, **{**given, "snapshot_bytes": 256 << 10})
+
+class Info(ctypes.Structure):
+    _fields_ = [("sizes", ctypes.c_size_t * 10)]
+
+def count(*_):
+    gc.collect()
+    mallinfo = ctypes.CDLL(None).mallinfo2
+    mallinfo.restype = Info
+    sizes = mallinfo().sizes
+    with open(PIPE, "w") as pipe:
+        print(sizes[4] + sizes[7], file=pipe)  # the bytes in use, in mappings and in arenas
+
+Options.__init__ = frequent_snapshots
+signal.signal(signal.SIGUSR1, count)
+"""
 
 
 class Machine(contextlib.ExitStack):
     """Starts nodes and a gateway on loopback, and calls that gateway."""
+
+    prelude = ""
 
     def __init__(self):
         super().__init__()
@@ -50,7 +74,7 @@ class Machine(contextlib.ExitStack):
     def start(self, pattern, *words):
         """Start `ww`. Return the process, and the pattern's match in its output."""
         log = self.enter_context(tempfile.NamedTemporaryFile())  # noqa: SIM115 - this is an exit stack
-        command = [sys.executable, "-c", WW, *map(str, words)]
+        command = [sys.executable, "-c", self.prelude + WW, *map(str, words)]
         process = self.enter_context(subprocess.Popen(command, env=self.env, stdout=log, stderr=log))
         self.callback(process.kill)
         while True:
@@ -65,11 +89,12 @@ class Machine(contextlib.ExitStack):
         self.token, self.port = found.groups()
         assert self.run_code("print(42000)")
         wait_for_compilation(process.pid)
+        return process
 
-    def post(self, path, body, sandbox=""):
+    def post(self, path, body, sandbox="", method="POST"):
         headers = {"x-api-key": self.token, **({"e2b-sandbox-id": sandbox} if sandbox else {})}
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", int(self.port), timeout=300)) as link:
-            link.request("POST", path, json.dumps(body), headers)
+            link.request(method, path, json.dumps(body), headers)
             try:
                 return (reply := link.getresponse()).status, reply.read().decode()
             except http.client.HTTPException as error:
@@ -184,8 +209,27 @@ def memory(machine, report):
         report.add("sandboxes killed, used at once", [*pool.map(change, boxes)].count(False), "sandboxes")
 
 
+def growth(machine, report):
+    """Count the live allocations while sandboxes are created, paused, woken and killed."""
+
+    def cycle(_):
+        assert machine.execute("x = 42000; print(x)", box := machine.create())
+        assert machine.post(f"/sandboxes/{box}/pause", {})[0] == 204
+        assert machine.execute("print(x)", box)
+        assert machine.post(f"/sandboxes/{box}", {}, method="DELETE")[0] == 204
+
+    os.mkfifo(pipe := machine.folder / "allocations")
+    machine.prelude, machine.env["PYTHONMALLOC"] = f"PIPE = {str(pipe)!r}{COUNT_ALLOCATIONS}", "malloc"
+    process, step = machine.start_gateway(), sized(500)
+    for number in range(1, sized(10, 2) + 1):
+        with ThreadPoolExecutor(2) as pool:
+            list(pool.map(cycle, range(step)))
+        process.send_signal(signal.SIGUSR1)
+        report.add(f"allocated after {number * step} cycles", int(pipe.read_text()) / (1 << 20), "MiB")
+
+
 def main():
-    parts = {each.__name__: each for each in (overload, cluster, memory)}
+    parts = {each.__name__: each for each in (overload, cluster, memory, growth)}
     chosen, report = options(__doc__, list(parts)), Report("a busy gateway")
     for part in chosen.parts:
         with Machine() as machine:

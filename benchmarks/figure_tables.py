@@ -401,7 +401,10 @@ BLOCKS = {  # block: the table whose results it shows, and the function that ren
             *(gateway_processes, kept, modes, store),
         )
     },
-    **{name: (name, listed) for name in ("backlog", "idle_functions", "large_calls", "large_store")},
+    **{
+        name: (name, listed)
+        for name in ("backlog", "capacity", "idle_functions", "large_calls", "large_store")
+    },
     "capacity_costs": ("jobs", capacity_costs),
     "capacity_cores": ("jobs", capacity_cores),
 }

@@ -67,6 +67,7 @@ RUNS = {  # table: the benchmark and its parts
     "repository": ("repository",),
     "run_code": ("run_code",),
     "gateway_processes": ("gateway_processes",),
+    "capacity": ("capacity", "overload", "cluster", "memory"),
     "kept": ("kept",),
     "serving": ("serving",),
     "store": ("store", "requests", "failover"),
