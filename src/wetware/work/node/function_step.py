@@ -31,7 +31,7 @@ from wetware.work.core.functions import (
     Function,
     PendingWaitsReport,
 )
-from wetware.work.core.waiting import StartError, classify_start_error
+from wetware.work.core.waiting import RunsElsewhereError, StartError, classify_start_error
 from wetware.work.functions import FunctionSpec
 from wetware.work.node.account_node import AccountSpawner
 from wetware.work.node.attempts import (
@@ -113,8 +113,10 @@ class FunctionExecutionStep(StepRecords):
                 await self._end_or_hand_over(python.ended or Trapped(str(error)))
 
     def _note_cut_off(self) -> None:
-        note = f"the function was stopped, since its {CANCEL_GRACE_SECONDS:g} s for cleanup were over\n"
-        self._state = replace(self._state, stderr=self._state.stderr + note.encode())
+        self._note(f"the function was stopped, since its {CANCEL_GRACE_SECONDS:g} s for cleanup were over")
+
+    def _note(self, text: str) -> None:
+        self._state = replace(self._state, stderr=self._state.stderr + f"{text}\n".encode(errors="replace"))
 
     async def _end_or_hand_over(self, reason: ExitReason, result: Result | None = None) -> None:
         if not isinstance(reason, Shutdown | NodeLost):
@@ -391,7 +393,9 @@ class FunctionExecutionStep(StepRecords):
 
     async def handle_start_error(self, error: Exception) -> None:
         """Give up the claim on the function so that another node can run it, and record the start error."""
-        if self._must_end():
+        if self._must_end() and not isinstance(error, RunsElsewhereError):
+            if self._task.turn:
+                self._note(f"the function was stopped without cleanup, since it could not resume: {error}")
             await self.end(Killed())
             return
         # A saved function holds days of progress: no error of a single node may discard that.
