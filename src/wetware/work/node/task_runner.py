@@ -48,6 +48,8 @@ FIRST_POSTPONEMENT_SECONDS: Final = 1.0
 MAX_POSTPONEMENT_SECONDS: Final = 60.0
 MAX_REASON_LENGTH: Final = 1000
 MAX_CONCURRENT_PROBES: Final = 4
+MAX_RECHECKED_QUEUES: Final = 50
+"""How many of an account's refused queues one retry checks again. They take turns."""
 MAX_CACHED_RECORD_BYTES: Final = 512
 """The size up to which a task's record is kept in memory, so that claiming the task needs no read."""
 
@@ -235,12 +237,17 @@ class TaskRunner(ABC, Generic[T]):
         If `freed` is true, also retry those that are waiting for capacity.
         """
         now = time.time()
+        rechecked: Counter[str] = Counter()
         for target, hold in list(self._holds.items()):
+            if hold.refused_queue and not hold.busy:
+                if freed or rechecked[target.account] >= MAX_RECHECKED_QUEUES:
+                    continue
+                rechecked[target.account] += 1
+                self._holds[target] = self._holds.pop(target)  # to the end of the line
             if not (self.has_queue(target) if hold.refused_queue else self.schedule.has_task(target)):
                 self.end_postponement(target)
             elif hold.refused_queue:
-                if not freed or hold.busy:
-                    self.accept_or_postpone_queue(target)
+                self.accept_or_postpone_queue(target)
             elif hold.until and (hold.until <= now or (freed and hold.busy)):
                 hold.until = 0.0
                 if hold.probe is None:
