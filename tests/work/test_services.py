@@ -112,7 +112,7 @@ async def test_service_reports_why_its_replicas_are_not_ready(node, monkeypatch)
         await jobs.use("item")
     far = Service(access, "far")
     await far.run(SLEEP, where=["gpu=yes"])
-    assert str(await far.state()) == "waiting for a node where gpu=yes"
+    assert str(await far.state()) == "waiting for a node where gpu=yes that does not decline it (--no-work)"
 
 
 async def test_update_that_fixes_a_crash_loop_skips_the_backoff(node, monkeypatch):

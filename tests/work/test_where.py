@@ -1,6 +1,7 @@
 """`where` for queues and functions, and nodes that decline work."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 from cluster_of_nodes import all_see_all
@@ -15,13 +16,17 @@ from wetware.base.versions import PREVIOUS_VERSION, Version
 from wetware.cli.apply.application_file import ApplicationFile
 from wetware.cli.apply.deployment import Deployment
 from wetware.cli.cluster.node_selection import choose_nodes
+from wetware.cluster.core.heartbeat import Heartbeat, Reach
 from wetware.errors import LocalError
 from wetware.pool.core.placement import NoNodeError
 from wetware.work.core import replicas
 from wetware.work.core.functions import Function, FunctionDefinition
-from wetware.work.core.records import QueueConfig, needed_version
+from wetware.work.core.records import QueueConfig, RecordKey, needed_version
+from wetware.work.core.waiting import RefusedError, RunsElsewhereError
 from wetware.work.function_definitions import new_execution
-from wetware.work.placement import stored_conditions
+from wetware.work.node.job_runner import JobRunner
+from wetware.work.node.task_runner import MAX_RECHECKED_QUEUES
+from wetware.work.placement import check_placement, describe_needed_node, stored_conditions
 
 pytestmark = PYTHON_GUESTS
 
@@ -38,6 +43,7 @@ async def cluster(tmp_path):
         cluster.stack.push_async_callback(cluster.place.stack.aclose)  # it leaves before its node closes
         server = await cluster.place.start(node, key=cluster.keys["server"], meta=["gpu=yes"], **options)
         await all_see_all([*cluster.clusters, server])
+        cluster.server = server
         return str(server.me)
 
     async with cluster.stack:
@@ -56,7 +62,7 @@ def nodes_of(*results):
     return {attempt.node for result in results for attempt in result.attempts}
 
 
-@pytest.mark.parametrize("where", ["a=b", None, [1], ["a"], ["a=b"] * 65, ["a=" + "b" * 1024]])
+@pytest.mark.parametrize("where", ["a=b", None, [1], ["a"], ["a=\n"], ["a=b"] * 65, ["a=" + "b" * 1024]])
 def test_invalid_conditions_are_refused(where):
     with pytest.raises(LocalError):
         stored_conditions(where)
@@ -136,3 +142,49 @@ async def test_apply_needs_one_matching_node_that_accepts_the_version(cluster, t
             with pytest.raises(CommandError, match=f"line 2: .*no node accepts it: .*{reason}"):
                 await apply(kind, keys)
         assert await apply(kind, 'volume = "photos"\nwhere = ["gpu=yes"]') == ['where: [] -> ["gpu=yes"]']
+
+
+def test_stored_conditions_of_a_service_are_printable():
+    assert describe_needed_node(["a=\n\x1b[2J"]).isprintable()
+
+
+@pytest.mark.parametrize(
+    ("meta", "where", "error"),
+    [
+        ("ww.version=0.3.0 ww.keys=1", ["a=b"], RunsElsewhereError),
+        ("ww.version=0.2.0 ww.keys=1", [], RunsElsewhereError),
+        ("ww.version=0.2.0 ww.keys=1", ["a=b"], RefusedError),
+        ("ww.version=0.3.0", [], RefusedError),
+    ],
+)
+def test_work_is_left_only_to_a_node_that_can_run_it(meta, where, error):
+    other = Heartbeat("other", 1, 1, meta=("a=b", *meta.split()), reach=Reach.DIRECT)
+    with pytest.raises(RefusedError) as raised:
+        check_placement(where, Heartbeat("me", 1, 1, meta=("ww.work=no",)), [other])
+    assert raised.type is error
+
+
+async def test_refused_queues_of_an_account_are_checked_in_turn():
+    runner = JobRunner(Mock(), session=Mock())
+    runner.has_queue, runner.check_queue = Mock(), Mock(side_effect=RunsElsewhereError())
+    many = [f"work/ada/{number}/" for number in range(2 * MAX_RECHECKED_QUEUES)]
+    for queue in *many, "work/bob/0/":
+        runner.accept_or_postpone_queue(RecordKey(queue, runner.kind))
+    for turn in many[:MAX_RECHECKED_QUEUES], many[MAX_RECHECKED_QUEUES:]:
+        runner.check_queue.reset_mock()
+        runner.retry_postponed()
+        assert {call.args[0] for call in runner.check_queue.mock_calls} == {*turn, "work/bob/0/"}
+
+
+@pytest.mark.slow
+async def test_node_that_does_not_match_reports_mistakes_and_skipped_cleanup(cluster, caplog):
+    await cluster.join()
+    jobs, functions = await cluster.client.jobs("q"), cluster.client.functions
+    await jobs.use("item", secrets={"KEY": "mistyped"})
+    assert "there is no secret 'mistyped'" in caplog.text
+
+    name = await functions.start(CLEANS_UP, where=["gpu=yes"])
+    await eventually(lambda: functions.state(name), lambda state: state.until and not state.stays)
+    await cluster.server.__aexit__(None, None, None)
+    await functions.cancel(name)
+    assert "without cleanup" in (await functions.wait(name)).stderr

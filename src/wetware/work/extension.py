@@ -123,28 +123,31 @@ class WorkExtension(Extension):
 
         return [CARRIED_KEYS_META_ENTRY]
 
-    def check_placement(self, where: object) -> None:
+    def check_placement(self, where: object, *, any_version: bool = False) -> None:
         """See `placement.check_placement`."""
         me = self._cluster.heartbeat()
         if where or NO_WORK_META_ENTRY in me.meta:
             from wetware.work.placement import check_placement
 
             peers, beats = self._cluster.peers(), (each.beat for each in self._cluster.members())
-            check_placement(where, me, (beat for beat in beats if peers and peers.is_accepted(beat.peer)))
+            accepted = (beat for beat in beats if peers and peers.is_accepted(beat.peer))
+            check_placement(where, me, accepted, any_version=any_version)
 
     async def refusal_reason(self, account: str, spec: Mapping[str, Any]) -> str:
         """Return why this node would refuse an account's work with these arguments, or "" if it would not.
 
-        If they include a `where` that selects other nodes, this node has no objection.
+        If they include a `where` that selects other nodes, only what those probably share is checked.
         """
         from wetware.work.core.waiting import RunsElsewhereError
         from wetware.work.node.admission import AdmissionControl
 
         try:
-            if "where" in spec:
-                self.check_placement(spec["where"])
+            if "where" in spec:  # 0.2.0 places services, and the write of other work checks the versions
+                self.check_placement(spec["where"], any_version=True)
+        except RunsElsewhereError:
+            spec = {name: spec[name] for name in spec.keys() - {"dirs", "serve", "network", "grants"}}
         except WetwareError as error:
-            return "" if isinstance(error, RunsElsewhereError) else str(error)
+            return str(error)
         admission = self._admission or AdmissionControl(self._accounts, self._open_session)
         reason = await admission.refusal_reason(account, spec)
         return reason and f"node {self._cluster.heartbeat().peer}: {reason}"

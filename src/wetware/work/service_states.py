@@ -20,6 +20,7 @@ from wetware.work.core.replicas import (
     parse_run_key,
     replica_of,
 )
+from wetware.work.placement import describe_needed_node
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -121,7 +122,7 @@ class ServiceState:
             problem = f"replica {sick.number} is {'unhealthy' if sick.state == 'ready' else sick.state}"
             return "; ".join(filter(None, [f"{problem}: {sick.health}", self.trouble]))
         if self.where and all(copy.state == "waiting" for copy in self.copies):
-            return f"waiting for a node where {' and '.join(self.where)}"
+            return f"waiting for {describe_needed_node(self.where)}"
         if any(copy.version != self.version for copy in self.copies):
             done = sum(copy.version == self.version for copy in self.copies)
             return f"updating: {done} of {self.wished}"

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import RemoteError, WetwareError
 from wetware.work.core.replicas import STABLE_AFTER_SECONDS
+from wetware.work.placement import describe_needed_node
 from wetware.work.services import MAX_CONSECUTIVE_EXITS
 
 if TYPE_CHECKING:
@@ -48,10 +49,10 @@ async def wait_for_verdict(service: Service, age_of: Callable[[str], Awaitable[f
             stable_at[process] = clock() + STABLE_AFTER_SECONDS - await age_of(process)
         if {each.state for each in state.replicas} == {"waiting"} and not state.waiting:
             if clock() >= deadline:
-                needed = f" where {' and '.join(state.where)}" if state.where else ""
+                needed = describe_needed_node(state.where)
                 raise RemoteError(
-                    f"{service.name}: no node has started it within {CLAIM_TIMEOUT_SECONDS:g} s: it needs a "
-                    f"node{needed} that is new enough for its settings; `ww ls` lists the nodes"
+                    f"{service.name}: no node has started it within {CLAIM_TIMEOUT_SECONDS:g} s: it needs "
+                    f"{needed} and is new enough for its settings; `ww ls` lists the nodes"
                 )
         elif any(each.state == "failing" for each in looping) or all(
             each.process and clock() >= stable_at[each.process] for each in looping

@@ -10,6 +10,7 @@ from wetware.work.core.replicas import REPLICA_PREFIX, replica_of
 from wetware.work.core.stalls import DEADLOCKS
 from wetware.work.core.timetable import SCHEDULE_PREFIX
 from wetware.work.monitor.index import last_line
+from wetware.work.placement import describe_needed_node
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -110,7 +111,7 @@ def service_problems(index: WorkIndex, group: WorkGroup, now: float) -> Iterator
         causes = [_refusal_reason(group, REPLICA_PREFIX, str(slot)) for slot in group.replicas]
         causes += [replica.why for replica in group.replicas.values() if not replica.ready]
         if where := group.placement.get(service.version):
-            causes.append(f"it needs a node where {' and '.join(where)}")
+            causes.append(f"it needs {describe_needed_node(where)}")
         cause = next(filter(None, causes), "")
         if cause or now > group.service_changed + SERVICE_STARTUP_GRACE_SECONDS:
             title = f"Service {group.name} has {ready} of {_plural(service.copies, 'replica')} ready"

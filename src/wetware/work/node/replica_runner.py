@@ -63,6 +63,7 @@ from wetware.work.node.rollout import KnownService, Rollout
 from wetware.work.node.run_record import RunRecord
 from wetware.work.node.running_replica import RunningReplica
 from wetware.work.node.task_runner import TaskRunner
+from wetware.work.placement import describe_needed_node
 from wetware.work.services import ServiceSpec
 
 if TYPE_CHECKING:
@@ -183,7 +184,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         """Return why this node cannot run a service version, or "" if it can."""
         try:
             if not (is_for_me := self._is_eligible(version)) and version.where:
-                return f"it needs a node where {' and '.join(version.where)}"
+                return f"it needs {describe_needed_node(version.where)}"
             if refusal := await self._policy_refusal(queue, version):
                 return refusal
             if not is_for_me:  # after the policy, whose refusal other nodes probably share
