@@ -49,7 +49,7 @@ class Client:
     def metric(self, name):
         url = re.search(r"metrics at (\S+)", self.gateway.log())[1]
         text = httpx2.get(url, timeout=280, trust_env=False, verify=False).text
-        [value] = re.findall(rf"(?m)^wetware_{re.escape(name)} (\S+)$", text)
+        [value] = re.findall(rf"(?m)^wetware_{re.escape(name)} (\S+)$", text) or ["nan"]  # not reported yet
         return float(value)
 
     def mcp(self, method, **fields):
@@ -90,7 +90,7 @@ def test_processes_act_as_one_gateway_through_kills_and_a_restart(fleet):
         boxes = [client.create() for _ in range(2)]  # one in each process
         for _, access in boxes:
             assert [client.value(access, "n = globals().get('n', 0) + 1; n") for _ in "ab"] == ["1", "2"]
-        assert client.metric("gateway_request_seconds_count") == 6
+        until(lambda: client.metric("gateway_request_seconds_count") == 6)
         whole = {"blob_space_max_bytes": 40 << 30, "memory_max_bytes": 4 << 30, "store_voters": 1}
         whole |= {"cluster_sandboxes": 2, "awake_sandboxes": 2}
         until(lambda: {name: client.metric(name) for name in whole} == whole)
@@ -115,7 +115,7 @@ def test_processes_act_as_one_gateway_through_kills_and_a_restart(fleet):
         for restarts, number in enumerate((2, 1), 1):
             os.kill(processes_of(gateway)[number], signal.SIGKILL)
             until(lambda restarts=restarts: client.metric("gateway_process_restarts_total") == restarts)
-            until(lambda: client.metric("gateway_healthy"))
+            until(lambda: client.metric("gateway_healthy") == 1)
         assert client.metric("gateway_request_seconds_count") == counted
         assert [client.value(access, "n += 1; n") for _, access in boxes] == ["3", "3"]
         status = json.loads(fleet.ww("kv", "status", "--ns", "gateway", "--json", code=0).stdout)
@@ -242,3 +242,10 @@ def test_automatic_count_follows_the_cpus_and_the_memory(monkeypatch, cpus, gibi
     monkeypatch.setattr("wetware.base.cpus._quota", lambda: 64)
     monkeypatch.setattr(node_memory, "default_node_memory_limit", lambda: gibibytes << 30)
     assert plan.automatic_process_count() == count
+
+
+@pytest.mark.slow
+def test_policy_without_a_memory_limit_gets_a_note(fleet, tmp_path):
+    (policy := tmp_path / "policy.toml").write_text('[login]\npolicy = "allow"\ngrant = "all"')
+    with gateway_process(fleet.env, "--policy", policy) as gateway:
+        assert "a sandbox gets at most 256" in gateway.log()

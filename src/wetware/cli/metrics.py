@@ -81,10 +81,13 @@ class _Scrape(Collector):
 
 
 class NodeMetrics:
-    """The metrics of a node that has joined its cluster, except those whose prefixes are `omitted`."""
+    """The metrics of a node that has joined its cluster.
 
-    def __init__(self, node: Node, cluster: Cluster, omitted: tuple[str, ...] = ()) -> None:
-        self._omitted = omitted
+    Without `with_shared`, it omits those that are the same in all processes of a gateway, which adds them up.
+    """
+
+    def __init__(self, node: Node, cluster: Cluster, *, with_shared: bool = True) -> None:
+        self._with_shared = with_shared
         self._node = node
         self._cluster = cluster
         self._lag = Histogram()
@@ -133,14 +136,16 @@ class NodeMetrics:
         """Return the current metrics."""
         features = [extension.metrics for extension in self._node.guests.extensions]
         metrics: list[Metric] = []
-        failures = 0
+        failures, omitted = 0, () if self._with_shared else ("cluster_",)
         for source in (self._node_metrics, self._blob_metrics, *features):
+            if not self._with_shared and source in (self._blob_metrics, self._node.features.work.metrics):
+                continue
             try:
-                metrics += [each for each in await source() if not each.name.startswith(self._omitted)]
+                metrics += [each for each in await source() if not each.name.startswith(omitted)]
             except (WetwareError, OSError) as error:
                 failures += 1
                 _log.info("some metrics are unavailable: %s", error)
-        if not await self._store_responds():
+        if self._with_shared and not await self._store_responds():
             # This node's last known values would win against those of the majority, under `max`.
             current = [
                 each for each in metrics if each.name == _NODES or not each.name.startswith("cluster_")

@@ -33,8 +33,6 @@ _MAX_TEMPLATE_MEMORY: Final = 4 << 30
 _CPUS_PER_PROCESS: Final = 2
 """About as many as one node keeps busy with short runs (docs/guides/capacity.md)."""
 _MIN_AUTOMATIC_MEMORY_BYTES: Final = 2 << 30
-_SHARED_METRICS: Final = ("cluster_", "blob_space_")
-"""The prefixes of the metrics that are the same in all processes. Only the first reports them for the sum."""
 
 
 class _Running(NamedTuple):
@@ -51,12 +49,12 @@ class _Running(NamedTuple):
         return metrics_text([*(await self.node_metrics() if self.node_metrics else ()), *server.metrics()])
 
 
-def automatic_process_count() -> int:
+def automatic_process_count(max_memory: int | None = None) -> int:
     """Return the value of `--processes auto`."""
     from wetware.wasm.memory.node_memory import default_node_memory_limit
 
-    by_memory = default_node_memory_limit() // _MIN_AUTOMATIC_MEMORY_BYTES
-    return max(1, min(usable_cpus() // _CPUS_PER_PROCESS, by_memory))
+    memory = default_node_memory_limit() if max_memory is None else max_memory
+    return max(1, min(usable_cpus() // _CPUS_PER_PROCESS, memory // _MIN_AUTOMATIC_MEMORY_BYTES))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -141,6 +139,7 @@ class Plan:
         from wetware.gateway.endpoint import SHUTDOWN_SECONDS
         from wetware.gateway.sessions import EmbeddedBackend
         from wetware.tokens.client import TokenAdmin
+        from wetware.wasm.limits import Limits
 
         os.environ["WW_HINTS_FOR"] = "cluster"
         account, ns, cpus = account_key().peer, self.client["ns"], usable_cpus()
@@ -162,6 +161,11 @@ class Plan:
             ):
                 node.features.kept.gate().cores = -(-cpus // self.processes)
                 if setup.policy_file is not None:
+                    if (grant := member.policy.grant_of(account)) and grant.limits.memory is None:
+                        note(
+                            f"the policy sets no memory limit, so a sandbox gets at most "
+                            f'{format_size(Limits().memory)}: for more, add `limits = {{ memory = "4GiB" }}`'
+                        )
                     watch = setup.policy_file.watch(member.use_policy, lambda _, words, **_facts: note(words))
                     tasks.callback(asyncio.create_task(watch, name="policy file").cancel)
                 if self.installable:
@@ -180,7 +184,7 @@ class Plan:
                 if self.with_metrics:
                     from wetware.cli.metrics import NodeMetrics
 
-                    metrics = NodeMetrics(node, member, omitted=() if number == 1 else _SHARED_METRICS)
+                    metrics = NodeMetrics(node, member, with_shared=number == 1)
                     tasks.callback(asyncio.create_task(metrics.observe(), name="event loop lag").cancel)
                     gather = metrics.gather
                 yield _Running(EmbeddedBackend(node), token, gather)

@@ -49,9 +49,9 @@ class _ProcessCountType(TextParamType):
     name = "N|auto"
 
     def read(self, text: str) -> int:
-        """Return the number of processes."""
+        """Return the number of processes; 0 for `auto`, which depends on other options."""
         if text == "auto":
-            return automatic_process_count()
+            return 0
         if text not in map(str, range(1, _MAX_PROCESSES + 1)):
             raise ValueError(f"{text!r:.40} is not a number from 1 to {_MAX_PROCESSES}, or `auto`")
         return int(text)
@@ -133,6 +133,7 @@ def gateway(
     if not all(map(find_spec, ("fastapi", "mcp", "python_multipart", "uvicorn"))):
         raise LocalError(f"ww gateway requires the extra `gateway`: {extra_command('gateway')}")
     node = NodeOptions.pop_from(options)
+    processes = processes or (1 if node.volumes or node.policy else automatic_process_count(node.max_memory))
     given = dict(options)
     pop_network_options(options)
     network = {name: value for name, value in given.items() if name not in options}

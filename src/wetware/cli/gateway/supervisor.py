@@ -64,6 +64,7 @@ class _Slot:
         metrics: its latest metrics.
         reported: set when they arrive.
         missed_pings: the number of pings since its last message.
+        messages: the number of messages from it.
         started: set once a process has served.
         idle: set while no process has requests.
         released: set once the process may exit for good.
@@ -78,7 +79,7 @@ class _Slot:
         self.control: Control | None = None
         self.metrics, self.reported = "", asyncio.Event()
         self.started, self.idle, self.released = asyncio.Event(), asyncio.Event(), asyncio.Event()
-        self.code = self.missed_pings = 0
+        self.code = self.missed_pings = self.messages = 0
 
     def kill(self) -> None:
         """Kill the process, if it still runs."""
@@ -235,6 +236,7 @@ class Supervisor:
     async def _listen(self, slot: _Slot, control: Control, connections: Channel) -> None:
         async for kind, text in control.messages():
             slot.missed_pings = 0
+            slot.messages += 1
             if kind == "serving":
                 self._token = self._token or text
                 self._dealer.channels.append(connections)
@@ -264,17 +266,18 @@ class Supervisor:
         from wetware.cli.gateway.joint_metrics import add_metrics
         from wetware.cli.metrics import metrics_text
 
-        serving = 0
+        asked: dict[_Slot, int] = {}
 
         async def ask(slot: _Slot) -> None:
-            nonlocal serving
             if slot.control is not None and not slot.idle.is_set():
+                asked[slot] = slot.messages
                 slot.reported.clear()
+                slot.control.send("ping")  # a process that serves may still be slow to gather its metrics
                 slot.control.send("metrics")
                 await slot.reported.wait()
-                serving += 1
 
         await _wait_for(map(ask, self._slots), METRICS_TIMEOUT_SECONDS)
+        serving = sum(slot.messages > before for slot, before in asked.items())
         own = [
             Metric("gateway_processes", "Processes that serve requests.", serving),
             Metric("gateway_process_restarts_total", "Processes that were replaced.", self._restarts),
