@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, TypedDict, cast
 
 from wetware.accounts.work_session import WorkSession
-from wetware.errors import LocalError
+from wetware.errors import LocalError, RemoteError
 from wetware.kept.node.ledger import RECORD_PREFIX, Address, Entry
 from wetware.kv.internal_records import InternalRecords
 from wetware.wasm.limits import Limits
-from wetware.work.core.waiting import RefusedError, RunsElsewhereError
+from wetware.work.core.waiting import RunsElsewhereError
 from wetware.work.node.admission import AdmissionControl
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ async def template_users(store: ClusterStore, registry: Registry, work: WorkExte
                 work.check_placement(where)
         except RunsElsewhereError:  # this node's policy and volumes say nothing about it
             user["limits"] = _sizes(template)
-        except (LocalError, RefusedError) as error:
+        except (LocalError, RemoteError) as error:
             user["problem"] = str(error)
         else:
             user["limits"], given = _sizes(template), template.sandbox_spec["limits"]

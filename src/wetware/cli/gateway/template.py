@@ -16,12 +16,14 @@ from wetware.cli.gateway.operator import ClientOptions, Report, administer
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
 from wetware.cli.results import SilentResult, Table
+from wetware.errors import WetwareError
 from wetware.tokens.errors import NotPermittedError
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
 
     from wetware.tokens.client import TokenAdmin
+    from wetware.tokens.template_users import TemplateUser
 
 __all__ = ["ls", "rm", "set_", "template"]
 
@@ -39,17 +41,24 @@ def template() -> None:
     """Manage the packages, limits and grants of the gateway's sandboxes (docs/reference/template-keys.md)."""
 
 
+async def _scan(admin: TokenAdmin) -> list[TemplateUser] | None:
+    try:
+        return await admin.template_users()
+    except WetwareError as error:
+        why = "this node is too old" if isinstance(error, NotPermittedError) else error
+        note(f"cannot name the sandboxes that the change affects ({why}): see `ww sandbox ls`")
+        return None
+
+
 @contextlib.asynccontextmanager
 async def _naming_sandboxes(admin: TokenAdmin) -> AsyncIterator[None]:
     """Warn of the sandboxes that a change of templates keeps from waking."""
-    try:
-        before = {(each["account"], each["template"]): each for each in await admin.template_users()}
-    except NotPermittedError:
-        note("this node is too old to name the sandboxes that the change affects: see `ww sandbox ls`")
-        yield
-        return
+    users = await _scan(admin)
     yield
-    for user in await admin.template_users():
+    if users is None:
+        return
+    before = {(each["account"], each["template"]): each for each in users}
+    for user in await _scan(admin) or ():
         old = before.get((user["account"], user["template"]), {**user, "problem": ""})
         lowered = [
             f"{format_size(size)} of {name}"
