@@ -239,6 +239,13 @@ async def test_purge_deletes_retained_objects_and_a_node_without_the_delay_is_na
         assert not s3.parts()
 
 
+async def test_doctor_compares_the_delays_of_deletion(s3, tmp_path):
+    async with cluster_with(tmp_path, URL, f"{URL}?delete_after=1h") as cluster:
+        for delay in None, 60, 3600:
+            bucket_of(cluster).bucket.delete_after = delay
+            assert ("delete_after=3600s" in (await doctor(cluster))[1]) == (delay != 3600)
+
+
 async def test_nodes_delete_replaced_blobs_and_then_make_no_requests(s3, tmp_path, monkeypatch):
     monkeypatch.setattr(bucket_blobs, "ROUND_SECONDS", 0.2)
     async with cluster_with(tmp_path, URL, URL) as cluster:

@@ -48,8 +48,11 @@ async def _check_blob_store(health: ClusterHealth) -> Outcome:
     if not urls:
         return "ok", "the nodes replicate the blobs", ""
     name, problems = health.node_name, defaultdict(list)
+    delay = max(each.get("delete_after", 0) for each in reports.values())
     for peer, report in reports.items():
         problem = report["problem"] or ("" if report["url"] else "started without --blob-store")
+        if not problem and report.get("delete_after", 0) < delay:
+            problem = f"deletes objects sooner than other nodes, which have ?delete_after={delay:.0f}s"
         problems[problem or (f"uses {report['url']}" if len(urls) > 1 else "")].append(name(peer))
     problems["unreachable"] = [name(each.row.peer) for each in silent]
     if found := [

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Final, TypedDict
+from typing import TYPE_CHECKING, Final, NotRequired, TypedDict
 
 from wetware.errors import WetwareError
 from wetware.kv.bucket.objects import BucketError
@@ -27,6 +27,7 @@ class BucketReport(TypedDict):
         problem: why the node cannot use its bucket, or cannot move or delete blobs; usually empty.
         waiting: the number of referenced blobs that are not in the bucket.
         other_folders: the folders of other stores under the same prefix.
+        delete_after: the node's delay of deletion, in seconds. 0.2.0 has none.
     """
 
     url: str
@@ -34,6 +35,7 @@ class BucketReport(TypedDict):
     problem: str
     waiting: int
     other_folders: list[str]
+    delete_after: NotRequired[float]
 
 
 async def bucket_report(store: ClusterStore) -> BucketReport:
@@ -43,7 +45,7 @@ async def bucket_report(store: ClusterStore) -> BucketReport:
     report = BucketReport(url="", store_url=home.url if home else "", problem="", waiting=0, other_folders=[])
     if blobs is None:
         return report
-    report["url"] = blobs.bucket.url
+    report["url"], report["delete_after"] = blobs.bucket.url, blobs.bucket.delete_after or 0
     try:
         async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
             folders = await blobs.bucket.try_all_requests()
