@@ -93,8 +93,10 @@ def test_named_session_gets_its_whole_expiry_after_its_holder_was_lost(monkeypat
     virtual_time.run(run())
 
 
-@pytest.mark.parametrize(("only_files", "seconds"), [(False, 50), (True, 58)])
-def test_stop_repeats_a_save_until_its_deadline(monkeypatch, only_files, seconds):
+@pytest.mark.parametrize(
+    ("box", "only_files", "seconds"), [("a1", False, 50), ("a1", True, 58), ("n1", False, 58)]
+)
+def test_stop_repeats_a_save_until_its_deadline(monkeypatch, box, only_files, seconds):
     async def main():
         world, clock = World(monkeypatch), asyncio.get_running_loop().time
         ledger.time.monotonic = clock
@@ -102,7 +104,9 @@ def test_stop_repeats_a_save_until_its_deadline(monkeypatch, only_files, seconds
         async with world.node() as node:
             began, node._save = clock(), AsyncMock(side_effect=BrokenError("down"))
         with pytest.raises(BrokenError):
-            await node.save(None, SimpleNamespace(files_are_newer=only_files), None)
+            await node.save(
+                ledger.Claim(Address("ada", box), 1), SimpleNamespace(files_are_newer=only_files), None
+            )
         assert clock() - began == pytest.approx(seconds, abs=1.1)
 
     virtual_time.run(main())

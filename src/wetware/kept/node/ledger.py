@@ -31,6 +31,7 @@ from weakref import WeakValueDictionary
 
 from wetware.base.versions import TooNewError, Version, readable_fields, with_version
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
+from wetware.kept.node.access import NAMED_MARK
 from wetware.kept.node.timeouts import Timeouts
 from wetware.kept.records import (
     NoSandboxError,
@@ -454,7 +455,8 @@ class Ledger:
             try:
                 return await self._save(claim, snapshot, change, release=release)
             except BrokenError as error:
-                margin = 2 * _RETRY_SECONDS if snapshot.files_are_newer else _FILES_ONLY_SECONDS
+                has_fallback = not (snapshot.files_are_newer or claim.address.id.startswith(NAMED_MARK))
+                margin = _FILES_ONLY_SECONDS if has_fallback else 2 * _RETRY_SECONDS
                 is_final = isinstance(error, FencedError) or error.error_code == _DISK_FAILURE
                 if is_final or time.monotonic() + margin >= self.stop_deadline:
                     raise
