@@ -1,17 +1,25 @@
 """A sandbox that cannot wake keeps its files readable, and a full node accepts no new sandbox."""
 
+import asyncio
 import errno
 import os
+from unittest.mock import AsyncMock, Mock, patch
 
 import pytest
+import virtual_time
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 from tenant_cluster import TENANT
 
 from wetware.cli.gateway.template import _naming_sandboxes
-from wetware.errors import LimitError, LocalError, WetwareError
+from wetware.cluster.core.policy import LoginDeniedError
+from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
 from wetware.kept.node import stranded
+from wetware.kept.node.ledger import Address
 from wetware.kept.records import StateLostError
+from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.services.blobs.incoming import BusyError
+from wetware.tokens.registry import Registry
 from wetware.wasm.wasi2.file_nodes import SavedFile
 from wetware.wasm.wasi2.saved_files import SavedFiles
 
@@ -41,9 +49,15 @@ async def test_change_of_a_template_names_its_sandboxes_whose_files_stay_readabl
         box, access = created["sandboxID"], {"x-access-token": created["envdAccessToken"]}
         await http.post("/files?path=f", content=CONTENT, headers=access)
         await http.post(f"/sandboxes/{box}/pause")
+        with patch.object(Registry, "sandbox_template", side_effect=LoginDeniedError("not admitted")):
+            assert not await change({"idle": 600})
+        for scans in [BrokenError("down")], [[], BrokenError("down")]:
+            with patch.object(admin, "template_users", side_effect=scans):
+                assert "cannot name" in await change({"idle": 600})
         for table in (
             None,
             {"accounts": []},
+            {"where": ["zone=nowhere"]},
             {"secrets": {"A": "absent"}},
             {"limits": {"files": 1000}},
             {"limits": {"memory": "8MiB"}},
@@ -53,7 +67,7 @@ async def test_change_of_a_template_names_its_sandboxes_whose_files_stay_readabl
             listed = await http.post("/filesystem.Filesystem/ListDir", json={"path": "~"}, headers=access)
             assert [each["name"] for each in listed.json()["entries"]] == ["f"]
             refused = await http.post("/files?path=g", content=b"new", headers=access)
-            assert (refused.status_code != 404, "cannot wake" in refused.text) == (True, True)
+            assert (refused.status_code, "cannot wake" in refused.text) == (409, True)
             assert not keeper.awake
             assert not await change({"idle": 600})
         assert (await http.post("/files?path=g", content=b"new", headers=access)).is_success
@@ -77,6 +91,35 @@ async def test_read_without_a_process_reports_losses_and_bypasses_no_leash(tmp_p
         for request in box.fork, lambda: box.files.read("/tmp/f"):
             with pytest.raises(WetwareError, match="cannot wake"):
                 await request()
+
+
+@pytest.mark.parametrize("fault", [LocalError("cannot start a worker"), BusyError("busy")])
+def test_fault_of_the_node_is_no_refusal(fault):
+    with pytest.raises(WetwareError) as raised, stranded.waking():
+        raise fault
+    assert raised.value is fault
+
+
+def test_loaded_saves_are_bounded_in_bytes_and_unused_once_a_node_holds_the_sandbox():
+    async def main():
+        entry = Mock(holder="", cid=str(BlobCid.of(b"")))
+        ledger, files = Mock(get=AsyncMock(return_value=entry)), Mock(nodes={}, weight=lambda: 100 << 20)
+        load = ledger.sessions.for_account().open = AsyncMock(return_value=Mock(files=files))
+        saves = stranded.StrandedFiles(ledger)
+
+        async def read(boxes):
+            return [await saves.read(Address("ada", box), None, "stat", b"/", 0) for box in boxes]
+
+        assert (all(await read("abcdeabcde")), load.call_count) == (True, 5)
+        await asyncio.sleep(6)
+        assert (all(await read("fa")), load.call_count) == (True, 7)
+        await asyncio.sleep(6)
+        assert [each.id for each in saves._open] == ["f", "a"]
+        entry.holder = "another node"
+        assert await read("a") == [None]
+
+    with patch("asyncio.to_thread", AsyncMock(side_effect=lambda call, *given: call(*given))):
+        virtual_time.run(main())
 
 
 def test_saved_tree_is_read_like_a_file_system():

@@ -15,7 +15,7 @@ async def kept_cluster(path, count=1, **entries):
 
         async def template(_account, name):
             if name not in cluster.templates:
-                raise LocalError(f"there is no template {name!r}")
+                raise LocalError(f"there is no template {name!r}").with_code("no-template")
             return cluster.templates[name]
 
         cluster.kept = [node.guests.features.kept for node in cluster.nodes]

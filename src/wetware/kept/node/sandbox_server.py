@@ -287,16 +287,19 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         keeper = self._access.keeper()
         # A leash sees only the requests that go through a process.
         may_read = operation in READ_OPERATIONS and not keeper.launcher.is_leashed(self._access.account)
-        try:
-            if not (may_read and await keeper.stranded.is_open(self._address)):
-                return await self._file_of_process(request)
-        except WetwareError as error:
-            if not may_read or error.error_code != CANNOT_WAKE:
-                raise
-        async with self._sending_errors(), keeper.lock_of(self._address):
-            reply = await keeper.stranded.read(self._address, self._known, operation, path, offset)
-        self._access.check()  # the account may have been revoked meanwhile
-        return reply
+        for _ in range(3):  # another node may wake it meanwhile, or only try to
+            try:
+                if not (may_read and await keeper.stranded.is_open(self._address)):
+                    return await self._file_of_process(request)
+            except WetwareError as error:
+                if not may_read or error.error_code != CANNOT_WAKE:
+                    raise
+            async with self._sending_errors(), keeper.lock_of(self._address):
+                reply = await keeper.stranded.read(self._address, self._known, operation, path, offset)
+            self._access.check()  # the account may have been revoked meanwhile
+            if reply is not None:
+                return reply
+        return await self._file_of_process(request)
 
     async def _file_of_process(
         self, request: sandbox_capnp.Sandbox_FileParams_Fields

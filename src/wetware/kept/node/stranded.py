@@ -16,19 +16,18 @@ import errno
 import posixpath
 import stat
 from itertools import islice
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.units import format_size
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.kept.placement import CANNOT_WAKE
-from wetware.kept.records import NoSandboxError
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.store import NoBlobError
-from wetware.wasm.python.session_format import InvalidSessionError
 from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, bytes_of, text_of
 from wetware.wasm.wasi2 import saved_files
 from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES
 from wetware.wasm.wasi2.saved_files import NO_FILES, ROOT, TMP, SavedFiles, SavedNode, is_valid_name
+from wetware.work.core.waiting import RefusedError
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -44,7 +43,9 @@ __all__ = ["READ_OPERATIONS", "StrandedFiles", "check_fits", "waking"]
 READ_OPERATIONS: Final = frozenset({"read", "stat", "readlink", "list", "list-mounts"})
 OPEN_SECONDS: Final = 10.0
 """How long reads use a loaded save, before one tries again to wake its sandbox."""
-_MAX_OPEN_PER_ACCOUNT: Final = 4
+_MAX_OPEN_BYTES: Final = 512 << 20
+"""For each account. Its latest save stays loaded even if it is larger."""
+_MIN_SAVE_BYTES: Final = 1 << 20
 _MAX_LINKS: Final = 40
 _EMPTY_FOLDER: Final = SavedNode(stat.S_IFDIR | 0o755, 0)
 
@@ -59,7 +60,8 @@ def waking() -> Iterator[None]:
         if isinstance(error, LimitError) and error.limit in ("memory", "files"):
             refusal = LimitError(problem, limit=error.limit, used=error.used, allowed=error.allowed)
             raise refusal.with_code(CANNOT_WAKE) from None
-        if isinstance(error, BrokenError | LimitError | InvalidSessionError | NoSandboxError):
+        # `where` and secrets raise a plain `RemoteError`. Its other subclasses report failures.
+        if type(error) not in (RemoteError, RefusedError) and error.error_code != "no-template":
             raise
         raise LocalError(problem).with_code(CANNOT_WAKE) from None
 
@@ -85,28 +87,37 @@ async def check_fits(saved: LoadedSession, limits: Limits) -> None:
                 ).with_code(CANNOT_WAKE)
 
 
+class _OpenSave(NamedTuple):
+    cid: str
+    files: SavedFiles
+    size: int
+    timer: asyncio.TimerHandle
+
+
 class StrandedFiles:
     """Reads the last saves of sandboxes. A save stays loaded briefly, for the requests of a download."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._open: dict[Address, tuple[str, SavedFiles]] = {}  # with the CID, oldest first
+        self._open: dict[Address, _OpenSave] = {}  # oldest first
 
     async def is_open(self, address: Address) -> bool:
         """Return whether a sandbox could not wake a moment ago, and still sleeps with the same save."""
         if (known := self._open.get(address)) is None:
             return False
         entry = await self._ledger.get(address)
-        return not entry.holder and entry.cid == known[0]
+        return not entry.holder and entry.cid == known.cid
 
     async def read(
         self, address: Address, known: Receipt, operation: str, path: memoryview, offset: int
-    ) -> Reply:
-        """Perform one of `READ_OPERATIONS`. The caller holds the sandbox's lock."""
-        entry = await self._ledger.get(address)
-        (entry.record if entry.holder else entry.record.without_holder()).check_losses(known)
-        cid, files = self._open.get(address, ("", NO_FILES))
-        if cid != entry.cid:
+    ) -> Reply | None:
+        """Perform one of `READ_OPERATIONS`, unless a node holds the sandbox. The caller holds its lock."""
+        if (entry := await self._ledger.get(address)).holder:
+            return None
+        entry.record.without_holder().check_losses(known)
+        if (save := self._open.get(address)) and save.cid == entry.cid:
+            files = save.files
+        else:
             files = await self._load(address, entry.cid) if entry.cid else NO_FILES
         if len(path) > MAX_PATH_BYTES:
             return {"errno": errno.ENAMETOOLONG}
@@ -121,10 +132,12 @@ class StrandedFiles:
             files = (await sessions.open(BlobCid.parse(cid), files_only=True)).files
         except NoBlobError as error:
             raise BrokenError(f"cannot load the sandbox's saved files ({error}): try again") from None
-        self._open[address] = cid, files
-        for old in [each for each in self._open if each.account == address.account][:-_MAX_OPEN_PER_ACCOUNT]:
-            del self._open[old]
-        asyncio.get_running_loop().call_later(OPEN_SECONDS, self._open.pop, address, None)
+        size = total = max(await asyncio.to_thread(files.weight), _MIN_SAVE_BYTES)
+        for old in [each for each in reversed(self._open) if each.account == address.account]:
+            if old == address or (total := total + self._open[old].size) > _MAX_OPEN_BYTES:
+                self._open.pop(old).timer.cancel()
+        timer = asyncio.get_running_loop().call_later(OPEN_SECONDS, self._open.pop, address, None)
+        self._open[address] = _OpenSave(cid, files, size, timer)
         return files
 
 
