@@ -56,6 +56,7 @@ MAX_TRANSFERS_PER_ACCOUNT: Final = 8
 _URL_PATTERN: Final = re.compile(
     r"(?i:s3)://([\w.-]{1,255})((?:/[\w=+-][\w.=+-]*)*)/?(?:\?delete_after=([\w.-]{0,20}))?", re.ASCII
 )
+_TRUE_WORDS: Final = ("1", "true", "on", "yes", "y")
 _ENDPOINT_VARIABLES: Final = ("AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3")
 _ENDPOINT_PATTERN: Final = re.compile(
     r"(?i:https?)://([\w.-]+|\[[\da-fA-F:.]+\])(:\d{1,5})?(/[\w./~%-]*)?", re.ASCII
@@ -217,13 +218,15 @@ class Bucket:
             Metric("bucket_available", "0 while it fails or is slow.", not self.problem),
         ]
 
-    async def _request(self, method: str, send: Callable[[], Awaitable[T]], size: int = 0) -> T | None:
+    async def _request(
+        self, method: str, send: Callable[[], Awaitable[T]], size: int = 0, *, copies: bool = True
+    ) -> T | None:
         """Send a request that transfers `size` bytes. Return None if its object does not exist."""
         self.requests[method] += 1
         self._started[token := object()] = asyncio.get_running_loop().time()
         try:
             result = await self._with_retries(
-                method, partial(self._guard.run, send, size) if self._guard else send
+                method, partial(self._guard.run, send, size, copies=copies) if self._guard else send
             )
         finally:
             del self._started[token]
@@ -261,8 +264,9 @@ class Bucket:
             raise self._error()
 
     async def _run_probe(self) -> None:
-        with contextlib.suppress(BucketError):
-            await self.read("probe", 0, 1)  # not HEAD, whose response states no cause
+        with contextlib.suppress(BucketError, TimeoutError):
+            async with asyncio.timeout(SLOW_REQUEST_SECONDS):  # a stalled probe would hide a recovery
+                await self.read("probe", 0, 1)  # not HEAD, whose response states no cause
         self._probe, self._probe_due = None, asyncio.get_running_loop().time() + PROBE_INTERVAL_SECONDS
 
     def close(self) -> None:
@@ -282,10 +286,11 @@ class Bucket:
             raise self._error()
         return folders
 
-    async def put(self, name: str, content: bytes) -> None:
+    async def put(self, name: str, content: bytes, *, overwrites: bool = False) -> None:
         """Write an object in one request, so that a crash leaves no incomplete multipart upload."""
         send = partial(self._client.put_async, name, content, use_multipart=False)
-        await self._request("PUT", send, len(content))
+        # After a copy has succeeded, the original could still arrive, and undo a later write.
+        await self._request("PUT", send, len(content), copies=not overwrites)
         self.transferred["sent"] += len(content)
 
     async def size(self, name: str) -> int | None:
@@ -309,8 +314,10 @@ class Bucket:
             await self._client.delete_async(list(names))
             return True
 
-        # Each object may take a request, so it gets a second. obstore stops at the first that is missing.
-        if not await self._request("DELETE", send, len(names) * MIN_BYTES_PER_SECOND) and len(names) > 1:
+        # obstore would repeat a batch from its start, and stops at the first object that is missing.
+        singly = len(names) > 1 and os.environ.get("AWS_DISABLE_BULK_DELETE", "").lower() in _TRUE_WORDS
+        size = len(names) * MIN_BYTES_PER_SECOND  # a second for each object
+        if singly or (not await self._request("DELETE", send, size) and len(names) > 1):
             await self.transfer_all("", ([name] for name in names), self.delete)
 
     async def folders(self) -> list[str]:

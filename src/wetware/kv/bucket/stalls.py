@@ -28,9 +28,10 @@ class StallGuard:
     def __init__(self, ping: Callable[[], Awaitable[object]]) -> None:
         self._ping, self._copying = ping, asyncio.Lock()
 
-    async def run(self, send: Callable[[], Awaitable[T]], size: int) -> T:
+    async def run(self, send: Callable[[], Awaitable[T]], size: int, *, copies: bool) -> T:
         """Send a request that transfers `size` bytes. Raises its error, or `TimeoutError`."""
-        tasks = asyncio.ensure_future(send()), asyncio.create_task(self._send_copies(send))
+        tasks = [asyncio.ensure_future(send())]
+        tasks += [asyncio.create_task(self._send_copies(send))] if copies else []
         try:
             async with asyncio.timeout(3 * STALL_SECONDS + size / MIN_BYTES_PER_SECOND):
                 await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -41,8 +42,10 @@ class StallGuard:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _send_copies(self, send: Callable[[], Awaitable[T]]) -> T:
+        sent_at = (clock := asyncio.get_running_loop().time)()
         while True:
-            await asyncio.sleep(STALL_SECONDS)
+            await asyncio.sleep(sent_at + STALL_SECONDS - clock())  # no pause after a copy has timed out
+            sent_at = clock()
             try:
                 async with asyncio.timeout(STALL_SECONDS), self._copying:
                     return await send()
