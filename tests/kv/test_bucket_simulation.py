@@ -5,6 +5,7 @@ import contextlib
 import copy
 import random
 from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 import virtual_time
@@ -109,7 +110,8 @@ class SimulatedNode:
         self.world = world
         self.catalog = Catalog(self, Bucket("s3://simulated", world))
         self.catalog.bucket._guard = None  # a request may take any time
-        self.collector = Collector(self, self.catalog, self.identity)
+        self.limits = {}
+        self.collector = Collector(self, self.catalog, self.identity, self.limits.get)
 
     async def identity(self):
         return self.world.identity
@@ -345,12 +347,13 @@ def test_damaged_record_stops_all_deletion(kind, value):
     virtual_time.run(main())
 
 
-@pytest.mark.parametrize("end", ["time", "count"])
+@pytest.mark.parametrize("end", ["time", "count", "bytes"])
 def test_objects_of_a_snapshot_are_retained_until_a_bound(monkeypatch, caplog, end):
     async def main():
         monkeypatch.setattr(collector_module, "time", SimpleNamespace(time=asyncio.get_running_loop().time))
+        monkeypatch.setattr(catalog_module, "time", collector_module.time)
         node = SimulatedNode(world := World(0))
-        node.catalog.bucket.delete_after = 3600
+        node.catalog.bucket.delete_after, node.limits["ada"] = 3600, 3  # the old blob has 23 bytes
         await node.save("ada", "key", [b"old"])
         snapshot = world.needed_objects()
         await node.save("ada", "key", [b"new"])
@@ -360,12 +363,14 @@ def test_objects_of_a_snapshot_are_retained_until_a_bound(monkeypatch, caplog, e
         requests = world.requests
         await collect_all(node)
         assert (snapshot <= world.stored_parts(), world.requests) == (True, requests)
+        if end == "bytes":
+            node.limits["ada"] = 2
         if end == "count":
             monkeypatch.setattr(collector_module, "MAX_RETAINED_OBJECTS", 1)
         await asyncio.sleep(100 if end == "time" else 0)
         await collect_all(node)
         assert world.stored_parts() == world.needed_objects()
-        assert ("lower delete_after" in caplog.text) == (end == "count")
+        assert ("lower delete_after" in caplog.text) == (end != "time")
 
     virtual_time.run(main())
 
@@ -377,12 +382,23 @@ def test_objects_of_a_snapshot_are_retained_until_a_bound(monkeypatch, caplog, e
         (lambda _: (0, 503), False, 15, "throttling"),
         (lambda _: (0, 400), False, 0, "400"),
         (lambda at: (1e6 if at < 1 else 0, 200), False, 10, ""),
+        (lambda at: (1e6 if at < 11 else 0, 200), False, 20, ""),
         (lambda _: (100, 200), False, 100, ""),
         (lambda at: (100, 500 if at < 1 else 200), False, 200, ""),
         (lambda _: (1e6, 200), True, 30, "timed out"),
         (lambda _: (1e6, 200), False, 158, "timed out"),
     ],
-    ids=["throttled", "down", "refused", "stalled", "slow", "slow and failing", "silent", "no uploads"],
+    ids=[
+        "throttled",
+        "down",
+        "refused",
+        "stalled",
+        "dropped",
+        "slow",
+        "slow and failing",
+        "silent",
+        "no uploads",
+    ],
 )
 def test_time_bounds_a_request(respond, is_silent, seconds, cause):
     async def main():
@@ -416,3 +432,25 @@ async def test_missing_object_does_not_stop_the_deletion_of_others():
     assert not world.objects
     with pytest.raises(BucketError, match="does not exist"):
         await Bucket("", world).delete(["status code: 404 NoSuchBucket"])
+
+
+def test_overwrite_has_no_copy_and_a_stalled_probe_is_replaced():
+    async def main():
+        client = Mock(put_async=Mock(side_effect=lambda *_, **__: asyncio.sleep(1e6)))
+        client.get_range_async.side_effect = asyncio.Future(), FileNotFoundError()
+        bucket = Bucket("", client)
+        for request in bucket.put("sweeps", b"1", overwrites=True), bucket.check_available():
+            with pytest.raises(BucketError, match="timed out"):
+                await request
+        await asyncio.sleep(7)
+        await bucket.check_available()
+        assert (client.put_async.call_count, bucket.requests["GET"]) == (1, 2)
+
+    virtual_time.run(main())
+
+
+def test_deletion_without_bulk_requests_repeats_only_the_failed_object(monkeypatch):
+    monkeypatch.setenv("AWS_DISABLE_BULK_DELETE", "True")
+    delete = AsyncMock(side_effect=[None, OSError("status code: 503"), None])
+    virtual_time.run(Bucket("", Mock(delete_async=delete)).delete(["a", "b"]))
+    assert [each.args[0] for each in delete.call_args_list] == [["a"], ["b"], ["b"]]

@@ -76,7 +76,9 @@ class BucketBlobs:
 
     def __init__(self, bucket: Bucket, store: ClusterStore, blobs: NodeBlobs[PeerId]) -> None:
         self.bucket, self.catalog = bucket, Catalog(store, bucket)
-        self.collector = Collector(store, self.catalog, store.identity)
+        self.collector = Collector(
+            store, self.catalog, store.identity, lambda each: blobs.rights_of(each).limit
+        )
         self.quota = BucketQuota(self.catalog, store.blobs.references)
         self.problems: dict[str, str] = {}
         self.is_stopping = self._has_given_up = False

@@ -19,7 +19,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import secrets
+import time
 from itertools import islice
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
@@ -30,11 +32,13 @@ from wetware.kv.bucket.records import (
     EPOCH_PREFIX,
     HOME_KEY,
     PART_PREFIX,
+    RETAINED_PREFIX,
     TRASH_PREFIX,
     BlobRecord,
     Home,
     Listing,
     PartRecord,
+    Retained,
 )
 from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION_KEYS, Item, Space, Transaction
 from wetware.kv.durability import has_changed
@@ -47,7 +51,7 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Committed
     from wetware.services.blobs.core.blob_cid import BlobCid
 
-__all__ = ["Catalog", "ForeignBucketError", "Records", "batches", "trash_record"]
+__all__ = ["Catalog", "ForeignBucketError", "Records", "batches"]
 
 T = TypeVar("T")
 
@@ -241,7 +245,7 @@ class Catalog:
         unique = {part.id: part for part in parts}
         async with admit or contextlib.nullcontext():
             epoch, records, new = await self.claim(owner, parts, space)
-        stored: set[str] = set()
+        stored: dict[str, int] = {}
 
         async def store(part: Part) -> None:
             name = records[part.id].name
@@ -250,7 +254,7 @@ class Catalog:
             if name in new or name in self.damaged or not await self._exists(f"{folder}/{name}", part.size):
                 await self.bucket.put(f"{folder}/{name}", await read(part))
                 self.damaged.discard(name)
-            stored.add(name)
+            stored[name] = part.size
 
         async with self.renewing(owner, [PART_PREFIX + part for part in unique]):
             while True:
@@ -261,9 +265,9 @@ class Catalog:
                     return epoch
                 epoch, records, new = await self.claim(owner, parts, space)
                 # Their records were removed, and the uploads may have arrived after the deletions.
-                for lost in batches(stored - {record.name for record in records.values()}):
-                    await self.commit(_transaction({}, trash_record(lost)))
-                    stored.difference_update(lost)
+                for lost in batches(stored.keys() - {record.name for record in records.values()}):
+                    trash = self.trash_record(owner, {name: stored.pop(name) for name in lost})
+                    await self.commit(_transaction({}, trash))
 
     async def _exists(self, path: str, size: int) -> bool:
         """Ask the bucket: an upload may have failed, or the store may be back at an earlier state."""
@@ -276,10 +280,12 @@ class Catalog:
             self._found_until[path] = clock() + RENEW_SECONDS
         return True
 
-
-def trash_record(names: Sequence[str]) -> dict[str, bytes]:
-    """Return the record that has objects deleted."""
-    return {TRASH_PREFIX + secrets.token_hex(16): " ".join(names).encode()}
+    def trash_record(self, owner: str, sizes: Mapping[str, int]) -> dict[str, bytes]:
+        """Return the record that has objects deleted, after the bucket's delay."""
+        if self.bucket.delete_after:
+            retained = Retained(math.ceil(time.time()), sum(sizes.values()), list(sizes), owner)
+            return {RETAINED_PREFIX + secrets.token_hex(16): retained.encode()}
+        return {TRASH_PREFIX + secrets.token_hex(16): " ".join(sizes).encode()}
 
 
 def _transaction(

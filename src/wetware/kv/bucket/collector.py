@@ -17,23 +17,15 @@ Tests: `tests/kv/test_bucket_simulation.py`.
 from __future__ import annotations
 
 import logging
-import math
-import secrets
 import time
 from collections import Counter
+from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
 from wetware.kv.blob_references import BlobReferences
-from wetware.kv.bucket.catalog import batches, trash_record
-from wetware.kv.bucket.records import (
-    COLLECTOR_KEY,
-    EPOCH_PREFIX,
-    HOME_KEY,
-    PART_PREFIX,
-    RETAINED_PREFIX,
-    Retained,
-)
+from wetware.kv.bucket.catalog import batches
+from wetware.kv.bucket.records import COLLECTOR_KEY, EPOCH_PREFIX, HOME_KEY, PART_PREFIX
 from wetware.kv.core.transaction import Space, Transaction
 from wetware.services.blobs.core.blob_cid import digest_of
 
@@ -55,6 +47,8 @@ _TRASH_RECORDS_PER_REQUEST: Final = 15
 """S3 deletes at most 1,000 objects in one request."""
 MAX_RETAINED_OBJECTS: Final = 500_000
 """For each account. Their names take 16 MiB of the store."""
+MAX_RETAINED_QUOTAS: Final = 10
+"""An account's retained bytes, as a multiple of its limit `blobs`."""
 
 _log: Final = logging.getLogger("wetware.store")
 
@@ -63,10 +57,17 @@ class Collector:
     """One node's part in deleting objects. Any number of nodes can take part at the same time.
 
     `identity` returns what distinguishes the store from its copies, as far as anything does.
+    `limit_of` returns an account's limit `blobs`.
     """
 
-    def __init__(self, store: Engine, catalog: Catalog, identity: Callable[[], Awaitable[str]]) -> None:
-        self._store, self._catalog, self._identity = store, catalog, identity
+    def __init__(
+        self,
+        store: Engine,
+        catalog: Catalog,
+        identity: Callable[[], Awaitable[str]],
+        limit_of: Callable[[str], int | None],
+    ) -> None:
+        self._store, self._catalog, self._identity, self._limit_of = store, catalog, identity, limit_of
         self._named_folder = ""
         self._marks: dict[str, int] = {}  # the epochs that this node has started
         self._unreferenced: set[str] = set()  # the blob records that were garbage by then
@@ -90,16 +91,19 @@ class Collector:
     def _due(self, listing: Listing, purged: Collection[str] = ()) -> dict[str, Sequence[str]]:
         """Return the retained objects to delete now, by the key of their record."""
         delay, counts, due = self._catalog.bucket.delete_after, Counter[str](), {}
+        sizes, over, limit_of = Counter[str](), set[str](), cache(self._limit_of)
         for key, each in sorted(listing.retained.items(), key=lambda item: -listing.versions[item[0]]):
             has_ended = each.owner in purged or (delay is not None and each.since + delay <= time.time())
             counts[each.owner] += 0 if has_ended else len(each.names)
-            if has_ended or counts[each.owner] > MAX_RETAINED_OBJECTS:
+            sizes[each.owner] += 0 if has_ended else each.size
+            limit = limit_of(each.owner) if each.owner else None
+            is_too_large = limit is not None and sizes[each.owner] > MAX_RETAINED_QUOTAS * limit
+            if is_too_large or counts[each.owner] > MAX_RETAINED_OBJECTS:
+                over.add(each.owner)
+            if has_ended or each.owner in over:
                 due[key] = each.names
-        for owner, count in counts.items():
-            if count > MAX_RETAINED_OBJECTS:
-                _log.warning(
-                    "%s retains %d objects, so the oldest go early: lower delete_after", owner, count
-                )
+        for owner in over:
+            _log.warning("%s retains too much, so its oldest objects go early: lower delete_after", owner)
         return due
 
     async def _take_turn(self) -> bool:
@@ -146,7 +150,7 @@ class Collector:
     async def report_copy(self) -> None:
         """Stop this store and the one that it is a copy of from deleting each other's objects."""
         if await self._catalog.home() is not None:
-            await self._catalog.bucket.put(f"{await self._catalog.folder()}/sweeps", _COPIED)
+            await self._catalog.bucket.put(f"{await self._catalog.folder()}/sweeps", _COPIED, overwrites=True)
 
     async def _sweeps_object(self, count: int) -> bytes:
         identity = digest_of((await self._identity()).encode()).hex()[:_IDENTITY_BYTES]
@@ -162,7 +166,8 @@ class Collector:
                 home = found[0]._replace(sweeps=found[0].sweeps + 1)
                 counting = Transaction({HOME_KEY: found[1]}, {HOME_KEY: home.encode()}, space=Space.FINISH)
                 if await catalog.commit(counting):
-                    await catalog.bucket.put(f"{home.folder}/sweeps", await self._sweeps_object(home.sweeps))
+                    content = await self._sweeps_object(home.sweeps)
+                    await catalog.bucket.put(f"{home.folder}/sweeps", content, overwrites=True)
                     return home.folder
 
     async def _sweep(self, marks: Mapping[str, int], candidates: Collection[str] | None) -> None:
@@ -197,11 +202,8 @@ class Collector:
             expected = {key: listing.versions[key] for key in batch}
             while expected:
                 # In the same transaction, or a crash would leave objects that no record lists.
-                names = [name for key in expected if (name := listing.object_name(key))]
-                trash = trash_record(names) if names else {}
-                if names and self._catalog.bucket.delete_after:
-                    retained = Retained(math.ceil(time.time()), names, owner)
-                    trash = {RETAINED_PREFIX + secrets.token_hex(16): retained.encode()}
+                sizes = listing.objects(expected)
+                trash = self._catalog.trash_record(owner, sizes) if sizes else {}
                 done = await self._catalog.commit(
                     Transaction(expected, trash, tuple(expected), space=Space.FINISH)
                 )

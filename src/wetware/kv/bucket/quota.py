@@ -4,7 +4,7 @@ Invariants:
 
 1. The objects of referenced blobs, and of uploads in progress, stay within the limit.
 2. Replaced blobs do not count, although they are deleted only later. While they exceed the limit by
-   themselves, writes wait.
+   themselves, writes wait. `collector.py` bounds those that `delete_after` retains.
 
 Tests: `tests/kv/test_bucket.py`.
 """

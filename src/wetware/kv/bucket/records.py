@@ -145,17 +145,18 @@ class Retained(NamedTuple):
     """An account's objects that only snapshots of the store from before a Unix time can need."""
 
     since: int
+    size: int
     names: Sequence[str]
     owner: str
 
     @classmethod
     def decode(cls, key: str, value: bytes) -> Retained:
         """Parse the record. Raises `LocalError`."""
-        since, names, owner = _fields(rb"(\d{1,18})((?: %s)+)/(.*)" % _NAME, key, value)
-        return cls(int(since), names.split(), owner)
+        since, size, names, owner = _fields(rb"(\d{1,18}) (\d{1,18})((?: %s)+)/(.*)" % _NAME, key, value)
+        return cls(int(since), int(size), names.split(), owner)
 
     def encode(self) -> bytes:
-        return f"{self.since} {' '.join(self.names)}/{self.owner}".encode()
+        return f"{self.since} {self.size} {' '.join(self.names)}/{self.owner}".encode()
 
 
 class Listing:
@@ -232,10 +233,11 @@ class Listing:
         blob = self.blobs.get(hold.owner, {}).get(blob_key(cid, hold))
         return blob is not None and all(part in self.parts.get(hold.owner, ()) for part in blob.parts)
 
-    def object_name(self, key: str) -> str:
-        """Return the object of a part record; "" for other keys."""
-        is_part = key.startswith(PART_PREFIX)
-        return self.parts[self._owners[key]][key.removeprefix(PART_PREFIX)].name if is_part else ""
+    def objects(self, keys: Collection[str]) -> dict[str, int]:
+        """Return the sizes of the objects of part records, by name. Other keys are ignored."""
+        keys = [key for key in keys if key.startswith(PART_PREFIX)]
+        parts = (self.parts[self._owners[key]][key.removeprefix(PART_PREFIX)] for key in keys)
+        return {part.name: part.size for part in parts}
 
     def unreferenced(self, owner: str, references: Mapping[BlobCid, Collection[Hold]]) -> set[str]:
         """Return the keys of an account's blob records that no value refers to."""
