@@ -44,6 +44,7 @@ from wetware.wasm.python.interpreter_addresses import (
     find_interpreter_addresses,
 )
 from wetware.wasm.python.loaded_interpreter import InterpreterParts
+from wetware.wasm.python.optimized_functions import use_optimized_functions
 from wetware.wasm.python.password_hashes import add_password_hashes
 from wetware.wasm.python.slot_corrections import correct_type_slots
 from wetware.wasm.python.sqlite_corrections import correct_sqlite
@@ -100,6 +101,7 @@ def write_interpreter_files(
     correct_sqlite(module, content)
     correct_type_slots(module)
     add_password_hashes(module)
+    use_optimized_functions(module)
     make_stack_growable(module)
     source = rewrite_handles_as_numbers(rewrite_with_fast_calls(module.encode_component()))
     if optimize is not None:

@@ -25,6 +25,7 @@ _ALLOWED_WASM_FEATURES: Final = (
     "nontrapping-float-to-int",
     "reference-types",
     "sign-ext",
+    "simd",
 )
 """The features that the interpreter is built with: the optimiser may use no others."""
 

@@ -54,6 +54,7 @@ if TYPE_CHECKING:
     from wetware.wasm.python.interpreter_files import InterpreterParts
 
 __all__ = [
+    "OPTIMIZED_LIBRARY",
     "PACKAGED_INTERPRETER_DIRECTORY",
     "MissingBuilderError",
     "Runner",
@@ -84,6 +85,8 @@ MAX_BUILD_MEMORY_BYTES: Final = 4 << 30
 """The builder's memory limit. The interpreter without libraries needs 0.6 GB."""
 PACKAGED_INTERPRETER_DIRECTORY: Final = Path(__file__).parent / "packaged_interpreter"
 """The folder in an installed package that holds the files from `packaged.build_packaged_files`."""
+OPTIMIZED_LIBRARY: Final = Path(__file__).with_name("optimized.library")
+"""The library for `optimized_functions.py`."""
 
 _LOCK_POLL_SECONDS: Final = 0.2
 _SIZE_POLL_SECONDS: Final = 2.0
@@ -105,7 +108,9 @@ _GUEST_SOURCE_PATHS: Final = (
 _BUILDER_PACKAGE: Final = "componentize-py"
 _BUILDER_VERSION_SERIES: Final = "0.25"
 _MAX_MESSAGE_LENGTH: Final = 2_000
-_LAYOUT_VERSION: Final = "units-1 immortal-2 network-1 stack-3 threads-2 files-3 sqlite-1 slots-1 hashes-1"
+_LAYOUT_VERSION: Final = (
+    "units-1 immortal-2 network-1 stack-3 threads-2 files-3 sqlite-1 slots-1 hashes-1 optimized-1"
+)
 """The version of the file layout. It is part of the runner's name, so older files are ignored."""
 _building: Final[list[Cid]] = []
 """The runners that this process is building."""
@@ -352,6 +357,7 @@ def sources() -> dict[str, bytes]:
     """Return the guest interpreter's source files, keyed by their paths in the builder's directory."""
     check_installation_unchanged()
     found = {"app.py": _RUNNER_DIRECTORY / "app.py", "guest.wit": _RUNNER_DIRECTORY / "guest.wit"}
+    found["_optimized.cpython-314-wasm32-wasi.so"] = OPTIMIZED_LIBRARY  # the builder links files so named
     for path in (
         _PACKAGE_DIRECTORY / "__init__.py",
         _PACKAGE_DIRECTORY / "_moved.py",
