@@ -18,6 +18,14 @@ NATIVE = """
 import wetware
 print(wetware.run("import msgspec; msgspec.json.encode([1, 2])", packages=["msgspec"]).value)
 """
+PREPARE_ISOLATED = """
+import asyncio, wetware
+async def main():
+    async with wetware.Node() as node:
+        await node.prepare(isolation="process")
+        assert (await node.run("6 * 7", isolation="process")).value == 42
+asyncio.run(main())
+"""
 
 
 @pytest.mark.nightly
@@ -56,6 +64,10 @@ def test_wheel_includes_the_interpreter(tmp_path):
     run(python, "-m", "pip", "install", "--quiet", str(wheel))
     assert run(python, "-c", THREE_LINES) == "6 exited with code 0\n"
     assert not (cache / "runners").exists()
+    run(python, "-c", PREPARE_ISOLATED)
+    assert all(path.stat().st_size < 5_000_000 for path in cache.glob("compiled/**/*")), (
+        "workers' code was compiled"
+    )
     # links against the interpreter as optimized by `wasm-opt`
     assert run(python, "-c", NATIVE) == "b'[1,2]'\n"
     said = run(str(tmp_path / "venv" / "bin" / "ww"), "--version")

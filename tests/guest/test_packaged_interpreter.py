@@ -1,15 +1,20 @@
 """The prebuilt interpreter that ships with the package."""
 
 import shutil
+from contextlib import closing
 from importlib import metadata
+
+import pytest
 
 from wetware import Node
 from wetware.base.private_directory import cache_root
 from wetware.process.reasons import Exited
 from wetware.wasm.engine import Engine, wat_to_wasm
+from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiler import Compiler, open_cache
 from wetware.wasm.python import runner
 from wetware.wasm.python.interpreter_files import SUFFIXES, read_interpreter_files
+from wetware.wasm.python.packaged import compile_into
 
 RETURNS_7 = b'(module (func (export "run") (result i32) (i32.const 7)))'
 
@@ -22,6 +27,31 @@ def test_portable_compiled_code_loads_in_an_engine_with_default_settings(tmp_pat
     compiled.close()
     portable.close()
     ordinary.close()
+
+
+@pytest.mark.parametrize("obstacle", [None, "interpreted", "rejected", "missing"])
+async def test_workers_get_packaged_code_only_if_they_can_run_it(tmp_path, monkeypatch, obstacle):
+    monkeypatch.setattr(runner, "PACKAGED_INTERPRETER_DIRECTORY", tmp_path)
+    monkeypatch.setenv("WW_CACHE", str(tmp_path / "empty"))
+    component, module = wat_to_wasm(b"(component)"), wat_to_wasm(RETURNS_7)
+    for_nodes = compile_into(tmp_path, [component], [module])
+    for_workers = compile_into(tmp_path, [component], [module], worker=True)
+    with closing(Engine(worker=True)) as engine:
+        engine.load(for_workers[1]).close()
+    if obstacle == "rejected":
+        for_nodes[1].write_bytes(b"the code of another engine")
+    elif obstacle == "missing":
+        for_workers[1].unlink()
+    async with Node() as node:
+        with (
+            closing(Engine(interpreted=obstacle == "interpreted")) as engine,
+            closing(engine.compile(module)) as code,
+        ):
+            codes = {Cid.of(component): None, Cid.of(module): code}
+            files = await node._parts[3].worker_code_cache._open_cached_worker_code(codes, engine)
+    for file in files:
+        file.close()
+    assert [file.name for file in files] == ([] if obstacle else list(map(str, for_workers)))
 
 
 async def test_packaged_interpreter_runs_programs_without_a_build(run_python, tmp_path, monkeypatch):

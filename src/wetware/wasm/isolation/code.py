@@ -340,7 +340,7 @@ class WorkerCodeCache:
             runner = program.runner
             codes: dict[Cid, Component | Module] = {runner.parts.code: runner.component}
             codes |= {runner.parts.modules[name]: module for name, module in runner.modules.items()}
-            files = await self._open_cached_worker_code(codes)
+            files = await self._open_cached_worker_code(codes, program.engine)
             worker = bool(files)
             if not files:
                 files = [
@@ -374,11 +374,17 @@ class WorkerCodeCache:
             return WorkerCode(file, lambda _memory: recipe)
         raise LocalError("this kind of program does not support process isolation")
 
-    async def _open_cached_worker_code(self, codes: Mapping[Cid, Component | Module]) -> list[IO[bytes]]:
-        """Open the cached worker code of each module. Return an empty list if any module is not cached."""
+    async def _open_cached_worker_code(
+        self, codes: Mapping[Cid, Component | Module], engine: Engine
+    ) -> list[IO[bytes]]:
+        """Open the installed or cached worker code of each module. Return an empty list if any is missing."""
+        from wetware.wasm.python.runner import packaged_worker_code
+
         files: list[IO[bytes]] = []
         for cid, code in codes.items():
-            file = await self._compiler.open_cached_worker_code(cid, core=isinstance(code, Module))
+            core = isinstance(code, Module)
+            path = packaged_worker_code(cid, core=core, interpreted=engine.interpreted)
+            file = path.open("rb") if path else await self._compiler.open_cached_worker_code(cid, core=core)
             if file is None:
                 for other in files:
                     other.close()
@@ -416,7 +422,7 @@ class WorkerCodeCache:
         await self._compile_interpreter(runner, background=False)
 
     async def _compile_interpreter(self, runner: Runner, *, background: bool) -> None:
-        from wetware.wasm.python.runner import cached_compilation_units
+        from wetware.wasm.python.runner import cached_compilation_units, packaged_worker_code
 
         compile_ = partial(self._compiler.cache_worker_code, background=background)
         try:
@@ -424,7 +430,10 @@ class WorkerCodeCache:
                 if units is not None:
                     await compile_(runner.parts.code, units.component)
                     for name, module in units.modules.items():
-                        await compile_(runner.parts.modules[name], module, core=True)
+                        cid, interpreted = runner.parts.modules[name], runner.linkage.engine.interpreted
+                        # An interpreter with native modules shares the standard one's largest module.
+                        if not packaged_worker_code(cid, core=True, interpreted=interpreted):
+                            await compile_(cid, module, core=True)
             self._code_by_cid.clear()
         except (WetwareError, OSError) as error:
             _log.warning("isolated Python programs run on the node's code, which is slower: %s", error)

@@ -7,6 +7,7 @@ Invariants:
 2. The interpreter is named by the CID of its sources. If the installed sources differ, or the engine rejects
    the native code (another engine version, an older CPU), it is compiled as if none had been shipped.
 3. The interpreter is native code, and is trusted like the package's other files.
+4. The code for nodes and the code for workers need the same engine version and CPU features.
 """
 
 from __future__ import annotations
@@ -37,20 +38,24 @@ def build_packaged_files(directory: Path) -> list[Path]:
     path = directory / f"{cid}.wasm"
     units = write_interpreter_files(path, component, optimize)
     code = compile_into(directory, [units.component], units.modules.values())
+    code += compile_into(directory, [units.component], units.modules.values(), worker=True)
     return [*(path.with_suffix(suffix) for suffix in SUFFIXES), *code]
 
 
-def compile_into(directory: Path, components: Iterable[bytes], modules: Iterable[bytes]) -> list[Path]:
+def compile_into(
+    directory: Path, components: Iterable[bytes], modules: Iterable[bytes], *, worker: bool = False
+) -> list[Path]:
     """Compile to native code that runs on nearly any CPU of this architecture, and return the files.
 
-    Each file is named after the CID of its source.
+    Each file is named after the CID of its source. With `worker`, the code is for isolated processes.
     """
     files = []
-    engine = Engine(portable=True)
+    engine = Engine(portable=True, worker=worker)
+    suffix = runner.WORKER_CODE_SUFFIX if worker else ".cwasm"
 
     def keep(source: bytes, code: Component | Module) -> None:
         try:
-            files.append(directory / f"{Cid.of(source)}.cwasm")
+            files.append(directory / f"{Cid.of(source)}{suffix}")
             files[-1].write_bytes(code.serialize())
         finally:
             code.close()
@@ -59,7 +64,7 @@ def compile_into(directory: Path, components: Iterable[bytes], modules: Iterable
         for component in components:
             keep(component, engine.compile_component(component))
         for module in modules:
-            keep(module, engine.compile(prepare(module)))
+            keep(module, engine.compile(prepare(module, epochs=not worker)))
     finally:
         engine.close()
     return files

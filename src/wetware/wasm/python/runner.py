@@ -18,7 +18,7 @@ import contextlib
 import logging
 import os
 import signal
-from functools import partial
+from functools import cache, partial
 from importlib import metadata
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -33,6 +33,7 @@ from wetware.base.scratch import scratch_file
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.wasm.component.linkage import check_import_types
+from wetware.wasm.engine import Engine, InvalidModuleError
 from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
@@ -56,6 +57,7 @@ if TYPE_CHECKING:
 __all__ = [
     "OPTIMIZED_LIBRARY",
     "PACKAGED_INTERPRETER_DIRECTORY",
+    "WORKER_CODE_SUFFIX",
     "MissingBuilderError",
     "Runner",
     "build",
@@ -71,6 +73,7 @@ __all__ = [
     "load_or_build",
     "load_or_compile",
     "load_or_create",
+    "packaged_worker_code",
     "read_compilation_units",
     "sources",
 ]
@@ -85,6 +88,7 @@ MAX_BUILD_MEMORY_BYTES: Final = 4 << 30
 """The builder's memory limit. The interpreter without libraries needs 0.6 GB."""
 PACKAGED_INTERPRETER_DIRECTORY: Final = Path(__file__).parent / "packaged_interpreter"
 """The folder in an installed package that holds the files from `packaged.build_packaged_files`."""
+WORKER_CODE_SUFFIX: Final = ".worker.cwasm"
 OPTIMIZED_LIBRARY: Final = Path(__file__).with_name("optimized.library")
 """The library for `optimized_functions.py`."""
 
@@ -274,6 +278,25 @@ def _packaged_code_path(code: Cid) -> Path | None:
         *data_package.installed_folders(data_package.NATIVE_CODE_FOLDER),
     ]
     return next((path for place in places if (path := place / f"{code}.cwasm").is_file()), None)
+
+
+def packaged_worker_code(code: Cid, *, core: bool, interpreted: bool) -> Path | None:
+    """Return the installed package's file with this code for workers, or None if they cannot run one."""
+    path = PACKAGED_INTERPRETER_DIRECTORY / f"{code}{WORKER_CODE_SUFFIX}"
+    # A worker's engine would install signal handlers in the node's process. So the node's code stands in
+    # for the test (invariant 4 of `packaged.py`).
+    usable = not interpreted and path.is_file() and _is_loadable(path.with_name(f"{code}.cwasm"), core=core)
+    return path if usable else None
+
+
+@cache
+def _is_loadable(path: Path, *, core: bool) -> bool:
+    with contextlib.closing(Engine(threads=False)) as engine:
+        try:
+            (engine.load if core else engine.load_component)(path).close()
+        except (InvalidModuleError, OSError):
+            return False
+    return True
 
 
 async def _cached_component(compiler: Compiler, code: Cid) -> Component | None:
