@@ -33,6 +33,7 @@ LAST_LINES = {
 COSTLY_PARTS = {
     "engine": ["native"],
     "guest": ["go"],
+    "libraries": ["tomlkit", "openai"],
     "sandbox": ["packages"],
     "serving": ["starlette", "component"],
     "store": ["requests"],
@@ -124,6 +125,7 @@ def test_benchmark_reports_figures(name, tmp_path, monkeypatch):
 
 
 @pytest.mark.nightly
+@pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", sorted({*COSTLY_PARTS, *GO_CLIENT_PARTS}))
 def test_costly_parts_report_figures(name, tmp_path):
     output = run(name, [*(COSTLY_PARTS | GO_CLIENT_PARTS)[name], "--json", tmp_path / "rows.json"])
