@@ -26,6 +26,7 @@ from wetware.tokens.credentials import Credential
 from wetware.tokens.errors import InvalidTokenError, NotFoundError, NotPermittedError
 from wetware.tokens.registry import Registry
 from wetware.tokens.templates import Template
+from wetware.wasm.isolation.start_images import StartImages
 from wetware.wasm.python import data_package
 
 ENTRIES = {
@@ -217,6 +218,26 @@ async def test_packages_of_a_template_reach_runs_and_survive_sleep(world):
     await sandbox.run("import pandas")
     await sandbox.pause()
     assert (await sandbox.run("import numpy; numpy.x + pandas.x")).value == 14
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("extras")
+async def test_prepared_template_has_its_snapshot_before_the_first_sandbox(world, monkeypatch):
+    async def make(self, attempt, *arguments):
+        made.append(attempt.home)
+        await original(self, attempt, *arguments)
+
+    made, original, service = [], StartImages._make, world.node.features.tokens.service()
+    monkeypatch.setattr(StartImages, "_make", make)
+    monkeypatch.setattr("wetware.tokens.preparation.MIN_NODE_MEMORY_BYTES", 0)
+    world.cluster.use_policy(world.policy(ada=ROOMY, bob=ROOMY))
+    token = await world.admin.create_token("one", "bob")
+    service.prepare_templates(world.cluster.policy.names["ada"])
+    await service._preparing
+    assert made == ["/home/user"]
+    bob = await world.open_session(token.secret)
+    box = bob.sandboxes[(await bob.sandboxes.create("code-interpreter-v1", env={"HOME": "/home/user"})).id]
+    assert ((await box.run("import sys; 'pandas' in sys.modules")).value, len(made)) == (True, 1)
 
 
 @pytest.mark.slow

@@ -31,6 +31,7 @@ class TokensExtension(Extension):
 
     grants = frozenset({GATEWAY_GRANT, ADMIN_GRANT})
     _policy: Policy
+    _cluster: ClusterContext
 
     def __init__(
         self,
@@ -47,7 +48,7 @@ class TokensExtension(Extension):
         self._is_member = False
 
     async def open(self, cluster: ClusterContext) -> None:
-        self._policy = cluster.policy
+        self._cluster, self._policy = cluster, cluster.policy
 
     @contextlib.asynccontextmanager
     async def joined(self) -> AsyncIterator[None]:
@@ -82,6 +83,9 @@ class TokensExtension(Extension):
     def _service_for(self, account: PeerId | None, name: str) -> TokenService:
         if account is not None and name not in self._policy.decide(account):
             raise RemoteError(f"this node no longer grants {name!r} to this account")
+        if account is not None and name == GATEWAY_GRANT and self._kv.store.exists:
+            # As the node, because the account of a gateway may run nothing.
+            self.service().prepare_templates(self._cluster.heartbeat().peer)
         return self.service()
 
     def gateway(self, account: PeerId | None = None) -> Server:

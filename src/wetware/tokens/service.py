@@ -30,6 +30,7 @@ from wetware.tokens.agent_methods import AgentMethods
 from wetware.tokens.credentials import Credential, TokenRecord
 from wetware.tokens.directories import PRIVATE_PREFIX, reference_directories
 from wetware.tokens.methods import MethodServer
+from wetware.tokens.preparation import prepare_templates
 from wetware.tokens.registry import Registry
 from wetware.tokens.session import TokenSession, wait_until_revoked
 from wetware.tokens.stalls import RunningClock
@@ -94,6 +95,7 @@ class TokenService:
         self._sessions: dict[PeerId, tuple[int, WorkSession]] = {}
         self._reports: dict[str, tuple[float, Mapping[str, object]]] = {}
         self._watching: asyncio.Task[None] | None = None
+        self._preparing: asyncio.Task[None] | None = None
         self._confirmed = 0.0  # when the last read of all tokens in use began
         self._held_calls: list[asyncio.Future[None]] | None = None
         self._is_closed = False
@@ -110,6 +112,11 @@ class TokenService:
         """See `directories.reference_directories`."""
         records = InternalRecords(self._store.service)
         return await reference_directories(records, self._blobs, self.registry.templates)
+
+    def prepare_templates(self, account: PeerId) -> None:
+        """Start to load the built-in templates under an account's policy, unless that has been done."""
+        if self._preparing is None:
+            self._preparing = asyncio.create_task(prepare_templates(self.registry, self._kept, str(account)))
 
     async def open(self, gateway: PeerId | None, text: str) -> Gateway_OpenResults_Fields:
         """Return the session of a credential, or no fields if it is invalid."""
@@ -241,7 +248,7 @@ class TokenService:
         """End all sessions."""
         self._is_closed = True
         self._end(lambda _: True, "the node is stopping: retry later", OutcomeUnknownError.error_code)
-        for task in filter(None, (self._watching, self._upgrading)):
+        for task in filter(None, (self._watching, self._upgrading, self._preparing)):
             task.cancel()
             await asyncio.wait([task])
 

@@ -32,11 +32,12 @@ if TYPE_CHECKING:
 
     from wetware.cluster.core.policy import Policy
 
-__all__ = ["BUILT_IN_TEMPLATE", "DEFAULT_TEMPLATE", "E2B_TEMPLATES", "TEMPLATE_KEYS", "Template"]
+__all__ = ["BUILT_IN_TEMPLATE", "DEFAULT_TEMPLATE", "E2B_HOME", "E2B_TEMPLATES", "TEMPLATE_KEYS", "Template"]
 
 DEFAULT_TEMPLATE: Final = "default"
 BUILT_IN_TEMPLATE: Final[Mapping[str, object]] = {"accounts": "all"}
 """The default template, until the operator replaces it: the standard library, and no grant."""
+E2B_HOME: Final = "/home/user"
 E2B_TEMPLATES: Final[Mapping[str, tuple[str, ...]]] = {
     "base": (),
     "code-interpreter-v1": tuple(INTERPRETER_PACKAGES),

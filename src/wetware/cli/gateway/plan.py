@@ -13,6 +13,7 @@ from wetware.base.units import format_size
 from wetware.cli.connection_options import cluster_connection
 from wetware.cli.network import pop_network_options
 from wetware.cli.render import note
+from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from wetware.gateway.server import HttpGateway
     from wetware.gateway.sessions import Backend
     from wetware.gateway.settings import Settings
+    from wetware.node import Node
     from wetware.tokens.client import TokenAdmin
 
 __all__ = ["Plan", "automatic_process_count"]
@@ -180,6 +182,8 @@ class Plan:
                     token = await _replace_startup_token(admin, str(account))
                 elif self.processes > 1:
                     await admin.tokens()  # a process gets no connection until it reaches the store
+                node.features.tokens.service().prepare_templates(account)
+                tasks.callback(asyncio.create_task(_prepare_interpreter(node), name="prepare").cancel)
                 gather = None
                 if self.with_metrics:
                     from wetware.cli.metrics import NodeMetrics
@@ -189,6 +193,11 @@ class Plan:
                     gather = metrics.gather
                 yield _Running(EmbeddedBackend(node), token, gather)
                 check_all_saved(await member.drain(SHUTDOWN_SECONDS))
+
+
+async def _prepare_interpreter(node: Node) -> None:
+    with contextlib.suppress(WetwareError):  # the first request gets the same error
+        await node.prepare(isolation="process")
 
 
 async def _replace_startup_token(admin: TokenAdmin, account: str) -> str:

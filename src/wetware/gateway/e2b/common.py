@@ -18,6 +18,7 @@ from wetware.gateway.caller import caller_of
 from wetware.gateway.errors import HttpError
 from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import NoSandboxError, StateLostError
+from wetware.tokens.templates import E2B_HOME
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
@@ -46,7 +47,7 @@ _T = TypeVar("_T")
 Strings: TypeAlias = Annotated[dict[str, str], Field(fail_fast=True, max_length=1 << 16)]
 """Checking or describing every value of a large body would hold up all requests. No node accepts more."""
 
-HOME: Final = "/home/user"
+HOME: Final = E2B_HOME
 KEEP_ALIVE_SECONDS: Final = 25.0
 """How often a stream sends an empty event. Proxies close a silent connection, which would cancel its run."""
 CAMEL_CASE: Final = ConfigDict(alias_generator=to_camel)
