@@ -111,6 +111,7 @@ def test_processes_act_as_one_gateway_through_kills_and_a_restart(fleet):
 
         for sandbox, _ in boxes:
             client.send("POST", f"/sandboxes/{sandbox}/pause").raise_for_status()
+        until(lambda: client.metric("awake_sandboxes") <= 1)  # late metrics repeat earlier figures
         counted = client.metric("gateway_request_seconds_count")
         for restarts, number in enumerate((2, 1), 1):
             os.kill(processes_of(gateway)[number], signal.SIGKILL)

@@ -173,7 +173,8 @@ async def test_time_in_which_the_node_holds_a_run_does_not_count(gateway, templa
     monkeypatch.setattr("wetware.tokens.scripts.RunClock", held_clock)
     async with gateway.client() as http:
         running = asyncio.create_task(run_code(http, "while True: pass", template, 0.5))
-        process = await started
+        await asyncio.wait([started, running], return_when=asyncio.FIRST_COMPLETED)
+        process = started.result()
         assert not (await asyncio.wait([running], timeout=1))[0]
         process.executor.hold(process, held=False)
         assert (await running)["status"] == "TimeLimitExceeded"

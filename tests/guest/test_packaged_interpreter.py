@@ -35,9 +35,9 @@ async def test_workers_get_packaged_code_only_if_they_can_run_it(tmp_path, monke
     monkeypatch.setenv("WW_CACHE", str(tmp_path / "empty"))
     component, module = wat_to_wasm(b"(component)"), wat_to_wasm(RETURNS_7)
     for_nodes = compile_into(tmp_path, [component], [module])
-    for_workers = compile_into(tmp_path, [component], [module], worker=True)
-    with closing(Engine(worker=True)) as engine:
-        engine.load(for_workers[1]).close()
+    for_workers = [each.with_suffix(runner.WORKER_CODE_SUFFIX) for each in for_nodes]
+    for each in for_workers:  # a worker's engine would install signal handlers in this process
+        each.touch()
     if obstacle == "rejected":
         for_nodes[1].write_bytes(b"the code of another engine")
     elif obstacle == "missing":

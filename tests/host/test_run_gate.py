@@ -66,6 +66,8 @@ class FakeNode:
     def has_processes(self):
         return bool(self.idle)
 
+    has_idle_processes = has_processes
+
     def reclaim(self):
         async def save():
             await asyncio.sleep(1)
@@ -220,6 +222,20 @@ async def test_one_of_the_processes_that_wait_for_each_other_continues():
     assert (first.is_held, second.is_held) == (False, True)
     await asyncio.sleep(20)
     assert (first.reason, second.reason, second.is_held) == ("ended", None, False)
+
+
+@in_virtual_time
+async def test_nothing_is_killed_while_other_runs_keep_freeing_memory():
+    node = FakeNode()
+    others, growing = [node.run(seconds=seconds) for seconds in (6, 12, 18)], node.run()
+    await asyncio.sleep(0.1)
+    for each in others:
+        each.grow(80)
+    growing.grow(761)
+    await asyncio.sleep(0.1)
+    growing.grow(200)
+    await asyncio.sleep(30)
+    assert (growing.reason, growing.is_held) == (None, False)
 
 
 @in_virtual_time

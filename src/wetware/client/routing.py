@@ -37,7 +37,7 @@ __all__ = ["NodeAccess", "Router", "Work"]
 
 STOP_WAIT_SECONDS: Final = 90.0
 """How long a request waits if only a stopping node can take it. That is as long as a stop may take."""
-_RETRY_SECONDS: Final = 0.25
+_RETRY_SECONDS: Final = 0.5
 _AVOID_SECONDS: Final = 3.0
 _RESTART_SECONDS: Final = 30.0
 _PROBE_SECONDS: Final = 2.0
@@ -139,9 +139,14 @@ class Router:
             try:
                 reply = await request(session := await reach(peer), peer)
             except WetwareError as error:
-                until = until or time.monotonic() + STOP_WAIT_SECONDS
-                may_retry = self._may_retry(error, peer, was_sent=session is not None, is_last=peer in tried)
-                if not may_retry or time.monotonic() > until:
+                if is_last := peer in tried:
+                    until = until or time.monotonic() + STOP_WAIT_SECONDS
+                may_retry = self._may_retry(error, peer, was_sent=session is not None, is_last=is_last)
+                if may_retry and is_last and work and error.error_code == CANNOT_WAKE:
+                    may_retry = (offer := await self._offer(reach, peer, work)) is not None and bool(
+                        offer.where
+                    )
+                if not may_retry or (is_last and time.monotonic() > until):
                     raise
             else:
                 self._responsive.put(peer, True)
@@ -182,6 +187,8 @@ class Router:
             return home
         if (chosen := self._locations.get(work, _LOCATION_SECONDS)) not in nodes:
             if (wanted := await self._offer(reach, home, work)) is None:
+                if home != connected:
+                    return await self._choose(reach, work, excluded | {home})
                 return connected  # the template may have a volume
             if (chosen := wanted.holder) not in nodes:  # if it is stopping, the chosen node awaits its save
                 chosen = connected if wanted.stays else await self._place(reach, work, wanted, nodes, home)

@@ -14,7 +14,7 @@ import asyncio
 import contextlib
 from collections import Counter
 from typing import TYPE_CHECKING, Final, Protocol
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from wetware.host.process import Process
 from wetware.process.reasons import Limit
@@ -32,6 +32,8 @@ MAX_WAIT_SECONDS: Final = 10.0
 """How long held processes wait for other runs to end, if nothing can be reclaimed."""
 POLL_SECONDS: Final = 0.02
 _SAVE_SECONDS: Final = 60.0
+_MAX_OVERDRAFT_SECONDS: Final = 120.0
+"""Without it, a guest that keeps taking and freeing memory could hold the others for ever."""
 _MAX_HEADROOM_BYTES: Final = 1 << 30
 
 
@@ -40,6 +42,9 @@ class Reclaimer(Protocol):
 
     def has_processes(self) -> bool:
         """Return whether it has any. This is called on any thread."""
+
+    def has_idle_processes(self) -> bool:
+        """Return whether any is idle, even if `reclaim` cannot take it just now."""
 
     def reclaim(self) -> asyncio.Task[None] | None:
         """Start to free the memory of one, if any is idle."""
@@ -53,7 +58,7 @@ class MemoryPressure:
     def __init__(self, memory: NodeMemory, active: Callable[[], list[Process]]) -> None:
         self._memory, self._active, self._loop = memory, active, asyncio.get_running_loop()
         self._debts: Counter[Process] = Counter()
-        self._favoured: WeakSet[Process] = WeakSet()
+        self._favoured: WeakKeyDictionary[Process, int] = WeakKeyDictionary()  # with their debts then
         self._task: asyncio.Task[None] | None = None
         self._reclaiming: asyncio.Task[None] | None = None
         self.within_limit = asyncio.Event()
@@ -65,6 +70,11 @@ class MemoryPressure:
         """Whether the running processes have little room to grow."""
         return self._memory.free < min(self._memory.allowed // 4, _MAX_HEADROOM_BYTES)
 
+    @property
+    def expects_memory(self) -> bool:
+        """Whether `reclaim` will soon find something."""
+        return self.reclaimer is not None and self.reclaimer.has_idle_processes()
+
     def _may_borrow(self, process: object, size: int) -> bool:
         has_hope = self._active() or (self.reclaimer is not None and self.reclaimer.has_processes())
         if has_hope and isinstance(process, Process):
@@ -75,9 +85,9 @@ class MemoryPressure:
 
     def _add_debt(self, process: Process, size: int) -> None:
         self._debts[process] += size
-        if self._debts[process] > SMALL_GROWTH_BYTES and not (
-            process in self._favoured and self._memory.has_credit
-        ):
+        is_favoured, debt = process in self._favoured, self._debts[process] - self._favoured.get(process, 0)
+        if debt > SMALL_GROWTH_BYTES and not (is_favoured and self._memory.has_credit):
+            self._favoured.pop(process, None)
             process.executor.hold(process, held=True)
         if self.within_limit.is_set():
             self.within_limit.clear()
@@ -92,30 +102,32 @@ class MemoryPressure:
 
     def let_run(self, process: Process) -> None:
         """Stop holding a process for a while, because only its progress can free memory."""
-        self._favoured.add(process)
+        self._favoured[process] = self._debts[process]
         process.executor.hold(process, held=False)
 
     async def _repay(self) -> None:
-        memory = self._memory
-        since, best = self._loop.time(), memory.free
+        memory, until = self._memory, self._loop.time() + _MAX_OVERDRAFT_SECONDS
+        since, lowest = self._loop.time(), memory.free
         try:
             while (free := memory.free) < 0 and (
                 debtors := [each for each in self._debts if each.reason is None]
             ):
-                if free > best:
-                    since, best = self._loop.time(), free
+                if free > (lowest := min(lowest, free)) + SMALL_GROWTH_BYTES:
+                    since, lowest = self._loop.time(), free
                 patience = _SAVE_SECONDS if (is_saving := self.reclaim()) else MAX_WAIT_SECONDS
                 if not is_saving and all(each.is_held for each in self._active()):  # they wait for each other
                     if not memory.has_credit:
-                        patience = 0
-                    elif held := [each for each in debtors if each.is_held and each not in self._favoured]:
+                        patience = MAX_WAIT_SECONDS if self.expects_memory else 0
+                    elif (held := [each for each in debtors if each.is_held]) and not any(
+                        each.wants_core for each in debtors if each in self._favoured
+                    ):
                         self.let_run(held[0])
-                if self._loop.time() - since >= patience:
+                if self._loop.time() >= min(since + patience, until):
                     victim = max(debtors, key=self._debts.__getitem__)
                     reason = Limit(NODE_MEMORY_LIMIT_NAME, memory.allowed - free, memory.allowed)
                     victim.executor.apply(Kill(victim.entry, reason))
                     await victim.monitor()
-                    best = memory.free  # or each further victim would hold up the node as long
+                    lowest = memory.free  # or each further victim would hold up the node as long
                 await asyncio.sleep(POLL_SECONDS)
         finally:
             self.within_limit.set()

@@ -210,7 +210,11 @@ class RunGate:
         """Wait briefly. Return False instead if nothing is idle, and every other turn lacks memory too."""
         self._lacking_memory += 1
         try:
-            if has_hope := self.memory.reclaim() or len(self._active) > self._lacking_memory:
+            if (
+                has_hope := self.memory.reclaim()
+                or self.memory.expects_memory
+                or len(self._active) > self._lacking_memory
+            ):
                 self.check_open()
                 await asyncio.sleep(POLL_SECONDS)
             return has_hope

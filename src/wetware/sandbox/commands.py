@@ -22,6 +22,7 @@ from wetware.base.keyword_arguments import check_names, to_seconds
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import release
 from wetware.errors import BrokenError, LocalError, NodeStoppingError, WetwareError
+from wetware.host.run_clock import elapsed_cap
 from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.connection import SandboxEndedError, encoded, os_error
 from wetware.sandbox.result import Result
@@ -299,7 +300,8 @@ class Commands:
         command, watch, limit = None, None, None
         try:
             if self._starts_may_queue:  # that wait is not the command's time
-                command = await starting
+                async with asyncio.timeout(elapsed_cap(seconds)) as limit:
+                    command = await starting
             with contextlib.ExitStack() as tasks:
                 async with timeout_excluding_approval_waits(seconds, self._granted) as limit:
                     command = command or await starting

@@ -263,14 +263,18 @@ class Keeper:
         """See `Reclaimer`."""
         return bool(self.awake)
 
+    def has_idle_processes(self) -> bool:
+        """See `Reclaimer`."""
+        return bool(self._idle())
+
+    def _idle(self) -> list[AwakeSandbox]:
+        if self._closing or ((bucket := self.ledger.sessions.bucket) and bucket.problem):
+            return []
+        now = time.monotonic()
+        return [each for each in self.awake.values() if each.may_sleep and now > self._sleepless.get(each, 0)]
+
     def reclaim(self) -> asyncio.Task[None] | None:
         """Put the least recently used of all idle sandboxes to sleep. See `Reclaimer`."""
-        if self._closing or ((bucket := self.ledger.sessions.bucket) and bucket.problem):
-            return None
-
-        def is_idle(box: AwakeSandbox) -> bool:
-            # The holder of its lock may itself be waiting for memory, as a fork does.
-            return box.may_sleep and not box.lock.locked() and time.monotonic() > self._sleepless.get(box, 0)
 
         async def sleep(box: AwakeSandbox) -> None:
             try:
@@ -279,13 +283,16 @@ class Keeper:
                 return
             try:
                 if box.may_sleep:
-                    self._sleepless[box] = time.monotonic() + _SLEEPLESS_SECONDS
                     self.gate.memory.let_run(box.python.process())
                     await box.sleep_if_unused()
+                    if not box.life.save_error:  # otherwise the store has failed, and not the sandbox
+                        self._sleepless[box] = time.monotonic() + _SLEEPLESS_SECONDS
             finally:
                 box.lock.release()
 
-        box = min(filter(is_idle, self.awake.values()), key=lambda each: each.life.last_used, default=None)
+        # The holder of a lock may itself be waiting for memory, as a fork does.
+        idle = (each for each in self._idle() if not each.lock.locked())
+        box = min(idle, key=lambda each: each.life.last_used, default=None)
         return None if box is None else self._background(sleep(box))
 
     def _register(self, entry: Entry, python: KeptInterpreter, *, is_certain: bool = True) -> AwakeSandbox:
