@@ -30,10 +30,14 @@ def run_code(url, token=None):
     return httpx2.post(f"{url}/run_code", json=body, headers=headers, timeout=280, trust_env=False)
 
 
+def metrics_of(gateway):
+    return httpx2.get(re.search(r"metrics at (\S+)", gateway.log())[1], timeout=280, trust_env=False).text
+
+
 def test_gateway_without_options_prints_working_variables_and_replaces_its_token(fleet):
     with gateway_process(fleet.env, "--metrics", "127.0.0.1:0") as first:
         assert run_code(first.environment["SANDBOX_FUSION_ENDPOINT"]).json()["status"] == "Success"
-        metrics = httpx2.get(re.search(r"metrics at (\S+)", first.log())[1], trust_env=False).text
+        metrics = metrics_of(first)
         assert 'wetware_gateway_requests_total{outcome="ok"} 1.0' in metrics
         assert "wetware_blob_space_used_bytes" in metrics
         fleet.ww("template", "set", "default", "-", stdin=b'accounts = "all"\nenv = { A = "b" }', code=0)
@@ -173,7 +177,7 @@ async def test_gateway_exports_the_metrics_of_its_bucket(fleet, monkeypatch):
         with gateway_process(
             environment, "--blob-store", "s3://blobs/ww", "--metrics", "127.0.0.1:0"
         ) as each:
-            return httpx2.get(re.search(r"metrics at (\S+)", each.log())[1], trust_env=False).text
+            return metrics_of(each)
 
     async with fake_s3(monkeypatch):
         variables = {name: value for name, value in os.environ.items() if name.startswith("AWS_")}

@@ -25,10 +25,12 @@ from wetware.wasm.memory import node_memory
 class Client:
     def __init__(self, gateway, token=None):
         self.gateway, self.token = gateway, token or gateway.environment["E2B_API_KEY"]
+        self.sent = 0
 
     def send(self, method, path, headers=None, **options):
         headers = headers or {"x-api-key": self.token}
         url = self.gateway.url + path
+        self.sent += 1
         return httpx2.request(
             method, url, headers=headers, timeout=280, trust_env=False, verify=False, **options
         )
@@ -87,10 +89,11 @@ def test_processes_act_as_one_gateway_through_kills_and_a_restart(fleet):
         client = Client(gateway)
         assert "1000 requests per second" in gateway.log()
         assert "not divided" in gateway.log()
+        fleet.ww("template", "set", "default", "-", stdin=b'accounts = "all"\nidle = 3000', code=0)
         boxes = [client.create() for _ in range(2)]  # one in each process
         for _, access in boxes:
             assert [client.value(access, "n = globals().get('n', 0) + 1; n") for _ in "ab"] == ["1", "2"]
-        until(lambda: client.metric("gateway_request_seconds_count") == 6)
+        until(lambda: client.metric("gateway_request_seconds_count") == client.sent)
         whole = {"blob_space_max_bytes": 40 << 30, "memory_max_bytes": 4 << 30, "store_voters": 1}
         whole |= {"cluster_sandboxes": 2, "awake_sandboxes": 2}
         until(lambda: {name: client.metric(name) for name in whole} == whole)

@@ -155,6 +155,7 @@ async def test_idle_sandboxes_of_any_account_sleep_for_one_that_grows(tmp_path, 
         async with gateway.client(await gateway.new_token()) as bob:
             await execute(bob, growing := await create(bob, template), "None")
             memory = kept.gate().executor.memory
+            await until(lambda: memory.committed > 25_000_000)  # a worker replies first
             memory.allowed = max(memory.committed * 3 // 2, 70 << 20)
             await execute(bob, growing, f"y = b'b' * {memory.allowed - memory.committed + (10 << 20)}")
             await until(lambda: idle not in [each.id for each in kept.keeper().awake])

@@ -17,7 +17,12 @@ if TYPE_CHECKING:
 
 __all__ = ["Worker"]
 
-_STATE_BY_PROC_LETTER: Final[dict[bytes, Literal["running", "parked"]]] = {b"R": "running", b"T": "parked"}
+_STATE_BY_PROC_LETTER: Final[dict[bytes, Literal["running", "parked"]]] = {
+    b"R": "running",
+    b"D": "running",
+    b"T": "parked",
+}
+"""Paging (D) is the machine's time, and no sleep of the guest."""
 _USAGE_FIELDS: Final = re.compile(rb"\n(VmRSS|RssAnon|VmSwap|VmPTE|Threads):\s*(\d+)")
 _KERNEL_BYTES_PER_THREAD: Final = 32 * 1024
 _MEASUREMENT_SECONDS: Final = 0.1
