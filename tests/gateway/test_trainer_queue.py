@@ -6,7 +6,7 @@ import pytest
 from cluster_of_nodes import until
 from gateways import running_gateway
 
-from wetware.errors import BrokenError, LimitError
+from wetware.errors import BrokenError, LimitError, OutcomeUnknownError
 from wetware.gateway import run_queue
 from wetware.process.reasons import Limit
 from wetware.sandbox.result import Result
@@ -98,6 +98,19 @@ async def test_stalled_run_is_repeated_only_if_it_can_have_had_no_effect(
             limits = ["node-cpu", "output"]
             status = (await post(http)).status_code
             assert (limits, status) == ((["output"], 507) if grants else ([], 200)), grants
+
+
+async def test_run_of_a_lost_node_is_repeated_only_if_it_can_have_had_no_effect(gateway, monkeypatch):
+    async def run(_):
+        if failures:
+            raise failures.pop()
+
+    fake_runs(monkeypatch, run)
+    async with gateway.client() as http:
+        for network, status in (False, 200), (True, 507):
+            await gateway.admin.set_template("default", {"accounts": "all", "network": network})
+            failures = [OutcomeUnknownError("lost")]
+            assert (await post(http)).status_code == status
 
 
 async def test_run_that_keeps_starving_gets_504_and_no_verdict(gateway, monkeypatch):

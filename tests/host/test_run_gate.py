@@ -24,7 +24,7 @@ class FakeProcess:
     """It is also its own fiber and entry. While it `wants_core`, it gets `share` of one."""
 
     has_started, is_held, reason, budgets = True, False, None, ()
-    size = counted = committed = reserved = 0
+    pid = size = counted = committed = reserved = 0
 
     def __init__(self, node=None, *, wants_core=True, share=1.0):
         self.executor, self.owner, self.entry = node, self, self
@@ -202,11 +202,12 @@ async def test_growth_waits_until_idle_processes_sleep_and_nothing_starts_meanwh
 
 @pytest.mark.parametrize("seconds", [5, 1000])
 @in_virtual_time
-async def test_growth_waits_for_other_runs_and_then_only_the_largest_is_killed(seconds):
+async def test_growth_waits_for_other_runs_and_then_one_run_is_killed_before_a_sandbox(seconds):
     node = FakeNode()
-    processes = node.run(seconds=seconds), node.run(), node.run()
+    processes = node.run(seconds=seconds), node.run(), node.run(kind=Kind.STEP)
     await asyncio.sleep(0.1)
-    assert [each.grow(size) for each, size in zip(processes, (900, 200, 50), strict=True)] == [None] * 3
+    processes[0].grow(500), processes[1].grow(500)
+    assert [processes[1].grow(50), processes[2].grow(100)] == [None, None]
     await asyncio.sleep(20)
     assert ("its node ran out of memory" in str(processes[1].reason)) == (seconds == 1000)
     assert (processes[2].reason, processes[2].is_held) == (None, False)
@@ -244,7 +245,7 @@ async def test_overdraft_is_bounded_and_needs_memory_that_may_become_free():
     FakeProcess(node).grow(900)
     assert FakeProcess(node).grow(200).which == "node-memory"
     node.add_idle(50)
-    refused = [FakeProcess(node).grow(size) is not None for size in (1001, 200, 200, 5, 1)]
+    refused = [FakeProcess(node).grow(size) is not None for size in (1001, 200, 200, 17, 1)]
     assert refused == [True, False, False, True, False]
 
 

@@ -8,7 +8,7 @@ import re
 import time
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.errors import LimitError
+from wetware.errors import LimitError, OutcomeUnknownError, WetwareError
 from wetware.gateway.errors import HttpError, status_of
 from wetware.tokens.errors import NotPermittedError
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
@@ -16,7 +16,6 @@ from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
 if TYPE_CHECKING:
     from starlette.types import Scope
 
-    from wetware.errors import WetwareError
     from wetware.gateway.caller import Caller
     from wetware.tokens.client import RunOutcome
 
@@ -51,14 +50,22 @@ async def run_when_possible(caller: Caller, **arguments: object) -> RunOutcome:
         except LimitError as error:
             if not until:
                 raise
+            problem, is_repeatable = str(error), True
+        except OutcomeUnknownError as error:
+            try:
+                is_repeatable = bool(
+                    await caller.session.call("is_repeatable", template=arguments["template"])
+                )
+            except WetwareError:  # no other node answers, or it is of 0.2.0
+                raise error from None
             problem = str(error)
         else:
             if not run.get("stalled") and run["limit"] != NODE_MEMORY_LIMIT_NAME:
                 return run
             problem = f"the node, and not the code, has failed: the run {run['reason']}"
-            if not run.get("repeatable"):  # after a 504, the client would repeat the run's effects
-                raise HttpError(507, f"{problem}; it may have had effects, so it was not repeated")
-            problem += "; retry, send fewer runs, or add nodes"
+            is_repeatable = run.get("repeatable", False)
+        if not is_repeatable:  # after a 504, the client would repeat the run's effects
+            raise HttpError(507, f"{problem}; it may have had effects, so it was not repeated")
         attempts += 1
         if time.monotonic() + delay > until if until else attempts == MAX_ATTEMPTS:
             raise HttpError(504, problem)

@@ -478,7 +478,10 @@ class Executor:
                 raise RuntimeError(f"unhandled instruction {item!r}")
 
     def hold(self, process: Process, *, held: bool) -> None:
-        """Stop a process for the node's own reasons, or let it continue. That does not end a pause."""
+        """Stop a process for the node's own reasons, or let it continue. That does not end a pause.
+
+        The thread that runs a fiber may call this too.
+        """
         if process.entry.live and not process.entry.suspended:
             runner = self._runner_of(process.fiber)
             (runner.suspend if held else runner.resume)(process.fiber)

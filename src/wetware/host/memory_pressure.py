@@ -5,13 +5,14 @@ Invariants:
 1. Growth beyond the node's limit is accepted only while memory may become free (`NodeMemory.on_overdraft`).
 2. A process that has borrowed more than `SMALL_GROWTH_BYTES` is held until the node is within its limit
    again. If all wait for each other, one continues, as far as the node has credit.
-3. Processes are killed one at a time, and only those that have borrowed.
+3. Processes are killed one at a time, and only those that have borrowed. Single runs go first.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 from collections import Counter
 from typing import TYPE_CHECKING, Final, Protocol
 from weakref import WeakKeyDictionary
@@ -19,7 +20,7 @@ from weakref import WeakKeyDictionary
 from wetware.host.process import Process
 from wetware.process.reasons import Limit
 from wetware.process.stimuli import Kill
-from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME, SMALL_GROWTH_BYTES
+from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -31,10 +32,14 @@ __all__ = ["POLL_SECONDS", "MemoryPressure", "Reclaimer"]
 MAX_WAIT_SECONDS: Final = 10.0
 """How long held processes wait for other runs to end, if nothing can be reclaimed."""
 POLL_SECONDS: Final = 0.02
+SMALL_GROWTH_BYTES: Final = 4 << 20
+"""An interpreter grows a little while it is being saved. If that stopped it, nothing could be reclaimed."""
 _SAVE_SECONDS: Final = 60.0
 _MAX_OVERDRAFT_SECONDS: Final = 120.0
 """Without it, a guest that keeps taking and freeing memory could hold the others for ever."""
 _MAX_HEADROOM_BYTES: Final = 1 << 30
+
+_log: Final = logging.getLogger(__name__)
 
 
 class Reclaimer(Protocol):
@@ -51,11 +56,17 @@ class Reclaimer(Protocol):
 
 
 class MemoryPressure:
-    """Keeps a part of a node's memory free. `active` returns the processes that will end or become idle."""
+    """Keeps a part of a node's memory free.
+
+    `active` returns the processes that will end or become idle, and `runs` those of them without any state.
+    """
 
     reclaimer: Reclaimer | None = None
 
-    def __init__(self, memory: NodeMemory, active: Callable[[], list[Process]]) -> None:
+    def __init__(
+        self, memory: NodeMemory, active: Callable[[], list[Process]], runs: Callable[[], list[Process]]
+    ) -> None:
+        self._runs = runs
         self._memory, self._active, self._loop = memory, active, asyncio.get_running_loop()
         self._debts: Counter[Process] = Counter()
         self._favoured: WeakKeyDictionary[Process, int] = WeakKeyDictionary()  # with their debts then
@@ -77,7 +88,9 @@ class MemoryPressure:
 
     def _may_borrow(self, process: object, size: int) -> bool:
         has_hope = self._active() or (self.reclaimer is not None and self.reclaimer.has_processes())
-        if has_hope and isinstance(process, Process):
+        if has_hope and isinstance(process, Process) and hasattr(process, "entry"):  # or it is being spawned
+            if size > SMALL_GROWTH_BYTES:  # or it would keep growing until the event loop has time for it
+                process.executor.hold(process, held=True)
             with contextlib.suppress(RuntimeError):  # the loop is closed
                 self._loop.call_soon_threadsafe(self._add_debt, process, size)
                 return True
@@ -86,9 +99,9 @@ class MemoryPressure:
     def _add_debt(self, process: Process, size: int) -> None:
         self._debts[process] += size
         is_favoured, debt = process in self._favoured, self._debts[process] - self._favoured.get(process, 0)
-        if debt > SMALL_GROWTH_BYTES and not (is_favoured and self._memory.has_credit):
+        if held := debt > SMALL_GROWTH_BYTES and not (is_favoured and self._memory.has_credit):
             self._favoured.pop(process, None)
-            process.executor.hold(process, held=True)
+        process.executor.hold(process, held=held)
         if self.within_limit.is_set():
             self.within_limit.clear()
             self._task = asyncio.create_task(self._repay(), name="memory pressure")
@@ -123,8 +136,10 @@ class MemoryPressure:
                     ):
                         self.let_run(held[0])
                 if self._loop.time() >= min(since + patience, until):
-                    victim = max(debtors, key=self._debts.__getitem__)
+                    runs = {each for each in self._runs() if self._debts[each] > SMALL_GROWTH_BYTES}
+                    victim = max(debtors, key=lambda each: (each in runs, self._debts[each]))
                     reason = Limit(NODE_MEMORY_LIMIT_NAME, memory.allowed - free, memory.allowed)
+                    _log.warning("process %d %s: raise --max-memory, or add nodes", victim.pid, reason)
                     victim.executor.apply(Kill(victim.entry, reason))
                     await victim.monitor()
                     lowest = memory.free  # or each further victim would hold up the node as long

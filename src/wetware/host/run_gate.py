@@ -17,6 +17,7 @@ import contextlib
 from collections import defaultdict, deque
 from dataclasses import dataclass
 from enum import Enum, auto
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from wetware.base.cpus import usable_cpus
@@ -79,7 +80,7 @@ class RunGate:
 
     def __init__(self, executor: Executor, cores: int) -> None:
         self.executor, self.cores, self.closed = executor, cores, asyncio.Event()
-        self.memory = MemoryPressure(executor.memory, self._processes)
+        self.memory = MemoryPressure(executor.memory, self._processes, partial(self._processes, Kind.RUN))
         self._loop = asyncio.get_running_loop()
         self._active: set[Turn] = set()
         self._queues: dict[tuple[str, Kind], deque[tuple[Turn, asyncio.Future[None]]]] = {}
@@ -92,8 +93,9 @@ class RunGate:
         """The number of requests in the queue."""
         return sum(map(len, self._queues.values()))
 
-    def _processes(self) -> list[Process]:
-        return [each.process for each in self._active.copy() if each.process is not None]  # on any thread
+    def _processes(self, kind: Kind | None = None) -> list[Process]:
+        turns = self._active.copy()  # this runs on any thread
+        return [each.process for each in turns if each.process is not None and kind in (None, each.kind)]
 
     def check_open(self) -> None:
         """Raise `NodeStoppingError` if the node is stopping."""

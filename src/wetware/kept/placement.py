@@ -32,5 +32,5 @@ def check_where(node: Candidate, where: Sequence[str]) -> None:
         if not Condition.parse(each).holds(node):
             raise RemoteError(
                 f"the template needs a node with {each}, and the request has reached none that accepts it: "
-                "start one with --meta, or change the template's `where`"
+                "start one with --meta and without --no-work, or change the template's `where`"
             ).with_code(NO_MATCHING_NODE)

@@ -43,6 +43,10 @@ def _has_network(spec: Mapping[str, object]) -> bool:
     return any(value for key, value in spec.items() if key not in _OFFLINE_KEYS)
 
 
+def _is_repeatable(spec: Mapping[str, object]) -> bool:
+    return not (_has_network(spec) or has_volume(spec))
+
+
 async def wait_until_revoked() -> None:
     """Never return. A revocation fails this call, which tells the gateway to end the token's streams."""
     await asyncio.Event().wait()
@@ -70,6 +74,7 @@ class TokenSession:
             "ended": wait_until_revoked,
             "templates": self.templates,
             "has_network": self.has_network,
+            "is_repeatable": self.is_repeatable,
             "run": self.run,
             "queued_run": self.run,  # a node without `max_wait` refuses this name before it runs anything
         }
@@ -81,6 +86,10 @@ class TokenSession:
     async def has_network(self, template: str) -> bool:
         """Return whether a template grants any host, or any object that could lead to one."""
         return _has_network((await self._registry.template(str(self.account), template)).run_spec)
+
+    async def is_repeatable(self, template: str) -> bool:
+        """Return whether a template's runs can have no effects."""
+        return _is_repeatable((await self._registry.template(str(self.account), template)).run_spec)
 
     async def run(
         self,
@@ -123,7 +132,7 @@ class TokenSession:
                 # The interpreter does not fit into the requested memory. A retry would fail too.
                 reason = Limit("memory", error.used, error.allowed)
                 result = Result(stdout_bytes=b"", stderr_bytes=b"", reason=reason)
-        is_repeatable = not (_has_network(found.run_spec) or has_volume(found.run_spec))
+        is_repeatable = _is_repeatable(found.run_spec)
         if isinstance(result.reason, Shutdown) and is_repeatable:
             raise NodeStoppingError
         outcome = outcome_of(result, fetch or (), large=large)

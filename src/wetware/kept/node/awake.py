@@ -281,7 +281,7 @@ class AwakeSandbox:
     async def _end_requests(self) -> None:
         if self._interruption is not None and not self._interruption.expired():
             self._interruption.reschedule(0)
-        for command in list(self.commands.values()):
+        for command in [each for each in self.commands.values() if not each.has_exited]:
             self.python.life.report(Loss(LossKind.ENDED_WORK, detail="all subprocesses"))
             with contextlib.suppress(WetwareError):  # it may just have ended
                 await command.kill()

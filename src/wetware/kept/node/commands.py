@@ -53,6 +53,7 @@ class SharedCommand:
         self.readers: WeakSet[Attachment] = WeakSet()
         self.writing, self.changed = asyncio.Lock(), asyncio.Condition()
         self.exit_code: int | None = None
+        self.has_exited = False  # set before the claim is checked for `exit_code`
         self.failure = ""
         self._streams = bytearray(), bytearray()
         self._dropped = [0, 0]
@@ -75,6 +76,7 @@ class SharedCommand:
                 while await self._collect_next():
                     pass
                 code = (await self.client.wait()).exit_code
+                self.has_exited = True
             await box.check()
             self.exit_code = code
         except WetwareError as error:

@@ -15,7 +15,7 @@ Invariants:
    that it modifies (`image_memory.py`).
 5. Idle workers are charged too, but give way to any process that needs their memory.
 6. If `on_overdraft` agrees, growth can exceed the limit, by a quarter of it plus one process's last growth,
-   and by `SMALL_GROWTH_BYTES` at a time.
+   and beyond that by small steps, after which a process is held.
 """
 
 from __future__ import annotations
@@ -37,7 +37,6 @@ if TYPE_CHECKING:
 
 __all__ = [
     "NODE_MEMORY_LIMIT_NAME",
-    "SMALL_GROWTH_BYTES",
     "NodeMemory",
     "SharedCharge",
     "default_node_memory_limit",
@@ -49,8 +48,7 @@ FALLBACK_MACHINE_MEMORY_BYTES: Final = 4 * 1024 * 1024 * 1024
 """The memory that a machine is assumed to have if its size cannot be read."""
 FREE_SHARED_BYTES: Final = 4 << 20
 """The uncharged part of a `SharedCharge`, so that light traffic continues on a full node."""
-SMALL_GROWTH_BYTES: Final = 4 << 20
-"""An interpreter grows a little while it is being saved. If that stopped it, nothing could be reclaimed."""
+_MAX_STEP_WITHOUT_CREDIT_BYTES: Final = 16 << 20
 _RESERVED_MEMORY_DIVISOR: Final = 4
 """A quarter of the memory is left for the host program, its caches and the operating system."""
 
@@ -123,7 +121,7 @@ class NodeMemory:
         return (
             growing is not None
             and growing.committed + count <= self.allowed
-            and (self.has_credit or count <= SMALL_GROWTH_BYTES)
+            and (self.has_credit or count <= _MAX_STEP_WITHOUT_CREDIT_BYTES)
             and self.on_overdraft(growing.owner, count)
         )
 
