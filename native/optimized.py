@@ -1,4 +1,4 @@
-"""Builds the library whose functions replace slow ones in the interpreter: zlib, `memcmp` and `memchr`.
+"""Builds the library whose functions replace slow ones in the interpreter: zlib, and parts of libc.
 
 Run `python native/optimized.py`, and commit src/wetware/wasm/python/optimized.library.
 """
@@ -18,6 +18,7 @@ from support import HERE, zig
 from wetware.wasm.python.optimized_functions import EXPORT_PREFIX
 from wetware.wasm.python.runner import OPTIMIZED_LIBRARY
 
+LIBC_FUNCTIONS = ("memcmp", "memchr", "memrchr", "wmemchr")
 ZLIB_SOURCES = ("adler32", "crc32", "deflate", "inffast", "inflate", "inftrees", "trees", "zutil")
 ZLIB_FUNCTIONS = (
     *("adler32", "crc32", "zlibVersion"),
@@ -39,7 +40,7 @@ def main() -> None:
         "-fvisibility=hidden",
         *(f"-D{each}={EXPORT_PREFIX}{each}" for each in ZLIB_FUNCTIONS),
     ]
-    exports = [f"--export={EXPORT_PREFIX}{name}" for name in (*ZLIB_FUNCTIONS, "memcmp", "memchr")]
+    exports = [f"--export={EXPORT_PREFIX}{name}" for name in (*ZLIB_FUNCTIONS, *LIBC_FUNCTIONS)]
     with tempfile.TemporaryDirectory() as scratch, tarfile.open(archive) as files:
         files.extractall(scratch, filter="data")
         (zlib,) = Path(scratch).iterdir()

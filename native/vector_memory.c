@@ -1,4 +1,4 @@
-// Versions of memcmp and memchr with vector instructions. They replace those of the interpreter's libc.
+// Functions that compare and search memory with vectors. They replace those of the interpreter's libc.
 #include <stddef.h>
 #include <stdint.h>
 #include <wasm_simd128.h>
@@ -8,6 +8,7 @@ enum { VECTOR = sizeof(v128_t), BLOCK = 4 * VECTOR };
 #define OR_OF_BLOCK(each) (each(0) | each(VECTOR) | each(2 * VECTOR) | each(3 * VECTOR))
 #define DIFFERENCES(at) (wasm_v128_load(left + at) ^ wasm_v128_load(right + at))
 #define MATCHES(at) wasm_i8x16_eq(wasm_v128_load(each + at), wasm_i8x16_splat(byte))
+#define WIDE_MATCHES(at) wasm_i32x4_eq(wasm_v128_load((const char *)each + at), wasm_i32x4_splat(wanted))
 
 // Reads nothing beyond `size`. Like libc, it returns the difference of the first unequal bytes.
 int optimized_memcmp(const unsigned char *left, const unsigned char *right, size_t size) {
@@ -40,5 +41,32 @@ const void *optimized_memchr(const unsigned char *each, int byte, size_t size) {
         size -= step < size ? step : size;
         each += step;
     }
+    return NULL;
+}
+
+// Reads nothing beyond `size`.
+const void *optimized_memrchr(const unsigned char *start, int byte, size_t size) {
+    const unsigned char *each;
+    while (size >= BLOCK && (each = start + size - BLOCK, !wasm_i8x16_bitmask(OR_OF_BLOCK(MATCHES))))
+        size -= BLOCK;
+    for (; size >= VECTOR; size -= VECTOR) {
+        each = start + size - VECTOR;
+        unsigned found = wasm_i8x16_bitmask(MATCHES(0));
+        if (found)
+            return each + 31 - __builtin_clz(found);
+    }
+    while (size--)
+        if (start[size] == (unsigned char)byte)
+            return start + size;
+    return NULL;
+}
+
+// CPython searches with this in strings that have a character above U+FFFF. Reads nothing beyond `count`.
+const wchar_t *optimized_wmemchr(const wchar_t *each, wchar_t wanted, size_t count) {
+    while (count >= BLOCK / sizeof wanted && !wasm_i8x16_bitmask(OR_OF_BLOCK(WIDE_MATCHES)))
+        each += BLOCK / sizeof wanted, count -= BLOCK / sizeof wanted;
+    for (; count; each++, count--)
+        if (*each == wanted)
+            return each;
     return NULL;
 }

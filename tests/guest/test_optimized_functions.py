@@ -1,4 +1,4 @@
-"""The interpreter's zlib, `memcmp` and `memchr`, compared with those of the host."""
+"""The interpreter's zlib and memory functions, compared with those of the host."""
 
 import contextlib
 import io
@@ -73,6 +73,21 @@ def test_memchr_finds_the_first_match_up_to_the_end_of_memory(call):
             assert call("memchr", {}, start, 0xF1 - 256, -1) == expected, (start, position)
 
 
+def test_memrchr_finds_the_last_match_inside_its_buffer(call):
+    for start, size, position in cases():
+        chunks = {start - 1: (b"\xf1" * (position + 1) + bytes(size - position) + b"\xf1")[: END - start + 1]}
+        expected = start + position - 1 if position else 0
+        assert call("memrchr", chunks, start, 0xF1 - 256, size) == expected, (start, size, position)
+
+
+def test_wmemchr_finds_the_first_whole_character_up_to_the_end_of_memory(call):
+    for start, size, position in cases():
+        address, text = END - 4 * (END - start), "\uf600" * position + "\U0001f600" + "a" * 300
+        chunks = {address: text[: END - start].encode("utf-32-le")}
+        expected = address + 4 * position if position < size else 0
+        assert call("wmemchr", chunks, address, 0x1F600, size) == expected, (start, size, position)
+
+
 def test_adler32_matches_that_of_the_host(call):
     for size, start in itertools.product((5551, 5552, 5553, 3 * 5552), (1, 0xFFF0FFF0)):  # zlib's block size
         for data in (b"\xff" * size, random.Random(size).randbytes(size)):
@@ -119,5 +134,5 @@ async def test_interpreter_has_the_optimized_bodies(node, tmp_path):
     (tmp_path / "app.py").write_text("pass")
     module = CoreModule((await node.load(tmp_path / "app.py")).runner.parts.source.read())
     bodies = {name: index - module.first for name, index in module.function_indices().items()}
-    for name in ("memcmp", "memchr", "inflate", "deflate", "crc32"):
+    for name in ("memcmp", "memchr", "memrchr", "wmemchr", "inflate", "deflate", "crc32"):
         assert module.bodies[bodies[name]] == module.bodies[bodies[f"optimized_{name}"]], name
