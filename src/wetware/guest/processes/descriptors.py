@@ -202,9 +202,7 @@ def inherit(
     """
     numbers = {number for number, *_ in given}
     # All at once: at its first `close`, libc takes free numbers for its directories.
-    _duplicate_to_free_numbers(2, further := numbers - {0, 1, 2})
-    if further and 3 not in further:  # `close` needs descriptor 3 (`wasm/component/libc_corrections.py`)
-        os.open("/", os.O_RDONLY)
+    _duplicate_to_free_numbers(2, numbers - {0, 1, 2})
     for number, fields in ports.items():
         host.control_process(Operation.JOIN_PORT, number)
         put_listener(number, Listener(*fields))

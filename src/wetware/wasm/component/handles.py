@@ -8,7 +8,7 @@ Invariants:
 2. A process holds at most `MAX_HANDLES` resources. One more ends it with `limit(handles)`. It is charged
    `HANDLE_BYTES` for the largest number that it has held, because the tables do not shrink.
 3. A component drops a resource while its own code is running. So the number is only recorded, and the object
-   is closed at the next host call, or at exit.
+   is closed at the next host call, or at exit. An interpreter's drop is itself a host call.
 """
 
 from __future__ import annotations

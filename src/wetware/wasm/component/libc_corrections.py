@@ -61,6 +61,7 @@ METADATA_HASH_AT_IMPORT: Final = "[method]descriptor.metadata-hash-at"
 """The host function that supplies `st_ino` for `stat`. Its second parameter says whether to follow links."""
 METADATA_HASH_IMPORT: Final = "[method]descriptor.metadata-hash"
 """The same for `fstat`. The last parameter of both is the address of the result."""
+GET_FLAGS_IMPORT: Final = "[method]descriptor.get-flags"
 POLL_IMPORT: Final = "poll"
 IMPORT_WRAPPER_PREFIX: Final = "host:"
 """Precedes the names of the wrappers of host functions, because libc has a `poll` too."""
@@ -82,7 +83,7 @@ WRAPPED_FUNCTIONS: Final = frozenset(
     {
         *_PATH_FUNCTIONS,
         *_STAT_FUNCTIONS,
-        *("lseek", "__wasilibc_tell", "read", "write", "close", "fcntl", "localtime_r"),
+        *("lseek", "__wasilibc_tell", "read", "write", "fcntl", "localtime_r"),
         *("socket", "recv", "send", "accept", "accept4", "shutdown", "setsockopt", "poll", "select"),
     }
 )
@@ -102,7 +103,6 @@ _SOL_SOCKET, _SO_ACCEPTCONN = 0x7FFF_FFFF, 30
 _SOL_TCP, _TCP_KEEPCNT = 6, 6
 _SOL_IPV6, _IPV6_V6ONLY = 41, 26
 _SHUT_WR: Final = 2
-_FIRST_PREOPEN_FD: Final = 3
 _MAX_TIMEZONE_NAME_BYTES: Final = 128
 _EINVAL: Final = 28
 _SEEK_CURRENT: Final = 1
@@ -318,7 +318,6 @@ _MODULE_BODY_WAT: Final = f"""
     (import "libc" "{RESET_PREOPENS_FUNCTION}" (func $forget))
     (import "libc" "fstat" (func $fstat (param i32 i32) (result i32)))
     (import "libc" "read" (func $read (param i32 i32 i32) (result i32)))
-    (import "libc" "close" (func $close (param i32) (result i32)))
     (import "libc" "localtime_r" (func $localtime_r (param i32 i32) (result i32)))
     (import "libc" "gmtime_r" (func $gmtime_r (param i32 i32) (result i32)))
     (import "libc" "getenv" (func $getenv (param i32) (result i32)))
@@ -397,6 +396,13 @@ _MODULE_BODY_WAT: Final = f"""
       (drop (call $fcntl (local.get $descriptor) (i32.const {_SET_FLAGS}) (global.get $stack)))
       (global.set $stack (i32.add (global.get $stack) (i32.const 16))))
 
+    ;; `fcntl(descriptor, F_GETFL)` without the access mode, for which libc would call the host
+    (global $omitting_access (mut i32) (i32.const 0))
+    (func $status_flags (param $descriptor i32) (result i32)
+      (global.set $omitting_access (i32.const 1))
+      (call $fcntl (local.get $descriptor) (i32.const {_GET_FLAGS}) (i32.const 0))
+      (global.set $omitting_access (i32.const 0)))
+
     (func $is_pipe (param $descriptor i32) (result i32)
       (local $found i32)
       (global.set $stack (local.tee $found (i32.sub (global.get $stack) (i32.const 160))))
@@ -414,7 +420,7 @@ _MODULE_BODY_WAT: Final = f"""
     (func $seek (export "lseek") (param $descriptor i32) (param $offset i64) (param $from i32) (result i64)
       (local $flags i32) (local $at i64)
       (if (i32.eq (local.get $from) (i32.const {_SEEK_CURRENT})) (then
-        (local.set $flags (call $fcntl (local.get $descriptor) (i32.const {_GET_FLAGS}) (i32.const 0)))
+        (local.set $flags (call $status_flags (local.get $descriptor)))
         (if (i32.and (i32.gt_s (local.get $flags) (i32.const 0))
               (i32.and (local.get $flags) (i32.const {_APPEND_FLAG}))) (then
           (if (call $is_pipe (local.get $descriptor)) (then
@@ -458,16 +464,7 @@ _MODULE_BODY_WAT: Final = f"""
         (local.set $total (i32.add (local.get $total) (local.get $written)))
         (br_if $more (i32.and (i32.ne (local.get $written) (i32.const 0))
           (i32.lt_u (local.get $total) (local.get $size)))))
-      (local.get $total))
-
-    ;; The host closes a dropped resource at the next call. Make one, or a closed file could keep its locks.
-    (func (export "close") (param $descriptor i32) (result i32)
-      (local $before i32)
-      (if (call $close (local.get $descriptor)) (then (return (i32.const -1))))
-      (local.set $before (i32.load (call $errno)))
-      (drop (call $fcntl (i32.const {_FIRST_PREOPEN_FD}) (i32.const {_GET_FLAGS}) (i32.const 0)))
-      (i32.store (call $errno) (local.get $before))
-      (i32.const 0))"""
+      (local.get $total))"""
 
 _INSTANCE_NETWORK_HANDLE_WAT: Final = f"""
     (global $own_network (export "{INSTANCE_NETWORK_HANDLE_GLOBAL}") (mut i32) (i32.const -1))
@@ -531,6 +528,9 @@ def corrections_wat(libc: Buffer) -> str:
         call = f"(call $host{number} {' '.join(given)})"
         if each.name in (METADATA_HASH_IMPORT, METADATA_HASH_AT_IMPORT):
             call += f" (call $note_permissions {given[-1]})"
+        if each.name == GET_FLAGS_IMPORT:
+            no_flags = f"(i32.store16 {given[-1]} (i32.const 0))"
+            call = f"(if (global.get $omitting_access) (then {no_flags}) (else {call}))"
         if each.name == POLL_IMPORT:
             call += f" (call $note_interruption {given[-1]})"
         if each.name.startswith(RESOURCE_DROP_PREFIX):
@@ -544,5 +544,5 @@ def is_wrapped_import(name: str) -> bool:
     return (
         name.startswith(RESOURCE_DROP_PREFIX)
         or name in NETWORK_PARAMETER_INDEX
-        or name in (METADATA_HASH_IMPORT, METADATA_HASH_AT_IMPORT, POLL_IMPORT)
+        or name in (METADATA_HASH_IMPORT, METADATA_HASH_AT_IMPORT, GET_FLAGS_IMPORT, POLL_IMPORT)
     )

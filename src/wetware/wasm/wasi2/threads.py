@@ -80,6 +80,7 @@ def _yield_to_other_threads(caller: Caller) -> None:
 
 def _drop_handle(caller: Caller, number: int) -> None:
     caller.handles.drop(number)
+    caller.handles.close_dropped_resources()  # or a closed file would keep its locks until the next call
 
 
 def _wake_loop(caller: Caller, identifier: int) -> None:
