@@ -118,12 +118,16 @@ def arguments_decoder(
 
     With `numbered`, handles arrive as plain numbers. The function raises `EndOfProcess`.
     """
-    plain = [kind.kind in _FORMATS and not kind.limit for kind in parameters]
-    formats = (
-        "x" + _number_layout(k.kind)[1:] if p else "32s" for k, p in zip(parameters, plain, strict=True)
-    )
+    kinds = [_value_kind(kind, numbered=numbered) for kind in parameters]
+    plain = [name in _FORMATS and not kind.limit for name, kind in zip(kinds, parameters, strict=True)]
+    formats = ("x" + _number_layout(k)[1:] if p else "32s" for k, p in zip(kinds, plain, strict=True))
     layout = struct.Struct("<" + "".join(formats))
-    tags = bytes(_KINDS[_value_kind(kind, numbered=numbered)] for kind in parameters)
+    tags = bytes(_KINDS[name] for name in kinds)
+    handles = [
+        (at, kind.kind == "own", kind.names[0])
+        for at, kind in enumerate(parameters)
+        if plain[at] and kind.kind in _HANDLES
+    ]
     # Handles come first: wasmtime traps if a call that is refused for a length has not taken them all.
     order = sorted(range(len(parameters)), key=lambda at: parameters[at].kind not in _HANDLES)
     steps = [(at, decoder(parameters[at], numbered=numbered)) for at in order if not plain[at]]
@@ -134,6 +138,10 @@ def arguments_decoder(
         if count != expected or (raw := read_native(address, size))[::_SIZE] != tags:
             raise wrong_type()
         values = list(unpack(raw))
+        for at, is_owned, resource in handles:
+            table = store.resources
+            assert table is not None
+            values[at] = table.take(values[at], resource) if is_owned else table.get(values[at], resource)
         for at, step in steps:
             values[at] = step(values[at], store)
         return values
@@ -164,11 +172,13 @@ def _new_decoder(kind: ValueType, *, numbered: bool) -> Decoder:
         return _string_decoder(kind)
     if name == "resource":
         return _handle_decoder(kind)
+    if name == "flags":
+        return _flags_decoder(kind)
     parts = [None if part is None else decoder(part, numbered=numbered) for part in kind.parts]
     cases = {name.encode(): (name, at) for at, name in enumerate(kind.names)}
 
     def case_at(size: int, address: int) -> tuple[str, int]:
-        found = cases.get(read_native(address, min(size, 256)))  # SAFETY: the name of a case or a flag
+        found = cases.get(read_native(address, min(size, 256)))  # SAFETY: the name of a case
         if found is None:
             raise wrong_type()
         return found
@@ -206,10 +216,25 @@ def _new_decoder(kind: ValueType, *, numbered: bool) -> Decoder:
                 return part_at(0, first, store) if first else None
             case "result":
                 return bool(raw[8]), part_at(0 if raw[8] else 1, second, store)
-            case "flags" if first <= len(cases):
-                names = read_native(second, first * capi.VECTOR.size)  # SAFETY: a vector of names
-                return {case_at(*each)[0] for each in capi.VECTOR.iter_unpack(names)}
         raise wrong_type()
+
+    return decode
+
+
+def _flags_decoder(kind: ValueType) -> Decoder:
+    flags, tag = {name.encode(): name for name in kind.names}, _KINDS["flags"]
+
+    def decode(raw: bytes, _store: Store) -> object:
+        found, count, address = _VECTOR.unpack(raw)
+        if found != tag or count > len(flags):
+            raise wrong_type()
+        chosen = set()
+        if count:  # SAFETY: a vector of names, and then each of them
+            for size, name in capi.VECTOR.iter_unpack(read_native(address, count * capi.VECTOR.size)):
+                if (flag := flags.get(read_native(name, min(size, 256)))) is None:
+                    raise wrong_type()
+                chosen.add(flag)
+        return chosen
 
     return decode
 
@@ -344,6 +369,16 @@ def _box(part: Encoder | None, value: object, store: Store) -> int:
     return capi.component_val_new(store._scratch)  # SAFETY: it moves the value out of the scratch space
 
 
+def _result_encoder(ok: Encoder | None, error: Encoder | None) -> Encoder:
+    pack, tag = _RESULT.pack, _KINDS["result"]
+
+    def encode(value: object, store: Store) -> bytes:
+        is_ok, inner = cast("tuple[bool, object]", value)
+        return pack(tag, is_ok, _box(ok if is_ok else error, inner, store))
+
+    return encode
+
+
 def _handle_encoder(resource: str, *, numbered: bool) -> Encoder:
     number_layout, type_number = struct.Struct("<" + _number_layout("u32")), resource_number(resource)
 
@@ -395,13 +430,12 @@ def _new_encoder(kind: ValueType, *, numbered: bool) -> Encoder:
 
         return encode_words
     parts = [None if part is None else encoder(part, numbered=numbered) for part in kind.parts]
+    if name == "result":  # most host functions return one
+        return _result_encoder(*parts)
     fields, names = [part for part in parts if part is not None], [each.encode() for each in kind.names]
 
     def encode(value: object, store: Store) -> bytes:
         match name:
-            case "result":
-                is_ok, inner = cast("tuple[bool, object]", value)
-                return _RESULT.pack(tag, is_ok, _box(parts[0 if is_ok else 1], inner, store))
             case "option":
                 return _POINTER.pack(tag, 0 if value is None else _box(parts[0], value, store))
             case "variant":

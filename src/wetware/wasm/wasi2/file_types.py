@@ -117,5 +117,5 @@ class Stat:
     __slots__ = ("accessed", "changed", "device", "filetype", "links", "mode", "modified", "number", "size")
 
     def __init__(self, fields: tuple[Any, ...]) -> None:
-        self.device, self.number, self.filetype, self.links, *rest = fields
-        self.size, self.accessed, self.modified, self.changed, self.mode = rest
+        self.device, self.number, self.filetype, self.links = fields[:4]
+        self.size, self.accessed, self.modified, self.changed, self.mode = fields[4:]

@@ -124,7 +124,7 @@ def _open_at(
         return at.duplicate()
     if file_control.is_command(caller, path):
         return file_control.open_descriptor_by_command(caller, at, path)
-    oflags = sum(_OPEN_FLAGS[name] for name in open_flags or ())
+    oflags = sum(_OPEN_FLAGS[name] for name in open_flags) if open_flags else 0
     wanted = frozenset(wanted or ())
     check_open(caller, at, path, wanted.union(open_flags or (), path_flags or ()))
     number = at.files.open(
@@ -244,7 +244,12 @@ def file_identity_hash(found: Stat) -> tuple[int, int]:
 
     All hard links to a file have the same hash, and different files have different hashes.
     """
-    digest = blake3(f"{found.device} {found.number}".encode()).digest(length=16)
+    return _hash_inode(found.device, found.number)
+
+
+@functools.lru_cache(maxsize=1024)  # libc requests the hash when it lists, examines and opens a file
+def _hash_inode(device: int, number: int) -> tuple[int, int]:
+    digest = blake3(f"{device} {number}".encode()).digest(length=16)
     return int.from_bytes(digest[:8], "little"), int.from_bytes(digest[8:], "little")
 
 
