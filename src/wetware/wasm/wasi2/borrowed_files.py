@@ -173,11 +173,6 @@ class BorrowingStore(DirectReadStore):
             return super()._write_via_engine(descriptor, content, offset)
         return self._write_borrowed(descriptor, content, offset)
 
-    def write_text(self, descriptor: int, text: bytes, offset: int) -> int:
-        if descriptor not in self._borrowed:
-            return super().write_text(descriptor, text, offset)
-        return self._write_borrowed(descriptor, bytes_of(text), offset)
-
     def append(self, descriptor: int, content: bytes, *, as_text: bool) -> int:
         if descriptor not in self._borrowed:
             return super().append(descriptor, content, as_text=as_text)

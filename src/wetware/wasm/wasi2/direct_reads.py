@@ -112,16 +112,16 @@ class DirectReadStore(FileStore):
             self._free += 1
 
     def stat_entry(self, folder: int, name: str) -> Stat | None:
-        """Describe a regular file or a folder in a folder from `open_to_read`. Otherwise return None."""
+        """Describe a regular file or a folder in an open folder without the engine. Otherwise return None."""
         self._check_locked()
-        if folder < FIRST_KERNEL_FD or self._region is None:
+        if self._region is None or not self._host.is_verified(folder):
             return None
         found = stat_entry(self._host.host_descriptor(folder), name)
         fields = None if found is None else stat_fields(found)
         return None if fields is None or fields[2] == abi.FILETYPE_SYMBOLIC_LINK else Stat(fields)
 
     def stat_at(self, directory: int, lookup: int, path: str) -> Stat:
-        if directory >= FIRST_KERNEL_FD and (found := self.stat_entry(directory, path)) is not None:
+        if directory in self.folders and (found := self.stat_entry(directory, path)) is not None:
             return self._cache_stat(found, directory, None, path)
         if directory in self.roots and (kernel := self._kernel_stat):
             fields = kernel.stat_at(directory - self.roots.start, path, follow=bool(lookup))

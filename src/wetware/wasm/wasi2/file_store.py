@@ -28,7 +28,7 @@ from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError
-from wetware.wasm.component.bytes_as_text import text_of
+from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.file_threads import FILE_THREADS
 from wetware.wasm.hostcall import CURRENT_FIBERS
 from wetware.wasm.wasi import abi
@@ -232,7 +232,7 @@ class FileStore(ABC):
 
     @abstractmethod
     def stat_entry(self, folder: int, name: str) -> Stat | None:
-        """Describe a regular file or a folder in a folder from `open_to_read`. Otherwise return None."""
+        """Describe a regular file or a folder in an open folder without the engine. Otherwise return None."""
 
     @abstractmethod
     def _in_engine(self, descriptor: int) -> int:
@@ -426,7 +426,12 @@ class FileStore(ABC):
 
     def write_text(self, descriptor: int, text: bytes, offset: int) -> int:
         """Like `write`, for bytes encoded as text."""
+        if self._host.is_verified(descriptor):
+            return self.write(descriptor, bytes_of(text), offset)
         self._prepare_write(descriptor)
+        return self._write_text_via_engine(descriptor, text, offset)
+
+    def _write_text_via_engine(self, descriptor: int, text: bytes, offset: int) -> int:
         self._memory.write(TEXT_ADDRESS, text)
         self._call("write_text", self._in_engine(descriptor), len(text), offset)
         return self._read_integer_result()
@@ -436,7 +441,8 @@ class FileStore(ABC):
         self._prepare_write(descriptor)
         self._call("fd_fdstat_set_flags", descriptor, abi.FDFLAGS_APPEND)
         try:
-            return (self.write_text if as_text else self._write_via_engine)(descriptor, content, 0)
+            write = self._write_text_via_engine if as_text else self._write_via_engine
+            return write(descriptor, content, 0)
         finally:
             self._call("fd_fdstat_set_flags", descriptor, 0)
 
