@@ -6,6 +6,7 @@ Each figure is CPU time relative to the native CPython that WW_NATIVE_PYTHON nam
 
 import asyncio
 import math
+import os
 import runpy
 import shutil
 import subprocess
@@ -23,6 +24,7 @@ from report import options as parse
 import wetware
 from computing import Peer, persistent_variant
 from peer_tools import PROGRAMS
+from process_tree import wait_for_compilation
 from shell import natively, used_seconds
 from sizes import sized
 from wetware.bench.languages import native_python
@@ -101,6 +103,8 @@ async def measure_package(report, start, folder, name, rounds):
     async def timed(function, *arguments):
         before = used_seconds()
         await function(*arguments)
+        if function is command:  # or the next run would pay for the compilation that this one has started
+            await asyncio.to_thread(wait_for_compilation, os.getpid())
         return used_seconds() - before, None
 
     async with start(installable=requirements) as session:
@@ -111,7 +115,8 @@ async def measure_package(report, start, folder, name, rounds):
         await compare(report, f"{name}, again", sandboxed, native, rounds)
 
 
-async def measure(report, folder, parts, rounds):
+async def measure(report, folder, parts, quick):
+    rounds = sized(3 if quick else 9)
     async with wetware.Node() as node:
         await node.prepare(isolation=sized("process", "shared"))
         dirs = [wetware.Dir(folder, "/granted", writable=True)]
@@ -120,7 +125,7 @@ async def measure(report, folder, parts, rounds):
             report, start, folder, [each for each in parts if each not in PACKAGES], rounds
         )
         for name in (each for each in parts if each in PACKAGES):
-            await measure_package(report, start, folder, name, rounds)
+            await measure_package(report, start, folder, name, 1 if quick else rounds)
 
 
 def main():
@@ -131,7 +136,7 @@ def main():
         sys.exit("the shell package is missing: build it with `python3 make.py data shell`")
     report = Report("libraries")
     with tempfile.TemporaryDirectory() as folder:
-        asyncio.run(measure(report, folder, options.parts, sized(3 if options.quick else 9)))
+        asyncio.run(measure(report, folder, options.parts, options.quick))
     report.add("geometric mean", geometric_mean(row.value for row in report.rows), "× native", "<= 2.3")
     report.finish(options.json)
 
