@@ -27,6 +27,7 @@ NOT_LIBC = re.compile(
     r"(_?Py|PY_).*"  # Python's C API
     r"|_R\w+|_ZN\w+"  # Rust
     r"|(__component|__main|__wasi|__wasilibc|__wasm|cabi|descriptor_table|wasi|wit_dylib)_\w+"  # toolchain
+    r"|optimized_\w+"  # our replacements, which libraries call by libc's names
     r"|_initialize|reset_adapter_state"
     r"|.*\W.*|appends|disown|duplicate|load|run|swap"  # the host interface
 )
