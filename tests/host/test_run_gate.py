@@ -27,7 +27,7 @@ class FakeProcess:
     pid = size = counted = committed = reserved = 0
 
     def __init__(self, node=None, *, wants_core=True, share=1.0):
-        self.executor, self.owner, self.entry = node, self, self
+        self.executor, self.owner, self.entry, self.fiber = node, self, self, self
         self.wants_core, self.share, self.since = wants_core, share, now()
 
     def cpu_and_memory(self):
@@ -245,7 +245,7 @@ async def test_overdraft_is_bounded_and_needs_memory_that_may_become_free():
     FakeProcess(node).grow(900)
     assert FakeProcess(node).grow(200).which == "node-memory"
     node.add_idle(50)
-    refused = [FakeProcess(node).grow(size) is not None for size in (1001, 200, 200, 17, 1)]
+    refused = [FakeProcess(node).grow(size) is not None for size in (1001, 200, 200, 5, 1)]
     assert refused == [True, False, False, True, False]
 
 

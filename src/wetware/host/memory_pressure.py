@@ -137,6 +137,8 @@ class MemoryPressure:
                         self.let_run(held[0])
                 if self._loop.time() >= min(since + patience, until):
                     runs = {each for each in self._runs() if self._debts[each] > SMALL_GROWTH_BYTES}
+                    if sum(each.fiber.committed for each in runs) < -free:  # their end would spare no other
+                        runs.clear()
                     victim = max(debtors, key=lambda each: (each in runs, self._debts[each]))
                     reason = Limit(NODE_MEMORY_LIMIT_NAME, memory.allowed - free, memory.allowed)
                     _log.warning("process %d %s: raise --max-memory, or add nodes", victim.pid, reason)

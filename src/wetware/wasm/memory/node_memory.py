@@ -48,7 +48,9 @@ FALLBACK_MACHINE_MEMORY_BYTES: Final = 4 * 1024 * 1024 * 1024
 """The memory that a machine is assumed to have if its size cannot be read."""
 FREE_SHARED_BYTES: Final = 4 << 20
 """The uncharged part of a `SharedCharge`, so that light traffic continues on a full node."""
-_MAX_STEP_WITHOUT_CREDIT_BYTES: Final = 16 << 20
+_MAX_STEP_WITHOUT_CREDIT_BYTES: Final = 4 << 20
+_CEILING: Final = 1.3
+"""Without credit, larger steps stay below this multiple of the limit, and so within the machine."""
 _RESERVED_MEMORY_DIVISOR: Final = 4
 """A quarter of the memory is left for the host program, its caches and the operating system."""
 
@@ -121,7 +123,10 @@ class NodeMemory:
         return (
             growing is not None
             and growing.committed + count <= self.allowed
-            and (self.has_credit or count <= _MAX_STEP_WITHOUT_CREDIT_BYTES)
+            and (
+                self.has_credit
+                or count <= max(_MAX_STEP_WITHOUT_CREDIT_BYTES, _CEILING * self.allowed - used)
+            )
             and self.on_overdraft(growing.owner, count)
         )
 
