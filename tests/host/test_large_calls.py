@@ -218,7 +218,8 @@ async def test_large_call_that_is_not_awaited_is_delivered_before_the_run_return
             result = await (await stack.enter_async_context(node.interpreter(**spec))).run(source)
         else:
             result = await node.run(source, isolation="process" if how == "isolated" else "shared", **spec)
-        assert (result.ok, seen) == (True, [5000, 1])
+        # The end of a run cancels its open calls, and a client may not have begun the small one by then.
+        assert (result.ok, seen) in [(True, [5000, 1]), *[(True, [5000])] * (how == "client")]
 
 
 @pytest.mark.parametrize("limit", ["cpu", "deadline"])

@@ -6,6 +6,7 @@ from spawn_paths import PATHS, spawn_paths, toml
 from wetware import Limits, WetwareError
 from wetware.base.limit_table import DEFAULTS, LIMITS
 from wetware.sandbox.interpreter import Interpreter
+from wetware.tokens import session as token_session
 
 SAMPLES = {"size": (96 << 20, 128 << 20, 512 << 20), "duration": (200, 250, 280), "count": (30, 40, 50)}
 LOWER, CEILING, HIGHER = ({name: SAMPLES[LIMITS[name].unit][at] for name in LIMITS} for at in range(3))
@@ -26,6 +27,10 @@ async def enforced(path, tmp_path, monkeypatch):
         Interpreter, "_start_process", lambda self: sessions.append(self) or start_process(self)
     )
     monkeypatch.setattr("wetware.sandbox.run._with_extra_output_for_reply", lambda limits: limits)
+    timeouts, run_on_clock = [], token_session.run_on_clock
+    monkeypatch.setattr(
+        token_session, "run_on_clock", lambda *given: timeouts.append(given[3]) or run_on_clock(*given)
+    )
 
     async def ask(asked):
         options = {"limits": asked}
@@ -39,6 +44,9 @@ async def enforced(path, tmp_path, monkeypatch):
         found = {name: getattr(limits, name) for name in LIMITS}
         if path in (*RESUMED, "function"):  # a session enforces this one itself
             found["output"] = min(sessions[-1]._output_limit, limits.output or HIGHER["output"])
+        if path == "template":  # a clock enforces its own time, and the executor only the policy's cap
+            assert found["deadline"] <= CEILING["deadline"]
+            found["deadline"] = timeouts[-1]
         return found
 
     async with spawn_paths(tmp_path, f"limits = {toml(CEILING)}", limits=CEILING) as world:
