@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import hashlib
 import sys
 
 from builder.download import download
@@ -21,7 +22,7 @@ def main(arguments: list[str]) -> None:
     parser.add_argument("-j", "--jobs", type=int, help="parallel compiler processes; default: one per CPU")
     parser.add_argument("--no-deps", action="store_true", help="do not build the recipes that they need")
     parser.add_argument("--sources-only", action="store_true", help="only unpack, patch and prepare")
-    parser.add_argument("--hash", action="store_true", help="only download, and print each SHA-256")
+    parser.add_argument("--hash", action="store_true", help="only download, and print the hashes to pin")
     options = parser.parse_args(arguments)
     recipes, workspace = read_recipes(), Workspace.from_environment(options.jobs)
     chosen = with_dependencies(options.names, recipes)
@@ -38,6 +39,9 @@ def main(arguments: list[str]) -> None:
                 if not source.local:
                     path = download(source, workspace.root / "downloads", verify=False)
                     print(f'{path.name}: sha256 = "{sha256_of(path)}"')
+                    if source.debian:
+                        name = hashlib.sha1(path.read_bytes(), usedforsecurity=False).hexdigest()
+                        print(f'{path.name}: snapshot = "{name}"')
         elif options.sources_only:
             tree = Tree(workspace, recipe)
             with locked(tree.root / ".lock", recipe.name):

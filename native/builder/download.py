@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from builder.recipe import Source
 
 APT = Path("/etc/apt")
+DEBIAN_MIRROR = "https://deb.debian.org/debian"
 DEBIAN_SNAPSHOTS = "https://snapshot.debian.org"
 """Keeps every file that Debian has published, by its SHA-1. Mirrors drop a version when it is replaced."""
 CHUNK_BYTES = 1 << 20
@@ -48,14 +49,14 @@ def _pypi_url(file_name: str) -> str:
 
 
 def debian_mirror() -> str:
-    """Return the URL of a Debian mirror: `WW_DEBIAN_MIRROR`, or the first one that apt is configured with."""
+    """Return the URL of a Debian mirror: `WW_DEBIAN_MIRROR`, else apt's first one, else the main one."""
     if mirror := os.environ.get("WW_DEBIAN_MIRROR"):
         return mirror.rstrip("/")
     for path in [APT / "sources.list", *sorted(APT.glob("sources.list.d/*"))]:
         text = path.read_text(encoding="utf-8", errors="replace") if path.is_file() else ""
         if found := re.search(r"(?m)^(?:deb|URIs:)[^#\n]*?(https?://[^/\s]+/debian)/?(?:\s|$)", text):
             return found[1]
-    raise BuildError("apt has no Debian mirror: set WW_DEBIAN_MIRROR to the URL of one (it contains pool/)")
+    return DEBIAN_MIRROR
 
 
 def _fetch(url: str, path: Path) -> None:

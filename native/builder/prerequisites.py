@@ -10,7 +10,6 @@ import subprocess
 import sys
 from typing import TYPE_CHECKING
 
-from builder.download import debian_mirror
 from builder.recipe import read_recipes, with_dependencies
 from builder.system import BuildError, exit_on_failure
 from builder.workspace import Workspace, find_python, python_advice
@@ -53,20 +52,6 @@ def check_prerequisites(recipes: Sequence[Recipe], workspace: Workspace) -> None
             problems.append(f"the module ensurepip of {python}, for the build tools")
             packages.append(f"python{version or 3}-venv")
 
-    downloads = workspace.root / "downloads"
-    # Without a mirror, a source that names its snapshot comes from Debian's archive of snapshots.
-    from_debian = [
-        recipe
-        for recipe in recipes
-        if any(
-            source.debian and not source.snapshot and not (downloads / source.file_name).exists()
-            for source in recipe.source
-        )
-    ]
-    if from_debian and not _has_debian_mirror():
-        problems.append(f"a Debian mirror, for the sources of {_names(from_debian)}")
-        commands.append("export WW_DEBIAN_MIRROR=URL  # of a Debian mirror: the folder that contains pool/")
-
     if packages:
         commands.insert(0, f"sudo apt install {' '.join(packages)}  # on Debian and Ubuntu")
     if problems:
@@ -81,14 +66,6 @@ def _programs_of(recipe: Recipe) -> list[str]:
 
 def _names(recipes: Iterable[Recipe]) -> str:
     return ", ".join(sorted(recipe.name for recipe in recipes))
-
-
-def _has_debian_mirror() -> bool:
-    try:
-        debian_mirror()
-    except BuildError:
-        return False
-    return True
 
 
 def main(group: str) -> None:

@@ -22,8 +22,9 @@ from pathlib import Path
 from builder.recipe import NATIVE, Recipe
 from builder.system import BuildError, locked, read_stamp, run, say, write_if_changed
 
-BASE_TOOLS = ("ziglang==0.17.1", "ninja>=1.11,<2")
-MESON = "meson>=1.12,<2"
+BASE_TOOLS = ("ziglang==0.17.1", "ninja==1.13.2")
+MESON = "meson==1.13.1"
+CONSTRAINTS = NATIVE / "builder" / "constraints.txt"
 DEFAULT_FLAGS = ("-O1", "-DNDEBUG", "-w")
 PROGRAM_TARGET = (
     "-target wasm32-wasi -g0 -msimd128 -fno-sanitize=all -fno-stack-protector "
@@ -82,7 +83,7 @@ class Workspace:
             if missing := [each for each in requirements if installed.get(_project(each)) != each]:
                 say(f"installing {', '.join(missing)}")
                 pip = [folder / "bin" / "python", "-m", "pip", "--disable-pip-version-check"]
-                run("installing the build tools", [*pip, "install", *missing], log)
+                run("installing the build tools", [*pip, "install", "-c", CONSTRAINTS, *missing], log)
                 installed |= {_project(each): each for each in missing}
                 write_if_changed(stamp, "".join(f"{line}\n" for line in installed.values()))
 

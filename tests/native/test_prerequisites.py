@@ -1,6 +1,7 @@
 """A build of guest packages reports all missing prerequisites before it starts."""
 
 import dataclasses
+import re
 
 import build as build_command
 import data_package as packing
@@ -8,7 +9,7 @@ import pytest
 from builder import download, prerequisites, steps
 from builder.recipe import read_recipes
 from builder.system import BuildError, write_if_changed
-from builder.workspace import Workspace
+from builder.workspace import BASE_TOOLS, MESON, Workspace
 
 
 @pytest.fixture
@@ -38,15 +39,13 @@ def test_all_missing_prerequisites_are_reported_before_the_first_recipe(workspac
         "the program f2c, for lapack",
         "sudo apt install f2c patch pkg-config ",
         "uv python install 3.14",
-        "export WW_DEBIAN_MIRROR=",
     ):
         assert part in str(raised.value)
 
 
-def test_check_passes_once_everything_is_installed(workspace, tmp_path, monkeypatch):
+def test_check_passes_once_everything_is_installed(workspace, tmp_path):
     for name in ("f2c", "gcc", "make", "patch", "pkg-config", "python3.14"):
         program(tmp_path / "PATH" / name, "echo 3.14")
-    monkeypatch.setenv("WW_DEBIAN_MIRROR", "mirror")
     prerequisites.check_prerequisites(list(read_recipes().values()), workspace)
 
 
@@ -56,10 +55,9 @@ def test_python_without_ensurepip_is_reported(workspace, tmp_path):
         prerequisites.check_prerequisites([read_recipes()["regex"]], workspace)
 
 
-def test_existing_downloads_and_tools_need_no_mirror_and_no_python(workspace):
+def test_existing_tools_need_no_python(workspace):
     recipe = dataclasses.replace(read_recipes()["zlib"], python="3.14")
     program(workspace.tools("3.14") / "pip")
-    write_if_changed(workspace.root / "downloads" / recipe.source[0].file_name, "")
     prerequisites.check_prerequisites([recipe], workspace)
 
 
@@ -71,9 +69,10 @@ def test_recipe_that_is_up_to_date_needs_nothing(workspace, monkeypatch):
     build_command.main(["--no-deps", "lapack"])
 
 
-def test_shell_needs_no_debian_mirror(workspace, tmp_path):
-    for name in ("gcc", "make", "patch"):
-        program(tmp_path / "PATH" / name)
-    prerequisites.main("shell")
-    with pytest.raises(BuildError, match="Debian mirror"):
-        prerequisites.main("data")
+def test_every_source_and_tool_is_pinned_and_outlasts_the_mirrors():
+    recipes = read_recipes().values()
+    sources = [each for recipe in recipes for each in recipe.source if not each.local]
+    assert [each for each in sources if len(each.sha256) != 64] == []
+    assert [each for each in sources if each.debian and len(each.snapshot) != 40] == []
+    tools = [*BASE_TOOLS, MESON, *(each for recipe in recipes for each in recipe.tools)]
+    assert [each for each in tools if not re.fullmatch(r"[\w-]+==[\w.]+", each)] == []

@@ -107,8 +107,7 @@ def test_debian_mirror_is_taken_from_an_environment_variable_or_else_from_the_ap
     monkeypatch.setattr(downloads, "APT", tmp_path)
     monkeypatch.delenv("WW_DEBIAN_MIRROR", raising=False)
     write(tmp_path, {"sources.list": "# deb http://a.test/debian x\ndeb http://a.test/debian-security x\n"})
-    with pytest.raises(BuildError, match="set WW_DEBIAN_MIRROR"):
-        downloads.debian_mirror()
+    assert downloads.debian_mirror() == downloads.DEBIAN_MIRROR
     write(tmp_path, {"sources.list.d/debian.sources": "Types: deb\nURIs: http://b.test/debian/\n"})
     assert downloads.debian_mirror() == "http://b.test/debian"
     monkeypatch.setenv("WW_DEBIAN_MIRROR", "http://c.test/mirror/")
