@@ -10,13 +10,14 @@ import operator
 import re
 from typing import Final, NamedTuple
 
+from wetware.base import prebuilt
 from wetware.base.installing import install_command
 
-__all__ = ["ALL_EXTRAS", "Extra", "extra_command", "is_satisfied"]
+__all__ = ["ALL_EXTRAS", "Extra", "extra_command", "is_prebuilt", "is_satisfied"]
 
 
 class Extra(NamedTuple):
-    """An extra's purpose and its requirements. An extra without requirements is built in a checkout."""
+    """An extra's purpose and its requirements. An extra without requirements is for the sandbox."""
 
     purpose: str
     requirements: tuple[str, ...] = ()
@@ -52,7 +53,14 @@ def extra_command(*names: str) -> str:
     """Return the command that adds extras of one kind to the running Python environment."""
     if requirements := [each for name in names for each in ALL_EXTRAS[name].requirements]:
         return install_command(*requirements)
+    if is_prebuilt(*names):
+        return f"ww install {' '.join(names)}"
     return f"python3 make.py data {' '.join(names)} && {install_command('--no-deps')} dist/wetware_*.whl"
+
+
+def is_prebuilt(*names: str) -> bool:
+    """Return whether this build's release has these extras. Otherwise they are built in a checkout."""
+    return all(name in prebuilt.WHEELS for name in names)
 
 
 def is_satisfied(requirement: str) -> bool:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-__all__ = ["COMPRESSION", "EXTRAS"]
+from wetware.base import prebuilt
+
+__all__ = ["COMPRESSION", "EXTRAS", "extra_advice"]
 
 COMPRESSION: Final = "wetware-compression"
 """The package with the native modules behind `bz2` and `lzma`."""
@@ -15,3 +17,11 @@ EXTRAS: Final = {
     **dict.fromkeys(("scikit-learn", "scipy"), "science"),
 }
 """The extra that provides each package. A test compares this with the recipes in `native/recipes/`."""
+
+
+def extra_advice(extra: str) -> str:
+    """Return how the host gets a sandbox extra. The text names none of its paths, since guests see it."""
+    if extra in prebuilt.WHEELS:
+        return f"run `ww install {extra}` on the host"
+    group = "" if extra == "data" else f" {extra}"  # the command's default
+    return f"build it with `python3 make.py data{group}` in wetware's checkout"

@@ -83,12 +83,13 @@ COMMANDS = {
     "sandbox": ("wetware.cli.gateway.sandbox", "sandbox", "Create, use, list and delete kept sandboxes."),
     "bench": ("wetware.cli.bench", "bench", "Benchmark nodes and programs on this machine."),
     "doctor": ("wetware.cli.doctor", "doctor", "Check this machine's setup and suggest fixes."),
+    "install": ("wetware.cli.install", "install", "Add bash, pandas, plots or scipy to the sandbox."),
     "completion": ("wetware.cli.completion", "completion", "Print the shell's completion script."),
     "help": ("wetware.cli.help", "help_", "Show the help of a command."),
 }
 
 HELP_SECTIONS = {
-    "Programs": ("run", "new", "build", "inspect", "session", "mcp"),
+    "Programs": ("run", "new", "build", "inspect", "session", "mcp", "install"),
     "Nodes and clusters": ("start", "stop", "ls", "cluster", "ui", "doctor", "bench"),
     "Processes": ("ps", "top", "logs", "kill", "pause", "resume", "wait"),
     "Durable work": ("apply", "apps", "job", "service", "function", "approve"),

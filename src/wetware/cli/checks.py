@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from wetware import __version__
 from wetware.base.build_info import current_commit, describe_build
-from wetware.base.extras import ALL_EXTRAS, extra_command, is_satisfied
+from wetware.base.extras import ALL_EXTRAS, extra_command, is_prebuilt, is_satisfied
 from wetware.cli.cluster.checks import CLUSTER_CHECKS, ClusterCheckRunner
 from wetware.errors import WetwareError
 
@@ -81,6 +81,7 @@ def _check_version() -> Outcome:
 
 
 def _check_extra(name: str) -> Outcome:
+    from wetware.cli.prebuilt_extras import is_outdated
     from wetware.wasm.python.command_files import shell_commands
     from wetware.wasm.python.data_package import INDEX_FOLDER, installed_folders
 
@@ -91,9 +92,15 @@ def _check_extra(name: str) -> Outcome:
         installed = bool(shell_commands())
     else:
         installed = any((folder / f"{name}.json").is_file() for folder in installed_folders(INDEX_FOLDER))
+    if is_prebuilt(name) and is_outdated(name):
+        return "missing", f"{purpose}: installed for another release", extra_command(name)
     if installed:
         return "ok", purpose, ""
-    return "missing", purpose if requirements else f"{purpose}; in a checkout of wetware", extra_command(name)
+    return (
+        "missing",
+        purpose if requirements or is_prebuilt(name) else f"{purpose}; in a checkout of wetware",
+        extra_command(name),
+    )
 
 
 def _check_compiled_modules() -> Outcome:

@@ -34,17 +34,37 @@ class Health:
         return ExitCode.FAILED if any(each.state == "wrong" for each in self.findings) else ExitCode.OK
 
     def output_blocks(self) -> Sequence[Block]:
-        """Return one line for each finding."""
-        width = max(len(each.what) for each in self.findings)
+        """Return one line for each finding, and at most two for all absent extras."""
+        findings = _condensed(self.findings)
+        width = max(len(each.what) for each in findings)
         lines = [
             f"{each.state:7}  {each.what:{width}}  {each.found}{': ' if each.todo else ''}{each.todo}"
-            for each in self.findings
+            for each in findings
         ]
         return [Text("\n".join(line.replace("\n", " ") for line in lines))]
 
     def to_json(self) -> dict[str, object]:
         """Return all findings."""
         return {"healthy": self.exit_code == 0, "checks": [asdict(each) for each in self.findings]}
+
+
+def _condensed(findings: Sequence[Finding]) -> list[Finding]:
+    """Replace the findings of absent extras by one for the sandbox's and one for the host's."""
+    from wetware.base.extras import ALL_EXTRAS, extra_command, is_prebuilt
+    from wetware.cli.checks import Finding
+
+    missing = {each.what for each in findings if each.state == "missing"}
+    absent = {f"extra {name}": name for name in ALL_EXTRAS if f"extra {name}" in missing}
+    shown = [each for each in findings if each.what not in absent]
+    if names := [name for name in absent.values() if not ALL_EXTRAS[name].requirements]:
+        offered = [*filter(is_prebuilt, names)]
+        found = ", ".join(names) + (" of this release" if offered else "; in a checkout of wetware")
+        shown.append(Finding("sandbox extras", "missing", found, extra_command(*offered or names)))
+    if names := [name for name in absent.values() if ALL_EXTRAS[name].requirements]:
+        shown.append(
+            Finding("host extras", "missing", ", ".join(names), "`ww install NAME` shows the command")
+        )
+    return shown
 
 
 @click.command(short_help="Check this machine and its cluster.", epilog="Example: ww doctor --json")

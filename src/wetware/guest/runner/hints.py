@@ -22,7 +22,7 @@ from traceback import walk_tb
 from types import TracebackType
 
 from wetware.base.installation import REFUSED_PACKAGES
-from wetware.base.package_extras import EXTRAS
+from wetware.base.package_extras import EXTRAS, extra_advice
 from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError
 
@@ -357,8 +357,7 @@ def _installation_advice(module: str, package: str, files: Collection[str]) -> s
     if _current_hint_audience(files) == "snippet" and not _in_subprocess[0]:
         advice = f'pass packages=["{package}"]'
     subject = package if needed == package else f"{package} needs {needed}, which"
-    group = "" if EXTRAS[needed] == "data" else f" {EXTRAS[needed]}"  # the command's default
-    build = f"build it with `python3 make.py data{group}` in wetware's checkout"
+    build = extra_advice(EXTRAS[needed])
     return f"{subject} comes with the extra `{EXTRAS[needed]}`: if the host lacks it, {build}; then {advice}"
 
 

@@ -6,12 +6,14 @@ import contextlib
 import sys
 from typing import Any, Final
 
+from wetware.base.package_extras import extra_advice
+
 __all__ = ["INT32_WARNING", "warn_of_32_bit_numpy"]
 
 INT32_WARNING: Final = (
     "warning: this numpy's default integer is int32, so values above 2,147,483,647 overflow silently: "
-    'pass dtype="int64", or build the extra `data` on the host (`python3 make.py data`) '
-    "for a numpy with 64-bit integers"
+    'pass dtype="int64", or use the numpy with 64-bit integers '
+    f"of the extra `data` ({extra_advice('data')})"
 )
 
 

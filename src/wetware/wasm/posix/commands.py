@@ -6,6 +6,7 @@ import posixpath
 from itertools import islice
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
+from wetware.base.package_extras import extra_advice
 from wetware.wasm.python.command_files import PYTHON_COMMANDS, command_in, shell_commands
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import MAX_TRANSFER_BYTES, FileError
@@ -58,8 +59,8 @@ def hint_for(path: str) -> str:
         return f"{name} is in /usr/bin; add that folder to PATH"
     if name not in _ADVICE and not shell_commands():
         return (
-            "bash and the Unix tools are missing: build the extra `shell` with `python3 make.py data shell` "
-            "in wetware's checkout; `ww doctor` on the node prints the whole command"
+            f"bash and the Unix tools are missing: for the extra `shell`, {extra_advice('shell')}; "
+            "`ww doctor` on the node prints the whole command"
         )
     advice = _ADVICE.get(name, "`ls /usr/bin` lists the commands, and WASI programs also run")
     return f"the sandbox has no command {name[:100]!r}; {advice}"

@@ -7,7 +7,7 @@ Their distributions share the namespace package `wetware_data`; `native/data_pac
     linking/         the native modules, rewritten for linking (`linking/linked_component.py`)
     code/            native code, named by the CID of its WebAssembly source
     bytecode/        compiled Python modules (`module_code.py`)
-    parts/NAME/      the same folders, for each further distribution of a group that is split
+    parts/NAME/      the same folders, for each further distribution of a split group, or from `ww install`
 
 The code is trusted, like wetware's own files.
 

@@ -28,7 +28,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.extras import extra_command
+from wetware.base.extras import extra_command, is_prebuilt
 from wetware.base.package_extras import COMPRESSION, EXTRAS
 from wetware.base.private_paths import scratch_folder
 from wetware.errors import BrokenError
@@ -291,4 +291,6 @@ def _advice_on_extra(name: str) -> str:
 
 def how_to_install(extras: Sequence[str]) -> str:
     """Return advice on installing extras that provide guest packages."""
+    if is_prebuilt(*extras):
+        return f"run `{extra_command(*extras)}` on the host"
     return f"wetware can build it for the sandbox: in a checkout of wetware, run `{extra_command(*extras)}`"

@@ -7,12 +7,14 @@ it is skipped when users build the interpreter themselves, and are waiting for i
 from __future__ import annotations
 
 import logging
+import os
 import shutil
 import subprocess
 from pathlib import Path
 from typing import Final
 
 from wetware.base.private_paths import scratch_folder
+from wetware.errors import BrokenError
 from wetware.wasm.component.index_spaces import CORE_MODULE, IndexSpaces, section
 
 __all__ = ["optimize"]
@@ -31,7 +33,10 @@ _ALLOWED_WASM_FEATURES: Final = (
 
 
 def optimize(component: bytes) -> bytes:
-    """Optimise the component's largest core module. Return the component unchanged if that fails."""
+    """Optimise the component's largest core module. Return the component unchanged if that fails.
+
+    With `WETWARE_OPTIMIZED=1`, as in a release, a failure raises `BrokenError` instead.
+    """
     tool = shutil.which("wasm-opt")
     if tool is None:
         return component
@@ -49,6 +54,8 @@ def optimize(component: bytes) -> bytes:
             str(after),
         ]
         done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603 - the tool found above, with arguments of this file
+        if done.returncode and os.environ.get("WETWARE_OPTIMIZED") == "1":
+            raise BrokenError(f"wasm-opt failed: {done.stderr.strip()[:500]}; install a newer Binaryen")
         if done.returncode:
             _log.warning("the interpreter is not optimised: %s", done.stderr.strip()[:500])
             return component

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from io import UnsupportedOperation  # an OSError, like the error for corrupt data
 
+from wetware.base.package_extras import extra_advice
+
 __all__ = ["BZ2Compressor", "BZ2Decompressor"]
 
 _UNSUPPORTED_MESSAGE = (
-    "a guest has no bzip2: use gzip or zlib, or build the extra `data` on the host "
-    "(`python3 make.py data`) and add the package wetware-compression"
+    "a guest has no bzip2: use gzip or zlib, or add the package wetware-compression "
+    f"of the extra `data` ({extra_advice('data')})"
 )
 
 

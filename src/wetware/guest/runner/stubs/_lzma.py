@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
+from wetware.base.package_extras import extra_advice
+
 _UNSUPPORTED_MESSAGE = (
-    "a guest has no xz (LZMA): use gzip or zlib, or build the extra `data` on the host "
-    "(`python3 make.py data`) and add the package wetware-compression"
+    "a guest has no xz (LZMA): use gzip or zlib, or add the package wetware-compression "
+    f"of the extra `data` ({extra_advice('data')})"
 )
 
 FORMAT_AUTO, FORMAT_XZ, FORMAT_ALONE, FORMAT_RAW = range(4)
