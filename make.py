@@ -59,6 +59,7 @@ except wetware.WetwareError as error:
 """
 
 MERMAID = "11.16.0"  # the version that draws the diagrams of the documentation site
+RELEASE_TOOLS = ("hatchling==1.33.0", "ghp-import==2.1.0")
 
 ENGINE_TESTS = ("tests/wasm", "tests/node", "tests/guest")
 ADVISED_FILE_LINES = 550
@@ -630,25 +631,30 @@ def fetch_mermaid(folder: Path) -> bool:
     return True
 
 
+def install_tools(purpose: str, needs: list[str]) -> None:
+    """Set up `.venv`, and add the tools that only one command needs."""
+    set_up("demo")
+    pip = [str(word) for word in read_stamp()["pip"]]  # type: ignore[attr-defined]  # set_up wrote a list
+    run(
+        f"installing the {purpose} tools",
+        [*pip, "install", "--quiet", "--disable-pip-version-check", *needs],
+        "see pip's output above; if PyPI was unreachable, retry later",
+        env={**os.environ, "PIP_ROOT_USER_ACTION": "ignore"},
+    )
+
+
+def release(arguments: list[str]) -> int:
+    """Run steps of a release; native/release.py has them."""
+    install_tools("release", list(RELEASE_TOOLS))
+    return subprocess.call([str(PYTHON), str(ROOT / "native" / "release.py"), *arguments])
+
+
 def docs() -> int:
     """Build the documentation site in build/docs. Any warning fails the build."""
     import tomllib  # see `stamp_of`
 
-    set_up("demo")
-    pip = [str(word) for word in read_stamp()["pip"]]  # type: ignore[attr-defined]  # set_up wrote a list
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
-    run(
-        "installing the documentation tools",
-        [
-            *pip,
-            "install",
-            "--quiet",
-            "--disable-pip-version-check",
-            *project["optional-dependencies"]["docs"],
-        ],
-        "see pip's output above; if PyPI was unreachable, retry later",
-        env={**os.environ, "PIP_ROOT_USER_ACTION": "ignore"},
-    )
+    install_tools("documentation", project["optional-dependencies"]["docs"])
     if not fetch_mermaid(BUILD / "docs-static"):
         say("could not fetch Mermaid with npm: diagrams will appear as text")
     site = BUILD / "docs"
@@ -715,13 +721,17 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     commands.add_parser("setup", help="only set up .venv, with everything the tests need")
     commands.add_parser("docs", help="build the documentation site in build/docs")
     commands.add_parser("wheel", help="build a release wheel in dist/")
+    release_parser = commands.add_parser(
+        "release", help="build and try a release in dist/; options follow --"
+    )
+    release_parser.add_argument("names", nargs="*", metavar="STEP", help="see CONTRIBUTING.md")
     data_parser = commands.add_parser(
         "data", help="build and install guest packages; by default numpy, pandas"
     )
     data_parser.add_argument("names", nargs="*", metavar="GROUP", help="a group of native/recipes, or all")
     commands.add_parser("clean", help="remove .venv, build, dist and tool caches")
     parsed = parser.parse_args(arguments, argparse.Namespace(names=[], extra=extra))
-    passing_on = {"test", "integration", "coverage", "slow", "bench", "newest", "data", "gateway"}
+    passing_on = {"test", "integration", "coverage", "slow", "bench", "newest", "data", "gateway", "release"}
     if extra and parsed.command not in passing_on:
         parser.error(f"{parsed.command} does not accept arguments after --")
     return parsed
@@ -753,6 +763,8 @@ def main(arguments: list[str]) -> int:
         return clean()
     if command == "docs":
         return docs()
+    if command == "release":
+        return release([*names, *extra])
     if command == "wheel":
         return wheel()
     if command == "data":

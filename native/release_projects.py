@@ -1,22 +1,16 @@
-"""Lists the projects that a release must publish before wetware: `python native/release_projects.py FOLDER`.
+"""Checks that a release has the wheels of all extras, for all architectures.
 
-FOLDER has the wheels that `data_package.py` built for all architectures. The output is a JSON list of their
-names without `wetware-`. The command fails if a required distribution has no wheel, because the release would
-then depend on a name that it has not published, and that a stranger may own.
+Otherwise it would depend on a name that it has not published, and that a stranger may own.
 """
 
 from __future__ import annotations
 
-import argparse
 import email
-import json
-import sys
 import tomllib
 import zipfile
 from pathlib import Path
 
-from builder.recipe import NATIVE
-from builder.system import BuildError, exit_on_failure
+from builder.system import BuildError
 
 from wetware import __version__
 
@@ -49,18 +43,3 @@ def projects_to_publish(folder: Path, pyproject: str) -> list[str]:
                 f"{folder} has no wheel of {', '.join(missing)} for {platform}: build every group again"
             )
     return sorted({pin.partition("==")[0].removeprefix(PREFIX) for pins in built.values() for pin in pins})
-
-
-def main(arguments: list[str]) -> None:
-    """Print the projects: as JSON for the workflow, and with their full names for its log."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("folder", type=Path)
-    pyproject = (NATIVE.parent / "pyproject.toml").read_text(encoding="utf-8")
-    names = projects_to_publish(parser.parse_args(arguments).folder, pyproject)
-    print(*(PREFIX + name for name in names), file=sys.stderr)
-    print(json.dumps(names))
-
-
-if __name__ == "__main__":
-    with exit_on_failure():
-        main(sys.argv[1:])

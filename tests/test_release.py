@@ -1,11 +1,17 @@
 """The package is safe to publish: it depends on no name that a stranger could own, and ships its licences."""
 
 import re
+import runpy
+import shlex
+import subprocess
 import sys
 import tomllib
+import zipfile
 from pathlib import Path
 
 import pytest
+import release
+from builder.recipe import read_recipes
 from builder.system import BuildError
 from builder.wheel_file import file_stem, write_wheel
 from release_projects import projects_to_publish
@@ -31,7 +37,7 @@ def test_deployment_files_and_documents_name_the_image_of_this_version():
     texts = [
         path.read_text() for path in (*ROOT.glob("deploy/*"), *ROOT.glob("docs/**/*.md")) if path.is_file()
     ]
-    assert set(re.findall(r"/wetware:([\d.]+)", "".join(texts))) == {wetware.__version__}
+    assert set(re.findall(r"/wetware(?:-sandbox)?:([\d.]+)", "".join(texts))) == {wetware.__version__}
 
 
 def test_contributing_lists_every_name_to_register():
@@ -63,14 +69,39 @@ def test_advice_for_missing_etcd_libraries_installs_the_extras_requirement(monke
         import_etcd_libraries()
 
 
-def test_release_publishes_wetware_only_after_the_distributions_of_its_extras():
+def test_workflow_calls_only_local_commands_and_needs_no_setup():
     workflow = (ROOT / ".github/workflows/release.yml").read_text(encoding="utf-8")
-    jobs = dict(re.findall(r"(?m)^  ([\w-]+):.*\n((?:    .*\n)+)", workflow))
-    assert re.search(r"needs: \[.*\bpublish-data\b", jobs["publish"])
-    assert "needs.projects.outputs.names" in jobs["publish-data"]
-    assert "native/release_projects.py" in jobs["projects"]
-    # Each of these would let `publish` run although an upload was skipped or refused.
+    required, optional = workflow.split("\n  pypi:")
+    commands = [line for line in re.findall(r" run: (.*)", workflow) if not line.startswith("sudo apt-get")]
+    parse = runpy.run_path(str(ROOT / "make.py"))["parse"]
+    parsed = [parse(shlex.split(line.partition("python3 make.py ")[2])) for line in commands]
+    steps = {name for each in parsed if each.command == "release" for name in each.names}
+    assert steps == release.STEPS.keys() - {"checksums"}  # `publish` includes it
+    assert not re.search(r"secrets\.|vars\.|environment:|nightly\.yml", required)
+    programs = {name for recipe in read_recipes().values() for name in recipe.programs}
+    assert programs <= set(re.search(r"apt-get install (.*)", workflow)[1].split())
+    assert "packages-dir: extras" in optional.split("pypi-publish")[1]  # before wetware itself
+    # Each of these would publish wetware although an upload was skipped or refused.
     assert not re.search(r"always\(\)|cancelled\(\)|continue-on-error|skip-existing", workflow)
+
+
+def test_tag_of_another_version_is_refused(tmp_path):
+    with pytest.raises(BuildError, match="the tag is v9"):
+        release.main(["check", "--tag=v9", f"--folder={tmp_path}"])
+
+
+def test_publishing_attaches_the_files_of_this_version_with_their_checksums(tmp_path, monkeypatch):
+    calls = []
+    monkeypatch.setattr(release, "call", lambda *command, **_: calls.append(command))
+    add_wheels(tmp_path, "x86_64", GROUPS)
+    zipfile.ZipFile(tmp_path / f"wetware-docs-{wetware.__version__}.zip", "w").close()
+    files = sorted(tmp_path.iterdir())
+    (tmp_path / "wetware-0.1.0.tar.gz").touch()
+    release.main(["publish", "--repository=Us/wetware", f"--folder={tmp_path}"])
+    assert [each for each in calls[-1] if isinstance(each, Path)] == [*files, tmp_path / "SHA256SUMS"]
+    assert calls[3][-1] == f"docker://ghcr.io/us/wetware-sandbox:{wetware.__version__}"
+    checked = subprocess.check_output(["sha256sum", "--check", "SHA256SUMS"], cwd=tmp_path, text=True)
+    assert len(checked.splitlines()) == len(files)
 
 
 def add_wheels(folder, machine, names, *, version=wetware.__version__, requires=()):

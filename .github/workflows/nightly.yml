@@ -1,11 +1,10 @@
-# Runs every slow and nightly test, and the engine's tests with the newest wasmtime. The release workflow calls it too.
+# Runs every slow and nightly test, and the engine's tests with the newest wasmtime.
 name: nightly
 
 on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
-  workflow_call:
 
 permissions:
   contents: read
@@ -66,7 +65,7 @@ jobs:
   packages: # these suites skip the tests of every extra that is not installed
     runs-on: ubuntu-24.04
     timeout-minutes: 350
-    container: # as for the job `data` in release.yml
+    container: # scipy is built with Python 3.14
       image: python:3.14-trixie
       options: --privileged --init
     steps:

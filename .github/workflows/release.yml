@@ -1,6 +1,5 @@
-# On a tag such as v0.2.0: checks the tag, runs all tests, builds the distributions and publishes them on PyPI.
-# Each project has its own trusted publisher and environment: `pypi` for wetware, and `pypi-NAME` for each
-# wetware-NAME of the extras. CONTRIBUTING.md lists the projects to register first. No token is stored.
+# On a tag such as v0.3.0: builds and checks the release, and publishes it in this repository. It needs no setup.
+# Started by hand, it publishes nothing. CONTRIBUTING.md describes the commands, and the optional upload to PyPI.
 name: release
 
 on:
@@ -12,141 +11,128 @@ permissions:
   contents: read
 
 jobs:
-  version:
+  checks: # with fixed seeds and without other projects' branches, unlike the nightly workflow
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4
-      - name: Check that the tag matches the version
-        if: github.event_name == 'push'
-        run: |
-          module="$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' src/wetware/__init__.py)"
-          if [[ "$GITHUB_REF_NAME" != "v$module" ]]; then
-            echo "::error::the tag is $GITHUB_REF_NAME, but wetware.__version__ is $module"
-            exit 1
-          fi
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.13"
+      - if: github.event_name == 'push'
+        run: python3 make.py release check -- --tag "$GITHUB_REF_NAME"
+      - run: python3 make.py test
+      - run: python3 make.py slow compiled
 
-  tests:
-    needs: version
-    uses: ./.github/workflows/tests.yml
-
-  nightly:
-    needs: version
-    uses: ./.github/workflows/nightly.yml
-
-  wheels:
-    needs: version
+  extras:
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     steps:
       - uses: actions/checkout@v4
-      # Binaryen optimises the guest interpreter. conda checks each download against the channel's SHA-256, and
-      # conda-forge's build runs on manylinux's old glibc.
-      - uses: conda-incubator/setup-miniconda@v3
+      - uses: actions/setup-python@v5
         with:
-          miniforge-version: latest
-      - run: conda create --yes --prefix /tmp/binaryen --override-channels --channel conda-forge binaryen=121
-      - uses: pypa/cibuildwheel@v4.4.0
-        env:
-          CIBW_BUILD: "cp311-manylinux_* cp312-manylinux_* cp313-manylinux_* cp314-manylinux_*"
-          CIBW_ENVIRONMENT: "WETWARE_COMPILED=1"
-          # The container sees the runner's files under /host.
-          CIBW_BEFORE_ALL: >-
-            printf '#!/bin/sh\nexec /host/tmp/binaryen/bin/wasm-opt "$@"\n' > /usr/local/bin/wasm-opt &&
-            chmod +x /usr/local/bin/wasm-opt && wasm-opt --version
-          CIBW_TEST_COMMAND: >-
-            ww run {project}/examples/hello.wat &&
-            python -c "import wetware; assert wetware.run('6 * 7').value == 42"
-      - uses: actions/upload-artifact@v4
-        with:
-          name: wetware-wheels-${{ matrix.runner }}
-          path: wheelhouse/*.whl
-
-  data: # the distributions behind the extras, which contain packages for guests
-    needs: version
-    strategy:
-      matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm]
-    runs-on: ${{ matrix.runner }}
-    container: python:3.14-trixie # Debian, whose apt names the mirror for source packages
-    steps:
-      - uses: actions/checkout@v4
-      - name: Install the programs that recipes need
-        run: |
-          apt-get update
-          # shellcheck disable=SC2046 # one argument per package
-          apt-get install --yes $(PYTHONPATH=native python3 -c 'from builder.recipe import read_recipes
-          print(*{name for recipe in read_recipes().values() for name in recipe.programs})')
+          python-version: "3.14"
+      - run: sudo apt-get update && sudo apt-get install --yes f2c gcc make patch pkg-config
       - run: python3 make.py data all -- --portable
-      - run: .venv/bin/pytest --slow tests/native/test_installed_extras.py
+      - run: python3 make.py test -- --slow tests/native/test_installed_extras.py
       - uses: actions/upload-artifact@v4
         with:
-          name: data-${{ matrix.runner }}
+          name: extras-${{ matrix.runner }}
           path: dist/wetware_*.whl
 
-  projects: # a large group is split, so the names are only known now, and may differ between architectures
-    needs: data
+  source: # lists the extras of both architectures, so that all wheels have the same interpreter
+    needs: extras
     runs-on: ubuntu-24.04
-    outputs:
-      names: ${{ steps.list.outputs.names }}
     steps:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
-        with:
-          pattern: data-*
-          path: dist
-          merge-multiple: true
-      - id: list
-        run: |
-          names="$(PYTHONPATH=src python3 native/release_projects.py dist)"
-          echo "names=$names" >> "$GITHUB_OUTPUT"
-
-  archive:
-    needs: version
-    runs-on: ubuntu-24.04
-    steps:
-      - uses: actions/checkout@v4
-      - run: pipx run build --sdist
+        with: {path: dist, merge-multiple: true}
+      - run: python3 make.py release source site
       - uses: actions/upload-artifact@v4
         with:
           name: wetware-source
           path: dist/*.tar.gz
+      - uses: actions/upload-artifact@v4
+        with:
+          name: site
+          path: dist/*.zip
+
+  wheels:
+    needs: source
+    strategy:
+      matrix:
+        python: [cp311-cp311, cp312-cp312, cp313-cp313, cp314-cp314]
+        machine: [x86_64, aarch64]
+    runs-on: ${{ matrix.machine == 'aarch64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
+    container: quay.io/pypa/manylinux_2_28_${{ matrix.machine }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with: {pattern: "{extras-*,wetware-source}", path: dist, merge-multiple: true}
+      - uses: mamba-org/setup-micromamba@v2 # conda-forge's wasm-opt runs on manylinux's old glibc
+        with:
+          environment-name: tools
+          create-args: --channel conda-forge binaryen=121
+      - run: /opt/python/${{ matrix.python }}/bin/python3 make.py release wheel rehearse
+        shell: bash -el {0}
+      - uses: actions/upload-artifact@v4
+        with:
+          name: wetware-${{ matrix.python }}-${{ matrix.machine }}
+          path: dist/wetware-*.whl
+
+  images:
+    needs: [checks, wheels]
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.13"
+      - uses: actions/download-artifact@v4
+        with: {path: dist, merge-multiple: true}
+      - run: python3 make.py release image node-image
+      - uses: docker/login-action@v3 # podman reads these credentials too
+        with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
+      - if: github.event_name == 'push'
+        run: python3 make.py release push
 
   publish:
-    # Only a successful upload proves that the names that wetware's extras require are ours.
-    needs: [tests, nightly, wheels, archive, publish-data]
+    needs: images
     if: github.event_name == 'push'
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+      packages: write
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with: {path: dist, merge-multiple: true}
+      - uses: docker/login-action@v3
+        with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
+      - run: python3 make.py release publish
+        env:
+          GH_TOKEN: ${{ github.token }}
+
+  pypi: # one trusted publisher serves all projects
+    needs: publish
+    if: vars.PUBLISH_TO_PYPI == 'true'
     runs-on: ubuntu-24.04
     environment: pypi
     permissions:
       id-token: write
     steps:
       - uses: actions/download-artifact@v4
-        with:
-          pattern: wetware-*
-          path: dist
-          merge-multiple: true
-      - uses: pypa/gh-action-pypi-publish@release/v1
-
-  publish-data:
-    needs: [tests, nightly, wheels, projects, archive]
-    if: github.event_name == 'push'
-    strategy:
-      fail-fast: false
-      matrix:
-        project: ${{ fromJSON(needs.projects.outputs.names) }}
-    runs-on: ubuntu-24.04
-    environment: pypi-${{ matrix.project }}
-    permissions:
-      id-token: write
-    steps:
+        with: {pattern: extras-*, path: extras, merge-multiple: true}
       - uses: actions/download-artifact@v4
-        with:
-          pattern: data-*
-          path: all
-          merge-multiple: true
-      - run: mkdir dist && mv all/wetware_"${PROJECT//-/_}"-*.whl dist/
-        env:
-          PROJECT: ${{ matrix.project }}
+        with: {pattern: wetware-*, path: dist, merge-multiple: true}
+      # First, because only a successful upload proves that the names that wetware's extras require are ours.
+      - uses: pypa/gh-action-pypi-publish@release/v1
+        with: {packages-dir: extras}
       - uses: pypa/gh-action-pypi-publish@release/v1

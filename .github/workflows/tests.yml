@@ -1,11 +1,10 @@
-# Runs on pull requests and on main. The release workflow calls it too.
+# Runs on pull requests and on main.
 name: tests
 
 on:
   pull_request:
   push:
     branches: [main]
-  workflow_call:
 
 permissions:
   contents: read
