@@ -553,7 +553,7 @@ def bench(names: list[str], extra: list[str]) -> int:
 
 
 def wheel() -> int:
-    """Build a release wheel, with the guest interpreter and compiled modules."""
+    """Build a wheel with the guest interpreter and compiled modules."""
     set_up("dev")
     pip = [str(word) for word in read_stamp()["pip"]]  # type: ignore[attr-defined]  # set_up wrote a list
     say("building a wheel with compiled modules in dist/ (several minutes)")
@@ -720,7 +720,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     commands.add_parser("newest", help="the engine's tests with the newest wasmtime, in build/newest")
     commands.add_parser("setup", help="only set up .venv, with everything the tests need")
     commands.add_parser("docs", help="build the documentation site in build/docs")
-    commands.add_parser("wheel", help="build a release wheel in dist/")
+    commands.add_parser("wheel", help="build a compiled wheel in dist/")
     release_parser = commands.add_parser(
         "release", help="build and try a release in dist/; options follow --"
     )

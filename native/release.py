@@ -176,7 +176,10 @@ def node_image(release: Release) -> None:
 
 
 def push(release: Release) -> None:
-    """Upload this architecture's images."""
+    """Upload this architecture's images, unless the release exists: they would differ from its files."""
+    view = "gh", "release", "view", "--repo", release.repository, TAG
+    if shutil.which("gh") and not subprocess.run(view, capture_output=True, check=False).returncode:
+        raise BuildError(f"{TAG} is already published: raise the version")
     for name in IMAGES:
         target = f"{release.published_image(name)}-{platform.machine()}"
         call("podman", "push", f"localhost/{name}:{__version__}", target)
@@ -195,7 +198,8 @@ def publish(release: Release) -> None:
         call(sys.executable, "-m", "ghp_import", "--no-jekyll", "--no-history", "--push", "--force", scratch)
     notes = (
         "Install the wheel for your Python with pip or uv, and then run `ww install shell plots`. Or run "
-        f"`docker run -p 127.0.0.1:49980:49980 -v wetware:/data {release.published_image(IMAGES[1])}`."
+        "`docker run -p 127.0.0.1:49980:49980 -v wetware:/data --stop-timeout 90 "
+        f"{release.published_image(IMAGES[1])}`."
     )
     # Last, because it alone cannot be repeated.
     options = "--repo", release.repository, "--verify-tag", "--title", TAG, "--notes", notes

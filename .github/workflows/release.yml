@@ -1,4 +1,4 @@
-# On a tag such as v0.3.0: builds and checks the release, and publishes it in this repository. It needs no setup.
+# On a tag such as v0.3.0: builds and checks the release, and publishes it in this repository.
 # Started by hand, it publishes nothing. CONTRIBUTING.md describes the commands, and the optional upload to PyPI.
 name: release
 
@@ -10,6 +10,9 @@ on:
 permissions:
   contents: read
 
+env: # a library that is released after the commit cannot fail its checks
+  PIP_UPLOADED_PRIOR_TO: ${{ github.event.head_commit.timestamp }}
+
 jobs:
   checks: # with fixed seeds and without other projects' branches, unlike the nightly workflow
     runs-on: ubuntu-24.04
@@ -17,7 +20,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.13"
+          python-version: "3.11"
       - if: github.event_name == 'push'
         run: python3 make.py release check -- --tag "$GITHUB_REF_NAME"
       - run: python3 make.py test
@@ -35,7 +38,7 @@ jobs:
           python-version: "3.14"
       - run: sudo apt-get update && sudo apt-get install --yes f2c gcc make patch pkg-config
       - run: python3 make.py data all -- --portable
-      - run: python3 make.py test -- --slow tests/native/test_installed_extras.py
+      - run: python3 make.py slow native --minutes 0 -- -k test_installed_extras
       - uses: actions/upload-artifact@v4
         with:
           name: extras-${{ matrix.runner }}
@@ -102,6 +105,8 @@ jobs:
         with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
       - if: github.event_name == 'push'
         run: python3 make.py release push
+        env:
+          GH_TOKEN: ${{ github.token }}
 
   publish:
     needs: images

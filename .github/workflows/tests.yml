@@ -65,7 +65,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the compatibility tests check out earlier commits
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # git and wetware's cache refuse folders of another user.
+      - run: chown root "$HOME" /__w "$(dirname "$GITHUB_WORKSPACE")" "$GITHUB_WORKSPACE" && chown -R root .git
       - uses: actions/setup-go@v5
         with:
           go-version: stable

@@ -3,6 +3,7 @@
 import json
 import random
 import runpy
+import sys
 import threading
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
@@ -29,6 +30,7 @@ def publish(tmp_path, monkeypatch):
     folder, site = tmp_path / "release files", tmp_path / "site"
     (site / "only_prebuilt").mkdir(parents=True)
     monkeypatch.syspath_prepend(site)
+    monkeypatch.setenv("PATH", f"{sys.prefix}/bin")
     monkeypatch.setattr(data_package, "PACKAGE_NAME", "only_prebuilt")
     monkeypatch.setattr(prebuilt_extras, "ROOT", site / "only_prebuilt")
     monkeypatch.setattr(metadata, "distributions", partial(metadata.distributions, path=[str(site)]))
@@ -65,7 +67,7 @@ def test_extra_is_installed_once_with_its_dependency_and_without_package_metadat
     assert installed() == ["numpy-1", "pandas-1", "pillow-1"]
     assert run_check("extra plots").state == "ok"
     assert list(metadata.distributions()) == []  # `uv sync` would remove it
-    assert any(prebuilt_extras.folder_of("plots").rglob("LICENSE"))
+    assert any(prebuilt_extras.ROOT.rglob("LICENSE"))
 
 
 @pytest.mark.parametrize(
@@ -76,23 +78,23 @@ def test_extra_is_installed_once_with_its_dependency_and_without_package_metadat
         (lambda path: path.unlink(), "cannot download"),
     ],
 )
-def test_wrong_wheel_is_refused_and_the_installed_extra_stays(publish, capsys, damage, message):
-    publish()
-    assert run_command_line(["install", "data"]) == 0
-    damage(next(publish("2").glob("wetware_data_2-*")))
+def test_wrong_wheel_is_refused_and_nothing_is_installed(publish, capsys, damage, message):
+    damage(next(publish().glob("wetware_data_2-*")))
     assert run_command_line(["install", "data"]) == 1
     assert message in capsys.readouterr().err
-    assert installed() == ["numpy-1", "pandas-1"]
+    assert not any(prebuilt_extras.ROOT.rglob("*.whl"))
 
 
-def test_extra_of_another_release_is_reported_and_replaced_from_a_folder(publish, monkeypatch):
+def test_extra_of_another_release_is_ignored_and_replaced_from_a_folder(publish, monkeypatch):
     publish()
     assert run_command_line(["install", "data"]) == 0
     folder = publish("2")
     monkeypatch.setattr(prebuilt, "ADDRESS", "")
-    assert "another release" in run_check("extra data").found
+    monkeypatch.setenv("PATH", "")
+    assert run_check("extra data").todo.endswith(" -m wetware install data")
     assert run_command_line(["install", "data", "--from", str(folder)]) == 0
     assert installed() == ["numpy-2", "pandas-2"]
+    assert not any(prebuilt_extras.ROOT.rglob("numpy-1*"))
 
 
 @pytest.mark.parametrize(

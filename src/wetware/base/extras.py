@@ -8,6 +8,10 @@ from __future__ import annotations
 
 import operator
 import re
+import shlex
+import shutil
+import sys
+from pathlib import Path
 from typing import Final, NamedTuple
 
 from wetware.base import prebuilt
@@ -54,7 +58,10 @@ def extra_command(*names: str) -> str:
     if requirements := [each for name in names for each in ALL_EXTRAS[name].requirements]:
         return install_command(*requirements)
     if is_prebuilt(*names):
-        return f"ww install {' '.join(names)}"
+        # Another environment's `ww` would succeed, and change nothing here.
+        is_own = Path(shutil.which("ww") or "ww").resolve().parent == Path(sys.prefix, "bin").resolve()
+        command = "ww" if is_own else f"{shlex.quote(sys.executable)} -m wetware"
+        return f"{command} install {' '.join(names)}"
     return f"python3 make.py data {' '.join(names)} && {install_command('--no-deps')} dist/wetware_*.whl"
 
 

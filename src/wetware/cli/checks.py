@@ -81,7 +81,6 @@ def _check_version() -> Outcome:
 
 
 def _check_extra(name: str) -> Outcome:
-    from wetware.cli.prebuilt_extras import is_outdated
     from wetware.wasm.python.command_files import shell_commands
     from wetware.wasm.python.data_package import INDEX_FOLDER, installed_folders
 
@@ -92,8 +91,6 @@ def _check_extra(name: str) -> Outcome:
         installed = bool(shell_commands())
     else:
         installed = any((folder / f"{name}.json").is_file() for folder in installed_folders(INDEX_FOLDER))
-    if is_prebuilt(name) and is_outdated(name):
-        return "missing", f"{purpose}: installed for another release", extra_command(name)
     if installed:
         return "ok", purpose, ""
     return (

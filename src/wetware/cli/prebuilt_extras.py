@@ -31,35 +31,19 @@ from wetware.base.units import format_size
 from wetware.cli.progress import Progress
 from wetware.cli.render import note
 from wetware.errors import LocalError
-from wetware.wasm.python.data_package import PACKAGE_NAME, PARTS_FOLDER
+from wetware.wasm.python.data_package import PACKAGE_NAME, PARTS_FOLDER, prebuilt_folder
 
-__all__ = ["folder_of", "install_extra", "is_outdated"]
+__all__ = ["install_extra"]
 
 ROOT: Final = Path(__file__).parents[2] / PACKAGE_NAME
-_STAMP: Final = "SHA256SUMS"
 _CHUNK_BYTES: Final = 1 << 20
 _TIMEOUT_SECONDS: Final = 60.0
 _PACKAGE_PREFIX: Final = re.compile(rf"^{PACKAGE_NAME}/(?:{PARTS_FOLDER}/[^/]+/)?")
 
 
-def folder_of(extra: str) -> Path:
-    """Return the folder into which an extra is unpacked."""
-    return ROOT / PARTS_FOLDER / extra
-
-
-def is_outdated(extra: str) -> bool:
-    """Return whether an extra was installed for another build of wetware."""
-    stamp = folder_of(extra) / _STAMP
-    return stamp.exists() and stamp.read_bytes() != _stamp_of(extra)
-
-
 def _wheels_of(extra: str) -> dict[str, tuple[int, str]]:
     ending = f"_{platform.machine()}.whl"
     return {name: pin for name, pin in prebuilt.WHEELS.get(extra, {}).items() if name.endswith(ending)}
-
-
-def _stamp_of(extra: str) -> bytes:
-    return "".join(f"{digest}  {name}\n" for name, (_, digest) in _wheels_of(extra).items()).encode()
 
 
 def install_extra(extra: str, address: str) -> bool:
@@ -72,14 +56,14 @@ def install_extra(extra: str, address: str) -> bool:
         raise LocalError(
             f"this release has no prebuilt `{extra}` for {platform.machine()}: build it in a checkout"
         )
-    if (folder_of(extra) / _STAMP).exists() and not is_outdated(extra):
+    if (target := ROOT / prebuilt_folder(extra)).exists():
         return False
     # Their files would hide the new ones.
     names = {each.name for each in metadata.distributions()}
     if others := sorted(name for name in names if re.fullmatch(rf"wetware-{extra}(-\d+)?", str(name))):
         raise LocalError(f"pip has installed `{extra}`: to replace it, first uninstall {' '.join(others)}")
     try:
-        (ROOT / PARTS_FOLDER).mkdir(parents=True, exist_ok=True)
+        target.parent.mkdir(parents=True, exist_ok=True)
         with (ROOT / ".lock").open("wb") as held:
             if not lock(held):
                 raise LocalError(f"another `ww install` is writing to {ROOT}: try again when it has ended")
@@ -107,10 +91,9 @@ def _replace(extra: str, address: str, scratch: Path) -> None:
                 for entry in archive.infolist():
                     entry.filename = _PACKAGE_PREFIX.sub("", entry.filename)
                     archive.extract(entry, new)
-        (new / _STAMP).write_bytes(_stamp_of(extra))
-        if folder_of(extra).exists():
-            folder_of(extra).rename(scratch / "old")
-        new.rename(folder_of(extra))
+        target = new.rename(ROOT / prebuilt_folder(extra))
+        for old in set(target.parent.glob(f"{extra}-*")) - {target}:
+            old.rename(scratch / old.name)
     finally:
         shutil.rmtree(scratch, ignore_errors=True)
 

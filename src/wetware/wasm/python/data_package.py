@@ -7,7 +7,8 @@ Their distributions share the namespace package `wetware_data`; `native/data_pac
     linking/         the native modules, rewritten for linking (`linking/linked_component.py`)
     code/            native code, named by the CID of its WebAssembly source
     bytecode/        compiled Python modules (`module_code.py`)
-    parts/NAME/      the same folders, for each further distribution of a split group, or from `ww install`
+    parts/NAME/      the same folders, for each further distribution of a group that is split
+    prebuilt/NAME/   the same folders, for each extra that `ww install` has unpacked
 
 The code is trusted, like wetware's own files.
 
@@ -22,6 +23,8 @@ from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
+
+from wetware.base import prebuilt
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -43,6 +46,7 @@ __all__ = [
     "is_native_wheel",
     "package_directory",
     "package_name_of",
+    "prebuilt_folder",
     "resolve_to_installed_wheels",
     "usual_imports",
     "wheels",
@@ -92,7 +96,14 @@ def installed_folders(kind: str) -> list[Path]:
     found = find_spec(PACKAGE_NAME)
     roots = () if found is None else found.submodule_search_locations or ()
     places = [place for root in roots for place in (Path(root), *sorted(Path(root, PARTS_FOLDER).glob("*")))]
+    places += [root / prebuilt_folder(extra) for root in roots for extra in prebuilt.WHEELS]
     return [path for place in places if (path := place / kind).is_dir()]
+
+
+def prebuilt_folder(extra: str) -> Path:
+    """Return where this release's extra is unpacked. The hashes keep other releases' code unused."""
+    hashes = sum(int(digest[:12], 16) for _, digest in prebuilt.WHEELS[extra].values())
+    return Path("prebuilt", f"{extra}-{hashes:x}")
 
 
 def installed_file(expected: Path) -> Path:
