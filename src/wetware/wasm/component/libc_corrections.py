@@ -105,7 +105,7 @@ _SOL_IPV6, _IPV6_V6ONLY = 41, 26
 _SHUT_WR: Final = 2
 _MAX_TIMEZONE_NAME_BYTES: Final = 128
 _EINVAL: Final = 28
-_SEEK_CURRENT: Final = 1
+_SEEK_SET, _SEEK_CURRENT, _SEEK_END = 0, 1, 2
 _NO_FOLLOW_FLAG: Final = 1
 _ST_MODE_OFFSET: Final = 24
 """The offset of `st_mode` in `struct stat`. `st_uid` and `st_gid` follow."""
@@ -403,37 +403,54 @@ _MODULE_BODY_WAT: Final = f"""
       (call $fcntl (local.get $descriptor) (i32.const {_GET_FLAGS}) (i32.const 0))
       (global.set $omitting_access (i32.const 0)))
 
-    (func $is_pipe (param $descriptor i32) (result i32)
+    (func $has_type (param $descriptor i32) (param $type i32) (result i32)
       (local $found i32)
       (global.set $stack (local.tee $found (i32.sub (global.get $stack) (i32.const 160))))
       (i32.store offset={_ST_MODE_OFFSET} (local.get $found) (i32.const 0))
       (drop (call $fstat_with_mode (local.get $descriptor) (local.get $found)))
       (global.set $stack (i32.add (local.get $found) (i32.const 160)))
       (i32.eq (i32.and (i32.load offset={_ST_MODE_OFFSET} (local.get $found)) (i32.const {0o170000}))
-        (i32.const {stat.S_IFIFO})))
+        (local.get $type)))
 
-    ;; libc first seeks to the end of a file in append mode, so querying the position would change it.
-    ;; Pipes are opened in that mode, so that other files need no test for being one.
+    ;; Only the host knows where an appending write has ended, so it keeps the offset of such a file.
+    (func $opened (param $descriptor i32) (param $flags i32) (result i32)
+      (if (i32.and (i32.ge_s (local.get $descriptor) (i32.const 0))
+            (i32.and (local.get $flags) (i32.const {_APPEND_FLAG}))) (then
+        (if (call $has_type (local.get $descriptor) (i32.const {stat.S_IFREG})) (then
+          (drop (call $lseek (local.get $descriptor) (i64.const {SHARED_OFFSET}) (i32.const {_SEEK_SET})))))))
+      (local.get $descriptor))
+    (func (export "open") (param i32 i32 i32) (result i32)
+      (call $opened (call $open (local.get 0) (local.get 1) (local.get 2)) (local.get 1)))
+    (func (export "openat") (param i32 i32 i32 i32) (result i32)
+      (call $opened (call $openat (local.get 0) (local.get 1) (local.get 2) (local.get 3)) (local.get 2)))
+
     ;; libc's header turns `lseek(descriptor, 0, SEEK_CUR)` into `__wasilibc_tell`.
     (func (export "__wasilibc_tell") (param $descriptor i32) (result i64)
       (call $seek (local.get $descriptor) (i64.const 0) (i32.const {_SEEK_CURRENT})))
     (func $seek (export "lseek") (param $descriptor i32) (param $offset i64) (param $from i32) (result i64)
-      (local $flags i32) (local $at i64)
-      (if (i32.eq (local.get $from) (i32.const {_SEEK_CURRENT})) (then
-        (local.set $flags (call $status_flags (local.get $descriptor)))
-        (if (i32.and (i32.gt_s (local.get $flags) (i32.const 0))
-              (i32.and (local.get $flags) (i32.const {_APPEND_FLAG}))) (then
-          (if (call $is_pipe (local.get $descriptor)) (then
-            (i32.store (call $errno) (i32.const {_ESPIPE}))
-            (return (i64.const -1))))
-          (call $set_flags (local.get $descriptor) (i32.xor (local.get $flags) (i32.const {_APPEND_FLAG})))
-          (local.set $at (call $lseek (local.get $descriptor) (local.get $offset) (local.get $from)))
-          (call $set_flags (local.get $descriptor) (local.get $flags))
-          (return (local.get $at))))))
+      (local $flags i32) (local $appends i32) (local $at i64) (local $end i64)
+      (local.set $flags (call $status_flags (local.get $descriptor)))
+      ;; libc first seeks to the end of a file in append mode, so querying the position would change it.
+      (if (local.tee $appends (i32.and (i32.gt_s (local.get $flags) (i32.const 0))
+            (i32.and (local.get $flags) (i32.const {_APPEND_FLAG})))) (then
+        (call $set_flags (local.get $descriptor) (i32.xor (local.get $flags) (i32.const {_APPEND_FLAG})))))
+      (local.set $at (call $lseek (local.get $descriptor) (i64.const 0) (i32.const {_SEEK_CURRENT})))
+      (if (local.get $appends) (then (call $set_flags (local.get $descriptor) (local.get $flags))))
       (if (i64.eq (i64.const {SHARED_OFFSET >> SHARED_OFFSET_SHIFT})
-            (i64.shr_u (call $lseek (local.get $descriptor) (i64.const 0) (i32.const {_SEEK_CURRENT}))
-              (i64.const {SHARED_OFFSET_SHIFT}))) (then
+            (i64.shr_u (local.get $at) (i64.const {SHARED_OFFSET_SHIFT}))) (then
         (return (call $seek_in_host (local.get $descriptor) (local.get $offset) (local.get $from)))))
+      ;; Pipes are opened in append mode, so that other files need no test for being one.
+      (if (local.get $appends) (then
+        (if (call $has_type (local.get $descriptor) (i32.const {stat.S_IFIFO})) (then
+          (i32.store (call $errno) (i32.const {_ESPIPE}))
+          (return (i64.const -1))))))
+      ;; For SEEK_END, libc moves its offset even if the call fails, and can leave its streams behind.
+      (if (i32.eq (local.get $from) (i32.const {_SEEK_END})) (then
+        (local.set $end (call $lseek (local.get $descriptor) (i64.const 0) (local.get $from)))
+        (if (i64.lt_s (local.get $end) (i64.const 0)) (then (return (i64.const -1))))
+        (drop (call $lseek (local.get $descriptor) (local.get $at) (i32.const {_SEEK_SET})))
+        (local.set $offset (i64.add (local.get $offset) (local.get $end)))
+        (local.set $from (i32.const {_SEEK_SET}))))
       (call $lseek (local.get $descriptor) (local.get $offset) (local.get $from)))
 
     ;; libc reports every error of a stream as EIO; a call of fsync reveals the real error
@@ -484,7 +501,7 @@ def _refusing_empty_paths(name: str, parameters: list[str]) -> tuple[str, str]:
     Otherwise `os.path.exists("")` would be true, and `shutil.rmtree("")` would empty the working directory.
     """
     kind = f"(param {' '.join(parameters).replace('path', 'i32')}) (result i32)"
-    export = "" if name in _STAT_FUNCTIONS else f'(export "{name}")'
+    export = "" if name in (*_STAT_FUNCTIONS, "open", "openat") else f'(export "{name}")'
     checks = " ".join(
         f"""(if (i32.eqz (i32.load8_u (local.get {at}))) (then
           (i32.store (call $errno) (i32.const {_ENOENT}))

@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 __all__ = ["Description", "PipeEnd", "access_flags", "describe"]
 
 _MAX_OFFSET: Final = (1 << 63) - 1
-_SEEK_SET, _SEEK_CUR, _SEEK_END = range(3)
 _PLAIN_TYPES: Final = (abi.FILETYPE_REGULAR, abi.FILETYPE_DIRECTORY)
 _ACCESS_FLAGS: Final = tuple(map(frozenset[str], ((), ("read",), ("write",), ("read", "write"))))
 
@@ -161,15 +160,7 @@ class Description:
     def seek(self, offset: int, whence: int) -> int:
         if self.filetype == FILETYPE_FIFO:
             raise FileError(abi.ESPIPE)
-        with self._files.lock:
-            if whence == _SEEK_CUR:
-                offset += self._cursor.offset
-            elif whence == _SEEK_END:
-                offset += self.stat().size
-            elif whence != _SEEK_SET:
-                raise FileError(abi.EINVAL)
-            self._cursor.offset = _checked_offset(offset)
-            return offset
+        return self.descriptor.seek(offset, whence)
 
     def truncate(self, size: int) -> None:
         if not self.writes or self.filetype != abi.FILETYPE_REGULAR:

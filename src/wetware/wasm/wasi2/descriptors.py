@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.process_calls import is_shared_offset
@@ -131,6 +132,18 @@ class Descriptor:
         kind = OutputStream if self.cursor is None else _PythonFileStream
         return kind(_FileOutput(self.add_reference(), cursor), owned=True)
 
+    def seek(self, offset: int, whence: int) -> int:
+        """Move `cursor` as `lseek` does. Raises `FileError`."""
+        if self.cursor is None or whence not in (os.SEEK_SET, os.SEEK_CUR, os.SEEK_END):
+            raise FileError(abi.EINVAL)
+        with self.files.lock:
+            if whence != os.SEEK_SET:
+                offset += self.cursor.offset if whence == os.SEEK_CUR else self.files.stat(self.number).size
+            if not 0 <= offset < 1 << 63:
+                raise FileError(abi.EINVAL)
+            self.cursor.offset = offset
+            return offset
+
     def _cursor_at(self, offset: int) -> Cursor:
         cursor = self.cursor or Cursor()
         if not is_shared_offset(offset):
@@ -241,7 +254,10 @@ class _FileOutput:
         with files.lock:
             try:
                 if self._cursor is None:
-                    return files.append(number, content, as_text=as_text)
+                    taken = files.append(number, content, as_text=as_text)
+                    if taken and self._descriptor.cursor is not None:
+                        self._descriptor.seek(0, os.SEEK_END)
+                    return taken
                 taken = (files.write_text if as_text else files.write)(number, content, self._cursor.offset)
             except FileError as error:
                 self._descriptor.failed = error.copy()

@@ -22,6 +22,7 @@ import re
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
+from wetware.base.process_calls import is_shared_offset
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.descriptors import Descriptor
 from wetware.wasm.wasi2.file_tree import FileTree
@@ -96,7 +97,12 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
             return _describe_usage(caller)
         case ["mkfifo", mode]:
             files.make_named_pipe(number, path or ".", _parse_hex_number(mode, 0o7777))
-        case ["pass" | "offer" | "seek" as name, *numbers]:
+        case ["seek", distance, origin]:
+            offset, whence = _parse_numbers([distance, origin])
+            if is_shared_offset(offset):  # `pass_to_child` learns from this that the file is shared already
+                raise FileError(abi.EINVAL)
+            return str(at.seek(int.from_bytes(offset.to_bytes(8), signed=True), whence))
+        case ["pass" | "offer" as name, *numbers]:
             return str(caller.subprocess_handler("send")(caller, at, name, _parse_numbers(numbers)))
         case ["flock", kind]:
             files.lock_file(number, _parse_hex_number(kind, UNLOCKED))

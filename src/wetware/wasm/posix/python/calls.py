@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.process_calls import Operation, is_shared_offset
+from wetware.base.process_calls import Operation
 from wetware.errors import LocalError
 from wetware.wasm.component.hostcall import BLOCKED, Blocked
 from wetware.wasm.posix.commands import bounded_search
@@ -268,8 +268,6 @@ def send(caller: Caller, descriptor: Descriptor, command: str, numbers: list[int
                 return 0
             case ["offer"]:
                 return state.process.files.add(shared.retain(), FIRST_SPARE_DESCRIPTOR)
-            case "seek", int(offset), int(whence) if not is_shared_offset(offset):
-                return shared.seek(int.from_bytes(offset.to_bytes(8), signed=True), whence)
     raise FileError(abi.EINVAL)
 
 
