@@ -92,6 +92,9 @@ async def test_work_spreads_over_suitable_nodes_and_each_checks_the_token(world)
         policy=Policy.parse('[login]\npolicy = "allow"\ngrant = "all"\nlimits = { memory = "100MiB" }')
     )
     await until(lambda: len(world.client.members) == 4)
+    for unknown in "abcd":  # these are no load
+        sent = await world.http.post("/execute", json={"code": "1"}, headers={"e2b-sandbox-id": unknown * 32})
+        assert sent.is_error
     await asyncio.gather(*(create(world.http) for _ in range(6)))
     assert world.awake() == [2, 2, 2, 0]
 
@@ -190,6 +193,10 @@ async def test_fork_and_queued_command_finish_on_a_node_that_is_short_of_everyth
     assert not (await asyncio.wait([running], timeout=0.1))[0], "the queue counts against the timeout"
     gate.cores = 1
     assert (await running).reason.which == "deadline"
+    with monkeypatch.context() as short:
+        short.setattr(gate, "cores", 0)
+        short.setattr("wetware.sandbox.commands.elapsed_cap", lambda _: 0.01)
+        assert (await box.commands.run(["python", "-V"], timeout=200)).reason.which == "node-cpu"
     monkeypatch.setattr(type(gate.memory), "is_short", True)
     monkeypatch.setattr("wetware.host.run_gate._MAX_START_INTERVAL_SECONDS", 3000)
     assert (await asyncio.wait_for(box.fork(), 200)).id != box.id

@@ -192,7 +192,8 @@ class Router:
                 return connected  # the template may have a volume
             if (chosen := wanted.holder) not in nodes:  # if it is stopping, the chosen node awaits its save
                 chosen = connected if wanted.stays else await self._place(reach, work, wanted, nodes, home)
-            if not work.sandbox:
+            # Requests for unknown ids must not count as load, or one account could steer the others' work.
+            if not work.sandbox or (wanted.refusal and wanted.holder == home):
                 return chosen
             self._locations.put(work, chosen)
         # A request to a frozen node could not be repeated. The home waits until that has lost its lease.

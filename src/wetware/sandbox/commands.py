@@ -23,7 +23,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import release
 from wetware.errors import BrokenError, LocalError, NodeStoppingError, WetwareError
 from wetware.host.run_clock import elapsed_cap
-from wetware.process.reasons import Exited, Limit
+from wetware.process.reasons import NODE_CPU, Exited, Limit
 from wetware.sandbox.connection import SandboxEndedError, encoded, os_error
 from wetware.sandbox.result import Result
 from wetware.sandbox.run import apply_output_limit, as_bytes
@@ -324,6 +324,8 @@ class Commands:
                 if command is not None:
                     command._discard_output()  # noqa: SLF001 - as above
                 raise
+        if command is None and self._starts_may_queue:  # it never had its turn
+            return Limit(NODE_CPU)
         if command is not None:
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(collected.read_from(command), STOP_GRACE_SECONDS)
