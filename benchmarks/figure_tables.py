@@ -346,6 +346,14 @@ def computing(found):
         yield line(name, *(f"{cells[name, way]:.2f}" for way in ways))
 
 
+def libraries(found):
+    """Build a table of times relative to native CPython, with three workloads in each row."""
+    cells = [cell for row in found["rows"] for cell in (row["what"], rounded(row["value"]))]
+    yield header(*["workload", "× native"] * 3)
+    for start in range(0, len(cells), 6):
+        yield line(*(cells + [""] * 4)[start : start + 6])
+
+
 def busy(found):
     section = complete_section(found)
     cpus = section["settings"]["processors"][-1]
@@ -398,7 +406,7 @@ BLOCKS = {  # block: the table whose results it shows, and the function that ren
         for render in (
             *(agents, bucket, busy, compiled, computing, crawler, engine, imports, isolation, jobs, messages),
             *(native, packages, pools, recovery, relay, repository, run_code, sessions, shell, snippets),
-            *(gateway_processes, kept, modes, store),
+            *(gateway_processes, kept, libraries, modes, store),
         )
     },
     **{

@@ -54,6 +54,7 @@ RUNS = {  # table: the benchmark and its parts
     "engine": ("engine", "command", "calls", "components", "exports", "compiling"),
     "native": ("native",),
     "computing": ("computing",),
+    "libraries": ("libraries",),
     "busy": ("busy",),
     "isolation": ("engine", "isolated"),
     "modes": ("modes",),

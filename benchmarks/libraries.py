@@ -31,6 +31,7 @@ from wetware.bench.languages import native_python
 from wetware.bench.measuring import ratio, run_interleaved_async
 from wetware.sandbox.agent_limits import AGENT_LIMITS
 from wetware.wasm.python.command_files import shell_commands
+from wetware.wasm.python.interpreters import RECOMPILE_DELAY_SECONDS
 
 WORKLOADS = PROGRAMS / "workloads.py"
 FILE_WORKLOADS = "add_file_workloads('memory', {!r}); add_file_workloads('granted', {!r})"
@@ -112,6 +113,9 @@ async def measure_package(report, start, folder, name, rounds):
         sandboxed = partial(timed, command, ["python", *arguments])
         native = partial(timed, asyncio.to_thread, natively(python, *arguments, cwd=project))
         await compare(report, f"{name}, first", sandboxed, native, 1)
+        # Once per machine, the node compiles new native modules for workers, which is no part of a later run.
+        await asyncio.sleep(sized(RECOMPILE_DELAY_SECONDS, 0))
+        await asyncio.to_thread(wait_for_compilation, os.getpid())
         await compare(report, f"{name}, again", sandboxed, native, rounds)
 
 
