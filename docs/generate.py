@@ -8,14 +8,14 @@ from __future__ import annotations
 import inspect
 import re
 import textwrap
-from collections import Counter
+from collections import Counter, defaultdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import click
 
 from wetware.cli.app import HELP_SECTIONS, app
-from wetware.cli.apply.application_file import COMMANDS, OTHER_KEYS, options_by_key
+from wetware.cli.apply.application_file import OTHER_KEYS, options_by_key
 from wetware.tokens.templates import TEMPLATE_KEYS
 
 if TYPE_CHECKING:
@@ -119,8 +119,8 @@ def option_items(context: click.Context) -> dict[str, str]:
     }
 
 
-def command_section(context: click.Context, common: Iterable[str]) -> Iterator[str]:
-    """Yield the blocks that describe one command."""
+def command_section(context: click.Context, described: dict[str, str]) -> Iterator[str]:
+    """Yield the blocks that describe one command. `described` has a link for each option seen so far."""
     command, path = context.command, context.command_path
     yield f"{'#' * min(len(path.split()), 4)} {path}"
     yield f"```text\n{' '.join([path, *command.collect_usage_pieces(context)])}\n```"
@@ -129,10 +129,16 @@ def command_section(context: click.Context, common: Iterable[str]) -> Iterator[s
             yield f"```text\n{paragraph[2:]}\n```"
         else:
             yield wrapped(from_help(paragraph))
-    items = option_items(context)
-    yield "\n".join(item for item in items.values() if item not in common)
-    if shared := [f"`{name}`" for name, item in items.items() if item in common]:
-        yield f"[Common options](#common-options): {', '.join(shared)}."
+    own, elsewhere = [], defaultdict[str, list[str]](list)
+    for name, item in option_items(context).items():
+        if item in described:
+            elsewhere[described[item]].append(f"`{name}`")
+        else:
+            described[item] = f"As for [`{path}`](#{path.replace(' ', '-')})"
+            own.append(item)
+    yield "\n".join(
+        own + [wrapped(f"{link}: {', '.join(names)}.", "- ") for link, names in elsewhere.items()]
+    )
     if command.epilog:
         command.format_epilog(context, formatter := click.HelpFormatter(width=WIDTH))
         yield f"```text\n{textwrap.dedent(formatter.getvalue()).strip()}\n```"
@@ -155,8 +161,9 @@ def command_line() -> Iterator[str]:
     )
     yield "## Common options"
     yield "\n".join(common)
+    described = dict.fromkeys(common, "[Common options](#common-options)")
     for context in contexts:
-        yield from command_section(context, common)
+        yield from command_section(context, described)
 
 
 def keys(names: Iterable[str]) -> list[str]:
@@ -171,22 +178,20 @@ def application_files() -> Iterator[str]:
         "These are the keys of the TOML files that `ww apply` [deploys](../guides/deploying.md). Most are "
         "options of a command: `--max-attempts 3` becomes `max_attempts = 3` or `max-attempts = 3`. A "
         "repeatable key takes one value or a list, and also a table if its values have the form `NAME=VALUE`."
+        " A flag is `true` or `false`."
     )
     yield "## Top level"
     yield "- `name`: Identifies the application in your account. Required.\n" + wrapped(
         "`secrets`: The names of further secrets that must exist, as a list.", "- "
     )
     for kind, (table, command) in TABLES.items():
-        context, options = click.Context(COMMANDS[kind]), options_by_key(kind)
+        options = options_by_key(kind)
         yield f"## `[{table}]`"
-        yield f"The keys are those of [`{command}`](cli.md#{command.replace(' ', '-')})."
-        items = keys(sorted(set(OTHER_KEYS[kind]) - options.keys(), key=lambda key: (key != "program", key)))
-        for key, option in options.items():
-            if option.hidden:  # it is parsed only to explain its refusal
-                continue
-            value = "true or false" if option.is_flag else f"`{option.make_metavar(context)}`"
-            items.append(wrapped(f"`{key}` ({value}): {explanation(option, context)}", "- "))
-        yield "\n".join(items)
+        # A hidden option is parsed only to explain its refusal.
+        names = ", ".join(f"`{key}`" for key, option in options.items() if not option.hidden)
+        yield wrapped(f"The options of [`{command}`](cli.md#{command.replace(' ', '-')}): {names}.")
+        others = set(OTHER_KEYS[kind]) - options.keys()
+        yield "\n".join(keys(sorted(others, key=lambda key: (key != "program", key))))
 
 
 def template_keys() -> Iterator[str]:
