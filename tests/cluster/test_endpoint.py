@@ -46,13 +46,16 @@ async def test_wildcard_listener_advertises_all_local_addresses(bound, monkeypat
         ]
 
 
+def resolve_anna(monkeypatch, *hosts):
+    def resolve(name, *rest, real=socket.getaddrinfo, **options):
+        return [real(host, *rest, **options)[0] for host in (hosts if name == "anna" else [name])]
+
+    monkeypatch.setattr(socket, "getaddrinfo", resolve)
+
+
 async def test_advertised_name_that_resolves_to_loopback_logs_a_warning(bound, monkeypatch, caplog):
     """Many /etc/hosts files map the host name to loopback, which other nodes cannot reach."""
-
-    async def addresses(host, port):
-        return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.1.1", 0))]
-
-    monkeypatch.setattr(module, "_addresses", addresses)
+    resolve_anna(monkeypatch, "127.0.1.1")
     await bound(Address("127.0.0.1", 0), Address("anna", 0))
     assert "--advertise: anna resolves to 127.0.1.1 on this machine" in caplog.text
 
@@ -60,11 +63,7 @@ async def test_advertised_name_that_resolves_to_loopback_logs_a_warning(bound, m
 async def test_non_loopback_address_is_advertised_if_the_host_name_also_resolves_to_loopback(
     bound, monkeypatch
 ):
-    async def addresses(host, port):
-        hosts = ["127.0.0.1"] if host == "127.0.0.1" else ["127.0.1.1", "10.0.0.7"]
-        return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (found, port or 0)) for found in hosts]
-
-    monkeypatch.setattr(module, "_addresses", addresses)
+    resolve_anna(monkeypatch, "127.0.1.1", "10.0.0.7")
     endpoint = await bound(Address("127.0.0.1", 0), Address("anna", 5))
     assert endpoint.advertised_addresses() == [Address("10.0.0.7", 5)]
 

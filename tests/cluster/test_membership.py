@@ -260,7 +260,7 @@ async def test_failing_subscriber_is_logged(place, caplog):
 
 async def test_unusable_listen_address_is_reported(place):
     first = await place.start(**alone())
-    with pytest.raises(LocalError, match=f"cannot listen on {first.address}: Address already in use"):
+    with pytest.raises(LocalError, match=f"cannot listen on {first.address}: another program"):
         await place.start(**alone(listen=first.address))
     with pytest.raises(LocalError, match=r"cannot listen on 192\.0\.2\.1:0"):
         await place.start(**alone(listen="192.0.2.1:0"))

@@ -1,12 +1,40 @@
 """A node's sockets and advertised addresses."""
 
+import errno
 import socket
 
 import pytest
 
 from wetware.cluster.net.addresses import Address, is_loopback
-from wetware.cluster.net.endpoint import bind_tcp_and_udp, reachable_hosts, resolve_address
+from wetware.cluster.net.binding import bind_address, listening_hosts
+from wetware.cluster.net.endpoint import reachable_hosts, resolve_address
 from wetware.errors import LocalError
+
+
+async def bind_tcp_and_udp(address):
+    return bind_address(address, (await listening_hosts(address))[:1], udp=True)
+
+
+def test_all_hosts_share_one_port_and_absent_ones_are_skipped():
+    first, second = bind_address(Address("anna", 0), ["192.0.2.77", "127.0.0.1", "127.0.0.2"])
+    with first, second:
+        port = first.getsockname()[1]
+        assert second.getsockname() == ("127.0.0.2", port)
+        with pytest.raises(LocalError, match=f"anna:{port}: another program"):
+            bind_address(Address("anna", port), ["127.0.0.3", "127.0.0.2"])
+        bind_address(Address("127.0.0.3", port))[0].close()  # the failure has released it
+
+
+def test_machine_without_ipv6_listens_on_ipv4(monkeypatch):
+    class OnlyIpv4(socket.socket):
+        def __init__(self, family, *rest):
+            if family == socket.AF_INET6:
+                raise OSError(errno.EAFNOSUPPORT, "not supported")
+            super().__init__(family, *rest)
+
+    monkeypatch.setattr("socket.socket", OnlyIpv4)
+    [only] = bind_address(Address("localhost", 0), ["127.0.0.1", "::1"])
+    only.close()
 
 
 async def test_tcp_and_udp_share_one_port():
@@ -14,7 +42,7 @@ async def test_tcp_and_udp_share_one_port():
     with stream, datagram:
         assert stream.getsockname() == datagram.getsockname()
         port = stream.getsockname()[1]
-        with pytest.raises(LocalError, match="Address already in use"):
+        with pytest.raises(LocalError, match="already listening"):
             await bind_tcp_and_udp(Address("127.0.0.1", port))
     stream, datagram = await bind_tcp_and_udp(Address("localhost", port))
     stream.close()

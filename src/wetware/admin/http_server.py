@@ -21,7 +21,7 @@ from urllib.parse import unquote
 import h11
 
 from wetware.cluster.net.addresses import is_loopback
-from wetware.pool.relay import start_server
+from wetware.pool.relay import start_servers
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -99,18 +99,18 @@ class HttpServer:
         self._clients: dict[asyncio.StreamWriter, tuple[str, asyncio.Task[None]]] = {}
         self._answering: set[asyncio.StreamWriter] = set()
         self.bound: list[tuple[str, int]] = []
-        self._server: asyncio.Server | None = None
+        self._servers: list[asyncio.Server] = []
         self.port = address.port
 
     async def __aenter__(self) -> Self:
-        self._server = await start_server(self._address, self._serve)
-        self.bound = [each.getsockname()[:2] for each in self._server.sockets]
+        self._servers = await start_servers(self._address, self._serve)
+        self.bound = [each.sockets[0].getsockname()[:2] for each in self._servers]
         self.port = self.bound[0][1]
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        assert self._server is not None
-        self._server.close()
+        for server in self._servers:
+            server.close()
         for task in self._connection_tasks:
             task.cancel()
         if self._connection_tasks:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import socket
 import ssl
 from typing import TYPE_CHECKING, Final
 
-from wetware.cluster.net.addresses import Address, parse_address
+from wetware.cluster.net.addresses import ANY_HOST, Address, parse_address
+from wetware.cluster.net.binding import bind_address
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -16,7 +16,6 @@ __all__ = ["SHUTDOWN_SECONDS", "Endpoint"]
 
 SHUTDOWN_SECONDS: Final = 5.0
 """How long requests get to finish when the gateway stops."""
-_BACKLOG: Final = 2048
 
 
 class Endpoint:
@@ -28,7 +27,7 @@ class Endpoint:
 
     Attributes:
         address: the bound address.
-        socket: the listening socket, unless another process has it.
+        sockets: the listening sockets, unless another process has them.
     """
 
     def __init__(self, settings: Settings, port: int | None = None) -> None:
@@ -40,21 +39,26 @@ class Endpoint:
                 f"cannot listen on {wanted} without TLS, because others could read the tokens: "
                 "use --tls-cert and --tls-key, or --behind-proxy if a proxy provides TLS"
             )
-        self.socket = _listen(wanted) if port is None else None
-        self.address = Address(wanted.host, self.socket.getsockname()[1] if self.socket else port or 0)
+        try:
+            self.sockets = bind_address(wanted) if port is None else []
+        except LocalError as error:
+            raise LocalError(f"{error}; change --listen") from None
+        self.address = Address(wanted.host, self.sockets[0].getsockname()[1] if self.sockets else port or 0)
 
     def close(self) -> None:
         """Release the address."""
-        if self.socket is not None:
-            self.socket.close()
+        for each in self.sockets:
+            each.close()
 
     @property
     def url(self) -> str:
         """The URL at which this machine reaches the gateway."""
-        return self._url("localhost")
+        # If a container's port is published on 127.0.0.1, another program can have it on the host's ::1.
+        return self._url("127.0.0.1" if self.address.host == ANY_HOST and self._tls is None else "localhost")
 
     def _url(self, name: str) -> str:
-        address = Address(name, self.address.port) if self.address.is_wildcard else self.address
+        is_wildcard = self.address.is_wildcard or self.address.host == ANY_HOST
+        address = Address(name, self.address.port) if is_wildcard else self.address
         return f"{'http' if self._tls is None else 'https'}://{address}"
 
     def client_environment(self, token: str) -> dict[str, str]:
@@ -66,17 +70,6 @@ class Endpoint:
         endpoint = url.replace("://", f"://token:{token}@")
         mcp = {"WW_MCP_URL": f"{url}/mcp", "WW_MCP_AUTHORIZATION": f"Bearer {token}"}
         return {"E2B_API_KEY": token, **places, **mcp, "SANDBOX_FUSION_ENDPOINT": endpoint}
-
-
-def _listen(address: Address) -> socket.socket:
-    try:
-        family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
-        listener = socket.create_server((address.host, address.port), family=family, backlog=_BACKLOG)
-    except OSError as error:
-        raise LocalError(f"cannot listen on {address}: {error.strerror}; change --listen") from None
-    # Accepted sockets inherit this. Without it, a body waits 40 ms for the acknowledgement of its head.
-    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    return listener
 
 
 def _tls_context(settings: Settings) -> ssl.SSLContext | None:

@@ -85,19 +85,21 @@ class Dealer:
         channels: those of the processes that are serving.
     """
 
-    def __init__(self, listener: socket.socket) -> None:
+    def __init__(self, *listeners: socket.socket) -> None:
         self.channels: deque[Channel] = deque()
-        self._listener = listener
+        self._listeners = listeners
         self._loop = asyncio.get_running_loop()
         self._accepted: deque[socket.socket] = deque()
         self._retry: asyncio.TimerHandle | None = None
         self._check: asyncio.TimerHandle | None = None
-        listener.setblocking(False)
+        for listener in listeners:
+            listener.setblocking(False)
 
     def start(self) -> None:
         """Start or continue to accept connections."""
         self._retry = None
-        self._loop.add_reader(self._listener, self._accept)
+        for listener in self._listeners:
+            self._loop.add_reader(listener, self._accept, listener)
         self._deal()
 
     def remove(self, channel: Channel) -> None:
@@ -107,9 +109,9 @@ class Dealer:
             self._accepted += channel.take_back()
             self._deal()
 
-    def _accept(self) -> None:
+    def _accept(self, listener: socket.socket) -> None:
         try:
-            self._accepted.append(self._listener.accept()[0])
+            self._accepted.append(listener.accept()[0])
         except (BlockingIOError, ConnectionAbortedError):
             return
         except OSError:  # such as a lack of descriptors
@@ -136,19 +138,21 @@ class Dealer:
         self._deal(unread)
 
     def _pause(self) -> None:
-        self._loop.remove_reader(self._listener)
+        for listener in self._listeners:
+            self._loop.remove_reader(listener)
         self._retry = self._retry or self._loop.call_later(_RETRY_SECONDS, self.start)
 
     def close(self) -> None:
-        """Close the listening socket, so that new clients are refused."""
+        """Close the listening sockets, so that new clients are refused."""
         for timer in filter(None, (self._retry, self._check)):
             timer.cancel()
         while self.channels:
             self._accepted += self.channels.pop().take_back()
         while self._accepted:
             self._accepted.pop().close()
-        self._loop.remove_reader(self._listener)
-        self._listener.close()
+        for listener in self._listeners:
+            self._loop.remove_reader(listener)
+            listener.close()
 
 
 @contextlib.contextmanager

@@ -68,7 +68,7 @@ class HttpGateway(Endpoint):
         self._server = self._create_server()
         async with self.api.router.lifespan_context(self.api), self.ports.router.lifespan_context(self.ports):
             # Not `Server.serve`, which takes over the signal handlers, and wakes ten times a second.
-            await self._server.startup([self.socket] if self.socket else [])
+            await self._server.startup(self.sockets)
             reporting = asyncio.create_task(self._report_regularly(backend), name="gateway reports")
             try:
                 with contextlib.ExitStack() as stack:

@@ -19,15 +19,15 @@ import socket
 import struct
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from wetware.cluster.net.addresses import ANY_HOST
-from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.cluster.net.binding import bind_address, listening_hosts
+from wetware.errors import BrokenError, WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.cluster.net.addresses import Address
 
-__all__ = ["Relay", "SocketStream", "Stream", "start_server"]
+__all__ = ["Relay", "SocketStream", "Stream", "start_servers"]
 
 CHUNK_BYTES: Final = 64 << 10
 CONNECT_TIMEOUT_SECONDS: Final = 30.0
@@ -53,16 +53,19 @@ class Stream(Protocol):
         """Close the connection at once."""
 
 
-async def start_server(
+async def start_servers(
     address: Address, accept: Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
-) -> asyncio.Server:
-    """Start a server on a local address. Raises `LocalError` if the address cannot be used."""
-    try:
-        return await asyncio.start_server(
-            accept, None if address.host == ANY_HOST else address.host, address.port
-        )
-    except OSError as error:
-        raise LocalError(f"cannot listen on {address}: {error.strerror or error}") from None
+) -> list[asyncio.Server]:
+    """Start a server for each socket of a local address. Raises `LocalError` if it cannot be used."""
+    sockets = bind_address(address, await listening_hosts(address))
+    with contextlib.ExitStack() as started:
+        servers = [await asyncio.start_server(accept, sock=each, start_serving=False) for each in sockets]
+        for server in servers:
+            started.callback(server.close)
+        for server in servers:
+            await server.start_serving()  # can be cancelled
+        started.pop_all()
+    return servers
 
 
 class SocketStream:
@@ -119,18 +122,18 @@ class Relay:
     def __init__(self, connect: Callable[[], Awaitable[Stream]], *, http: bool) -> None:
         self._connect = connect
         self._http = http
-        self._server: asyncio.Server | None = None
+        self._servers: list[asyncio.Server] = []
         self._open: set[asyncio.Task[Any]] = set()
 
     async def listen(self, address: Address) -> int:
         """Start listening and return the port. Raises `LocalError` if the address cannot be used."""
-        self._server = await start_server(address, self._accept)
-        return int(self._server.sockets[0].getsockname()[1])
+        self._servers = await start_servers(address, self._accept)
+        return int(self._servers[0].sockets[0].getsockname()[1])
 
     async def close(self) -> None:
         """Close all connections and stop listening."""
-        if self._server is not None:
-            self._server.close()
+        for server in self._servers:
+            server.close()
         for task in self._open:
             task.cancel()
         await asyncio.gather(*self._open, return_exceptions=True)

@@ -13,13 +13,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import errno
-import socket
 import ssl
 import tempfile
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, cast
 
+from wetware.cluster.net.binding import bind_address, listening_hosts
 from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.process.states import PAUSED
 from wetware.serving.core.scaling import Scaling
@@ -31,7 +30,8 @@ from wetware.wasm.streams.outputs import BorrowedOutput
 from wetware.wasm.wasi.setup import normalize_granted_directories
 
 if TYPE_CHECKING:
-    from wetware.cluster.net.addresses import Address
+    import socket
+
     from wetware.host.executor import Executor
     from wetware.host.process import Process
     from wetware.host.spawn_plan import SpawnPlan
@@ -87,7 +87,8 @@ async def reserve_address(settings: Serve, loader: Loader) -> ReservedAddress:
     """
     leader = await loader.load(_MAIN_PROCESS_PROGRAM)
     tls = _tls_context(settings) if settings.certificate else None
-    return ReservedAddress(settings, await _open_sockets(settings.place), tls, leader)
+    sockets = bind_address(settings.place, await listening_hosts(settings.place))
+    return ReservedAddress(settings, sockets, tls, leader)
 
 
 class Sites:
@@ -218,56 +219,6 @@ class Sites:
             task.cancel()
         if tasks:
             await asyncio.wait(tasks)
-
-
-async def _open_sockets(address: Address) -> list[socket.socket]:
-    """Open one listening socket for each IP address that the host name resolves to."""
-    try:
-        found = await asyncio.get_running_loop().getaddrinfo(
-            address.host, address.port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
-        )
-    except OSError as error:
-        raise LocalError(f"cannot serve at {address}: {error.strerror or error}") from None
-    sockets: list[socket.socket] = []
-    port, problem = address.port, OSError()
-    for family, _, _, _, target in dict.fromkeys(found):
-        try:
-            sockets.append(_open_listening_socket(family, (target[0], port, *target[2:])))
-            port = sockets[-1].getsockname()[1]
-        except OSError as error:
-            problem = error
-            if error.errno not in _UNAVAILABLE_ERRNOS:
-                break
-    else:
-        if sockets:  # `localhost` may name an IPv6 address that this machine lacks
-            return sockets
-    for sock in sockets:
-        sock.close()
-    why = _ERRNO_MESSAGES.get(problem.errno or 0, problem.strerror or str(problem))
-    raise LocalError(f"cannot serve at {address}: {why}")
-
-
-def _open_listening_socket(family: int, target: tuple[Any, ...]) -> socket.socket:
-    # asyncio sets TCP_NODELAY only on sockets whose protocol is named: without it, small answers are delayed.
-    sock = socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
-    try:
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        if family == socket.AF_INET6:
-            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-        sock.bind(target)
-        sock.listen()  # until then, another socket with SO_REUSEADDR could bind the same address
-    except BaseException:
-        sock.close()
-        raise
-    return sock
-
-
-_UNAVAILABLE_ERRNOS: Final = frozenset({errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT})
-_ERRNO_MESSAGES: Final = {
-    errno.EADDRINUSE: "another program is already listening on that address",
-    errno.EADDRNOTAVAIL: "this machine has no such address",
-    errno.EACCES: "ports below 1024 require elevated privileges",
-}
 
 
 def _tls_context(settings: Serve) -> ssl.SSLContext:

@@ -92,9 +92,8 @@ class Supervisor:
     """The processes of a gateway. A signal to any of them sets `stop`."""
 
     def __init__(self, plan: Plan, endpoint: Endpoint, stop: asyncio.Future[signal.Signals]) -> None:
-        assert endpoint.socket is not None
         self._plan, self._port, self._stop = plan, endpoint.address.port, stop
-        self._dealer = Dealer(endpoint.socket)
+        self._dealer = Dealer(*endpoint.sockets)
         self._slots: list[_Slot] = []
         self._token = self._ended_metrics = ""
         self._restarts = 0

@@ -4,24 +4,23 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import errno
 import ipaddress
 import logging
 import socket
 import struct
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from wetware.cluster.net.addresses import ANY_HOST, Address, is_loopback
+from wetware.cluster.net.binding import bind_address, listening_hosts
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["Endpoint", "bind_tcp_and_udp", "own_addresses", "reachable_hosts", "resolve_address"]
+__all__ = ["Endpoint", "own_addresses", "reachable_hosts", "resolve_address"]
 
-_MAX_BIND_ATTEMPTS: Final = 32
 _MAX_PUBLISHED_ADDRESSES: Final = 8
 """The maximum number of addresses to publish."""
 _SIOCGIFADDR: Final = 0x8915
@@ -63,14 +62,13 @@ class Endpoint:
             self._advertise = await self._resolve_own_name("--advertise", self._advertise)
         if not self.address.is_numeric and not self.address.is_loopback:
             await self._resolve_own_name("--listen", self.address)
-        stream, datagram = await bind_tcp_and_udp(self.address)
-        self.address = Address(*stream.getsockname()[:2])
+        wanted = Address(ANY_HOST, self.address.port) if self.dual_stack else self.address
+        hosts = await listening_hosts(wanted)
+        sockets = bind_address(wanted, hosts if self.dual_stack else hosts[:1], udp=True)
+        streams, datagrams = sockets[::2], sockets[1::2]
+        self.address, self.dual_stack = Address(*streams[0].getsockname()[:2]), len(streams) > 1
         self._check_advertised_address()
-        beside = await bind_ipv6_tcp_and_udp(self.address.port) if self.dual_stack else None
-        self.dual_stack = beside is not None
-        if beside is None:
-            return [stream], [datagram]
-        return [stream, beside[0]], [datagram, beside[1]]
+        return streams, datagrams
 
     def _check_advertised_address(self) -> None:
         """Warn if other machines cannot reach this node at the advertised address."""
@@ -143,51 +141,6 @@ def _check_ipv6_brackets(advertised: Address) -> None:
             )
 
 
-async def bind_tcp_and_udp(address: Address) -> tuple[socket.socket, socket.socket]:
-    """Bind a TCP socket and a UDP socket to the same port. Port 0 selects a port that is free for both.
-
-    Raises:
-        LocalError: the address is in use, or does not belong to this machine.
-    """
-    try:
-        found = await _addresses(address.host, address.port)
-    except OSError as error:
-        raise LocalError(f"cannot listen on {address}: {error.strerror or error}") from None
-    family, _, _, _, target = found[0]
-    for attempt in range(_MAX_BIND_ATTEMPTS):
-        stream = socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
-        datagram = socket.socket(family, socket.SOCK_DGRAM)
-        try:
-            stream.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            for sock in (stream, datagram):
-                if family == socket.AF_INET6:
-                    sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-            stream.bind(target)
-            port = stream.getsockname()[1]
-            datagram.bind((target[0], port, *target[2:]))
-        except OSError as error:
-            stream.close()
-            datagram.close()
-            if address.port == 0 and error.errno == errno.EADDRINUSE and attempt + 1 < _MAX_BIND_ATTEMPTS:
-                continue
-            raise LocalError(f"cannot listen on {address}: {error.strerror or error}") from None
-        except BaseException:
-            stream.close()
-            datagram.close()
-            raise
-        return stream, datagram
-    raise LocalError(f"cannot listen on {address}: no port is free for both TCP and UDP")
-
-
-async def _addresses(host: str, port: int | None) -> list[Any]:
-    if Address(host, 0).is_numeric:  # numeric hosts need no DNS lookup, and so no thread
-        return socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
-    found = await asyncio.get_running_loop().getaddrinfo(
-        host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
-    )
-    return list(found)
-
-
 async def resolve_address(address: Address) -> Address:
     """Resolve an address's host name to an IP address, preferring one that is not a loopback address.
 
@@ -197,7 +150,7 @@ async def resolve_address(address: Address) -> Address:
     if address.is_numeric:
         return address
     try:
-        found = await _addresses(address.host, None)
+        found = await asyncio.get_running_loop().getaddrinfo(address.host, None, type=socket.SOCK_STREAM)
     except OSError as error:
         raise LocalError(f"cannot resolve {address.host}: {error.strerror or error}") from None
     hosts = [str(target[0]) for *_, target in found]
@@ -228,16 +181,6 @@ def reachable_hosts(wildcard: str, towards: Iterable[str] = ()) -> list[str]:
 def own_addresses() -> frozenset[str]:
     """Return the addresses of this machine's network interfaces, if the system can list them."""
     return frozenset([*_interface_addresses(socket.AF_INET), *_interface_addresses(socket.AF_INET6)])
-
-
-async def bind_ipv6_tcp_and_udp(port: int) -> tuple[socket.socket, socket.socket] | None:
-    """Bind IPv6 sockets to the same port as the IPv4 ones. Return None if IPv6 is unavailable."""
-    if not socket.has_ipv6:
-        return None
-    try:
-        return await bind_tcp_and_udp(Address("::", port))
-    except LocalError:
-        return None
 
 
 def _interface_addresses(family: socket.AddressFamily) -> list[str]:
