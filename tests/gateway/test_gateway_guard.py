@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import re
+import socket
 import ssl
 
 import httpx2
@@ -156,6 +157,52 @@ async def test_large_bodies_and_headers_are_refused_before_they_are_complete(tmp
                 assert (await reader.readline()).split()[1] == status
 
 
+@pytest.mark.parametrize("tls", [False, True])
+async def test_refusal_reaches_a_client_that_sends_its_whole_body_before_it_reads(tmp_path, tls):
+    certificate, key = make_certificate()
+    (pem := tmp_path / "tls.pem").write_bytes(certificate + key)
+    trusted, body = ssl.create_default_context(cadata=certificate.decode()), bytes(16 << 20)
+
+    def send(request):
+        plain = socket.create_connection(("127.0.0.1", gateway.server.address.port))
+        with trusted.wrap_socket(plain, server_hostname="127.0.0.1") if tls else plain as link:
+            link.sendall(request)
+            with link.makefile("rb") as response:
+                return response.read()[9:12]
+
+    async with running_gateway(tmp_path, tls_cert=pem if tls else None) as gateway:
+        sized = head(gateway, "connection: close", f"content-length: {len(body)}")
+        chunked = head(gateway, "connection: close", "transfer-encoding: chunked")
+        for request, status in [
+            (sized + body, b"413"),
+            (sized.replace(b"x-api-key", b"other") + body, b"401"),
+            (chunked + b"%x\r\n%b\r\n0\r\n\r\n" % (len(body), body), b"413"),
+        ]:
+            assert await asyncio.to_thread(send, request) == status
+
+
+@pytest.mark.parametrize("connection", ["close", "keep-alive"])
+@pytest.mark.parametrize("end", ["bytes", "time", "malformed", "new connection"])
+async def test_discarding_the_body_of_a_stranger_ends(tmp_path, monkeypatch, caplog, connection, end):
+    monkeypatch.setattr("wetware.gateway.connection._DISCARD_MARGIN_BYTES", 0 if end == "bytes" else 1 << 40)
+    monkeypatch.setattr("wetware.gateway.connection.KEEP_ALIVE_SECONDS", 0.05 if end == "time" else 1000)
+    async with running_gateway(tmp_path, max_body=10, max_upload=10, max_connections=1) as gateway:
+        request = head(gateway, f"connection: {connection}", "transfer-encoding: chunked")
+        reader, writer = await asyncio.open_connection("127.0.0.1", gateway.server.address.port)
+        with contextlib.closing(writer):
+            writer.write(request.replace(b"x-api-key", b"other"))
+            assert b" 401 " in await reader.readuntil(b"}")
+            if end == "new connection":
+                async with gateway.client() as http:
+                    assert (await http.get("/health")).status_code == 200
+            while not writer.is_closing():
+                writer.write(b"?" if end == "malformed" else b"1\r\nx\r\n")
+                await asyncio.sleep(0.005)
+            with contextlib.suppress(ConnectionError):
+                await writer.wait_closed()
+    assert "Traceback" not in caplog.text
+
+
 async def test_rate_is_limited_for_each_token_with_its_access_tokens(tmp_path):
     async with running_gateway(tmp_path, rate=1e-6) as gateway, gateway.client() as http:
         add_probes(gateway)
@@ -245,9 +292,10 @@ async def test_failure_of_a_route_is_logged_but_not_sent(gateway, caplog):
     assert "a confidential detail" in caplog.text
 
 
-def test_listening_beyond_loopback_needs_tls_or_a_proxy():
+@pytest.mark.parametrize("address", ["0.0.0.0:0", "*:0"])
+def test_listening_beyond_loopback_needs_tls_or_a_proxy(address):
     with pytest.raises(LocalError, match="--behind-proxy"):
-        HttpGateway(Settings(listen="0.0.0.0:0"))
+        HttpGateway(Settings(listen=address))
 
 
 async def test_tls_serves_the_names_of_the_domain(tmp_path):

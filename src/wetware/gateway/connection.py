@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
+from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, ClassVar, Final, cast
 
@@ -12,6 +14,7 @@ from wetware.errors import RemoteError
 
 if TYPE_CHECKING:
     import asyncio
+    from collections.abc import Callable
 
     from uvicorn._types import ASGI3Application, ASGIReceiveCallable, ASGISendCallable, Scope
     from uvicorn.protocols.http.httptools_impl import RequestResponseCycle
@@ -21,34 +24,40 @@ if TYPE_CHECKING:
 __all__ = ["KEEP_ALIVE_SECONDS", "limited_connection"]
 
 MAX_HEAD_BYTES: Final = 64 << 10
+_DISCARD_MARGIN_BYTES: Final = 256 << 20
+"""By how much a refused body may exceed the largest limit, and still be read to its end."""
 _MAX_UNSENT_BYTES: Final = 4 << 10
 """What may be unsent when a request begins. TLS has records of its own to send."""
 KEEP_ALIVE_SECONDS: Final = 75
 """Longer than the 60 s after which proxies close an idle connection, or they would reuse a closing one."""
 
 
-class _ClosedOnce:
-    """Wraps a TLS transport, which a second `close` would detach from its socket, so that `abort` fails."""
+class _WithClose:
+    """Wraps a transport, and replaces its method `close`."""
 
-    def __init__(self, transport: asyncio.Transport) -> None:
-        self._transport = transport
+    def __init__(self, transport: asyncio.Transport, close: Callable[[], None]) -> None:
+        self._transport, self.close = transport, close
 
     def __getattr__(self, name: str) -> object:
         return getattr(self._transport, name)
 
-    def close(self) -> None:
-        if not self._transport.is_closing():  # the peer may have closed it, too
-            self._transport.close()
+
+def _close_once(transport: asyncio.Transport) -> None:
+    """Close a TLS transport, which a second `close` would detach from its socket, so that `abort` fails."""
+    if not transport.is_closing():  # the peer may have closed it, too
+        transport.close()
 
 
 class _LimitedConnection(HttpToolsProtocol):
     settings: ClassVar[Settings]
     idle: ClassVar[dict[_LimitedConnection, asyncio.TimerHandle]]  # without a request; the oldest is first
     _head_bytes = 0
+    _discardable_bytes = 0
+    _expects_body = False
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as in uvicorn
         if transport.get_extra_info("sslcontext"):
-            transport = cast("asyncio.Transport", _ClosedOnce(transport))
+            transport = cast("asyncio.Transport", _WithClose(transport, partial(_close_once, transport)))
         super().connection_made(transport)
         if len(self.connections) > self.settings.max_connections:
             # Otherwise anyone could lock all clients out, with connections that send nothing.
@@ -63,8 +72,15 @@ class _LimitedConnection(HttpToolsProtocol):
     def connection_lost(self, exc: Exception | None) -> None:
         self._stop_timer()
         super().connection_lost(exc)
+        if self.cycle:
+            self.cycle.transport = self.transport  # the wrapper forms a reference cycle
 
     def data_received(self, data: bytes) -> None:
+        if self._is_discarding:
+            self._discardable_bytes -= len(data)
+            if self._discardable_bytes < 0:
+                self.abort()
+                return
         self._head_bytes += len(data)
         super().data_received(data)
         if self._head_bytes > MAX_HEAD_BYTES:  # the parser buffers headers and trailers without a limit
@@ -82,6 +98,29 @@ class _LimitedConnection(HttpToolsProtocol):
             raise RemoteError("pipelined requests are not supported")
         self._stop_timer()
         super().on_headers_complete()
+        self._expects_body = True
+        self._discardable_bytes = (
+            max(self.settings.max_body, self.settings.max_upload) + _DISCARD_MARGIN_BYTES
+        )
+
+    def on_message_complete(self) -> None:
+        if self._is_discarding and not self.cycle.keep_alive:
+            self.transport.close()
+        self._expects_body = False
+        super().on_message_complete()
+
+    @property
+    def _is_discarding(self) -> bool:
+        """Whether the body of an answered request is still arriving. The connection counts as idle."""
+        return self._expects_body and self.cycle.response_complete
+
+    def _close_after_body(self) -> None:
+        """Close, but not with unread input: the client would get a reset instead of the response."""
+        if not self._is_discarding:
+            self.transport.close()
+        elif self.transport.can_write_eof():
+            with contextlib.suppress(OSError):  # the client has gone
+                self.transport.write_eof()
 
     def _start_asgi_task(self, cycle: RequestResponseCycle, app: ASGI3Application) -> None:
         async def answer(scope: Scope, receive: ASGIReceiveCallable, send: ASGISendCallable) -> None:
@@ -92,6 +131,7 @@ class _LimitedConnection(HttpToolsProtocol):
                 if not cycle.response_complete and self in self.connections:
                     self._start_timer(KEEP_ALIVE_SECONDS)
 
+        cycle.transport = cast("asyncio.Transport", _WithClose(self.transport, self._close_after_body))
         super()._start_asgi_task(cycle, answer)
 
     def on_body(self, body: bytes) -> None:
@@ -129,7 +169,9 @@ class _LimitedConnection(HttpToolsProtocol):
         self._refuse(HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE, message)
 
     def _refuse(self, status: HTTPStatus, message: str) -> None:
-        if not self.transport.is_closing():
+        if self._is_discarding:  # the request has its response
+            self.transport.close()
+        elif not self.transport.is_closing():
             body = json.dumps({"code": status, "message": message})
             head = f"content-type: application/json\r\ncontent-length: {len(body)}\r\nconnection: close"
             self.transport.write(f"HTTP/1.1 {status} {status.phrase}\r\n{head}\r\n\r\n{body}".encode())

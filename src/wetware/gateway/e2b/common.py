@@ -143,6 +143,7 @@ class Stream(Response):
         self.has_begun = False
         self.background = None
         self.raw_headers = [(b"content-type", media_type.encode()), (b"x-content-type-options", b"nosniff")]
+        self.raw_headers.append((b"x-accel-buffering", b"no"))  # or nginx holds output back until the end
         self._produce = produce
 
     async def __call__(self, _scope: Scope, _receive: Receive, send: Send) -> None:
