@@ -129,7 +129,7 @@ class Cluster:
         policy: the login policy; by default, every account gets everything.
         runtime: the runtime directory, or False to use none.
         multicast: discover nodes on the local network; on by default if there is a cluster key.
-        advertise: the address to publish, if other nodes cannot reach the listening address.
+        advertise: one or more addresses to publish, if other nodes cannot reach the listening address.
         settings: the timing of the membership protocol.
         host: the host name to publish.
         volumes: local directories that can be granted to programs, by name (see `volumes.py`).
@@ -161,7 +161,7 @@ class Cluster:
         policy: Policy | None = None,
         runtime: RuntimeDirectory | bool = True,
         multicast: bool | None = None,
-        advertise: Address | str | None = None,
+        advertise: Address | str | Iterable[Address | str] | None = None,
         settings: Settings | None = None,
         host: str | None = None,
         volumes: Mapping[str, Path | str] | None = None,
@@ -216,7 +216,8 @@ class Cluster:
             lambda: self.view,
             self.extras,
         )
-        self._endpoint = Endpoint(wanted, None if advertise is None else _parse_listen_address(advertise))
+        advertised = [advertise] if isinstance(advertise, Address | str) else advertise or ()
+        self._endpoint = Endpoint(wanted, *map(_parse_listen_address, advertised))
         self.times_superseded = 0
         self._node_metadata = NodeMetadata(self.me, self.host)
         self._keys = ClusterKeys(ring, runtime)

@@ -115,3 +115,9 @@ async def test_advertised_address_that_names_no_machine_is_reported_and_replaced
 async def test_loopback_listener_that_advertises_an_outside_address_is_reported(bound, caplog, host):
     await bound(Address("127.0.0.1", 0), Address(host, 7000))
     assert ("other machines cannot reach" in caplog.text) == (host == "192.0.2.1")
+
+
+async def test_each_usable_advertised_address_is_published_once_and_in_order(bound):
+    given = [parse_address(each, default_port=0) for each in ("127.0.0.3:5", "::", "127.0.0.2", "127.0.0.2")]
+    endpoint = await bound(Address("127.0.0.1", 0), *given)
+    assert endpoint.advertised_addresses() == [given[0], Address("127.0.0.2", endpoint.address.port)]

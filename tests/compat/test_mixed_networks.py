@@ -5,6 +5,8 @@ import itertools
 
 import pytest
 from internet_cluster import call, internet_cluster
+from network_namespaces import ip
+from store_voters import until_three_vote
 from versions import PREVIOUS_RELEASE, checkout_or_skip, python_path
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
@@ -38,3 +40,31 @@ async def test_old_and_relayed_nodes_stay_members_and_share_the_store(cluster, o
         for pair in itertools.permutations(nodes.values(), 2):
             await call(*pair)
     assert cluster.removals() == []
+
+
+async def test_servers_that_advertise_two_addresses_vote_and_are_reached_by_an_old_node(
+    cluster, old, tmp_path
+):
+    """Their router forwards a port to each, but not from the inside."""
+    cluster.server("old_server", **old)
+    cloud = cluster.internet.home()
+    ip("netns", "exec", cloud.router.name, "nft", "flush chain ip test forward")
+    for port, host in enumerate(cloud.add(3), 7001):
+        for protocol in "tcp", "udp":
+            cloud.router.rule("prerouting", f"iifname eth0 {protocol} dport {port} dnat to {host.address}")
+        both = "--advertise", cloud.router.address, "--advertise", host.address
+        cluster.start(
+            str(port),
+            host,
+            f"--listen=*:{port}",
+            "--no-multicast",
+            "--data",
+            tmp_path / f"store{port}",
+            *both,
+        )
+    cluster.meet()
+    async with cluster.sessions() as nodes:
+        await nodes["7001"].store.put("key", "value")
+        await until_three_vote(nodes["7001"].store)
+        for pair in itertools.permutations(nodes.values(), 2):
+            await call(*pair)

@@ -125,7 +125,8 @@ class _WarningHandler(logging.Handler):
     "--advertise",
     type=LISTEN_ADDRESS_TYPE,
     metavar="HOST[:PORT]",
-    help="The address to advertise to other nodes.",
+    multiple=True,
+    help="An address to advertise to other nodes. Repeatable.",
 )
 @ns_option
 @click.option(
@@ -230,7 +231,7 @@ async def _serve(
     options: NodeOptions,
     *,
     listen: str | None,
-    advertise: str | None,
+    advertise: tuple[str, ...],
     ns: str,
     peers: tuple[str, ...],
     data: Path | None,

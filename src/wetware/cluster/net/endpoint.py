@@ -38,18 +38,18 @@ class Endpoint:
     Args:
         wanted: the address to listen on. None, or the host `*`, means all IPv4 and IPv6 addresses of this
             machine. Port 0 selects a free port.
-        advertise: the address to publish, if other nodes cannot reach the listen address.
+        advertise: the addresses to publish, if other nodes cannot reach the listen address.
 
     Attributes:
         address: the address that is listened on.
         dual_stack: whether the node listens on all IPv4 and IPv6 addresses.
     """
 
-    def __init__(self, wanted: Address | None, advertise: Address | None = None) -> None:
+    def __init__(self, wanted: Address | None, *advertise: Address) -> None:
         wanted = wanted or Address(ANY_HOST, 0)
         self.dual_stack = wanted.host == ANY_HOST
         self.address = Address("0.0.0.0", wanted.port) if self.dual_stack else wanted  # noqa: S104 - with a key
-        self._advertise = advertise
+        self._advertise = list(advertise)
 
     async def bind(self) -> tuple[list[socket.socket], list[socket.socket]]:
         """Create and bind the sockets. Return the list of TCP sockets and the list of UDP sockets.
@@ -57,9 +57,9 @@ class Endpoint:
         Raises:
             LocalError: the address is in use or does not belong to this machine, or a name is unknown.
         """
-        if self._advertise is not None:
-            _check_ipv6_brackets(self._advertise)
-            self._advertise = await self._resolve_own_name("--advertise", self._advertise)
+        for each in self._advertise:
+            _check_ipv6_brackets(each)
+        advertised = [await self._resolve_own_name("--advertise", each) for each in self._advertise]
         if not self.address.is_numeric and not self.address.is_loopback:
             await self._resolve_own_name("--listen", self.address)
         wanted = Address(ANY_HOST, self.address.port) if self.dual_stack else self.address
@@ -67,18 +67,17 @@ class Endpoint:
         sockets = bind_address(wanted, hosts if self.dual_stack else hosts[:1], udp=True)
         streams, datagrams = sockets[::2], sockets[1::2]
         self.address, self.dual_stack = Address(*streams[0].getsockname()[:2]), len(streams) > 1
-        self._check_advertised_address()
+        for each in advertised:
+            self._check_advertised_address(each)
+        self._advertise = [each for each in advertised if each.is_unicast]
         return streams, datagrams
 
-    def _check_advertised_address(self) -> None:
+    def _check_advertised_address(self, advertised: Address) -> None:
         """Warn if other machines cannot reach this node at the advertised address."""
-        if (advertised := self._advertise) is None:
-            return
         if not advertised.is_unicast:
-            self._advertise = None
             log.warning(
-                "--advertise %s is a wildcard, multicast or broadcast address, so this node publishes its "
-                "own addresses instead; use the address of this machine or of its router",
+                "--advertise %s is a wildcard, multicast or broadcast address, so this node does not "
+                "publish it; use the address of this machine or of its router",
                 advertised.host,
             )
         elif advertised.is_loopback != self.address.is_loopback:
@@ -106,8 +105,8 @@ class Endpoint:
             towards: known destinations; the local addresses that route to them come first.
         """
         port = self.address.port
-        if self._advertise is not None:
-            return [Address(self._advertise.host, self._advertise.port or port)]
+        if self._advertise:
+            return list(dict.fromkeys(Address(each.host, each.port or port) for each in self._advertise))
         hosts = [self.address.host]
         if self.address.is_wildcard:
             way = [address.host for address in towards]
