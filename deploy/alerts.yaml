@@ -110,7 +110,7 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: A node does not respond to scrapes.
+          summary: A node or gateway does not respond to scrapes.
       - alert: WetwareMetricsMissing
         expr: wetware_collector_failures > 0
         for: 5m
@@ -137,3 +137,20 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Over 5% of HTTP responses are server errors. The logs of services are in `ww ui`.
+
+  - name: wetware-gateway
+    rules:
+      - alert: WetwareGatewayUnhealthy
+        expr: wetware_gateway_healthy == 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: A gateway reaches no node, or one of its processes does not respond. See its log.
+      - alert: WetwareGatewayErrors
+        expr: >-
+          sum by (job, cluster) (rate(wetware_gateway_requests_total{outcome=~"failed|unavailable"}[5m]))
+          / sum by (job, cluster) (rate(wetware_gateway_requests_total{outcome!="denied"}[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Over 5% of the gateways' requests fail or find no capacity. See their logs, or add nodes.

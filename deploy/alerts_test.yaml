@@ -163,6 +163,23 @@ tests:
     promql_expr_test:
       - *quiet
       - {expr: *firing, eval_time: 40m, exp_samples: [{labels: '{alertname="WetwareHttpErrors"}', value: 1}]}
+  - name: WetwareGatewayUnhealthy
+    interval: 1m
+    input_series:
+      - {series: 'wetware_gateway_healthy', values: 1x18 0x1 1 0x40}
+    promql_expr_test:
+      - *quiet
+      - {expr: *firing, eval_time: 40m, exp_samples: [{labels: '{alertname="WetwareGatewayUnhealthy"}', value: 1}]}
+  - name: WetwareGatewayErrors
+    interval: 1m
+    input_series:
+      - {series: 'wetware_gateway_requests_total{outcome="ok"}', values: 0+100x60}
+      - {series: 'wetware_gateway_requests_total{outcome="denied"}', values: 0+1000x60}
+      - {series: 'wetware_gateway_requests_total{outcome="failed"}', values: 0+1x20 24+4x40}
+      - {series: 'wetware_gateway_requests_total{outcome="unavailable"}', values: 0+1x20 24+4x40}
+    promql_expr_test:
+      - *quiet
+      - {expr: *firing, eval_time: 40m, exp_samples: [{labels: '{alertname="WetwareGatewayErrors"}', value: 1}]}
   - name: a condition that all nodes report fires one alert
     interval: 1m
     input_series:

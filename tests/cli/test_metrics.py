@@ -117,7 +117,8 @@ async def test_exported_metrics_match_those_in_the_alert_rules_the_dashboard_and
     assert "private" not in "".join(samples)
     exported = set(NAME.findall(" ".join(samples)))
     for file in ("alerts.yaml", "grafana.json"):
-        assert set(NAME.findall((DEPLOY / file).read_text())) - {"wetware_cluster_"} <= exported
+        used = set(NAME.findall((DEPLOY / file).read_text())) - {"wetware_cluster_"}
+        assert {name for name in used if "_gateway_" not in name} <= exported  # see test_deployments.py
     reference = (DEPLOY.parent / "docs" / "reference/monitoring.md").read_text()
     families = {re.sub("_(bucket|count|sum)$", "", name) for name in exported}
     assert families - set(NAME.findall(reference)) == set()
