@@ -91,7 +91,8 @@ spec:
             - start
             - --data=/data/node
             - --policy=/policy/policy.toml
-            - --store=etcd://etcd-0.etcd,etcd-1.etcd,etcd-2.etcd
+            # quota= is etcd's --quota-backend-bytes. compact= drops the history of all its applications.
+            - --store=etcd://etcd-0.etcd,etcd-1.etcd,etcd-2.etcd?quota=2GiB&compact=1h
             - --blob-store=s3://my-bucket/wetware
             - --blob-space=15GiB
             - --meta=name=$(POD_NAME)

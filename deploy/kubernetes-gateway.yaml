@@ -1,4 +1,4 @@
-# Two HTTP gateways for the nodes of kubernetes.yaml. The image needs the extra `gateway`.
+# Two HTTP gateways for the nodes of either other manifest. The image needs the extra `gateway`.
 # docs/guides/gateway-deployment.md explains the domain and the ingress that provides TLS.
 apiVersion: v1
 kind: Service
@@ -33,12 +33,18 @@ spec:
         - name: key # as for the nodes
           image: localhost/wetware:0.3.0
           imagePullPolicy: IfNotPresent
-          command: ["sh", "-c", "ww cluster key import --replace < /key/cluster.key"]
+          command:
+            - sh
+            - -ec
+            - |
+              ww cluster key import --replace < /key/cluster.key
+              if [ -e /account/account.key ]; then install -m 600 /account/account.key /data/; fi
           env:
             - {name: WW_PRIVATE_VOLUME, value: /data}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: key, mountPath: /key, readOnly: true}
+            - {name: account, mountPath: /account, readOnly: true}
       containers:
         - name: gateway
           image: localhost/wetware:0.3.0
@@ -46,6 +52,12 @@ spec:
           args: ["gateway", "--peer=dns:wetware:7000", "--listen=*:49980", "--behind-proxy", "--domain=sandboxes.example.com", "--metrics=*:9100"]
           env:
             - {name: WW_PRIVATE_VOLUME, value: /data}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: WW_GATEWAY_ALLOW_HOST # the service's names; --allow-host would replace them
+              value: >-
+                wetware-gateway wetware-gateway.$(NAMESPACE) wetware-gateway.$(NAMESPACE).svc
+                wetware-gateway.$(NAMESPACE).svc.cluster.local
           ports:
             - {name: http, containerPort: 49980}
             - {name: metrics, containerPort: 9100}
@@ -63,3 +75,5 @@ spec:
           emptyDir: {}
         - name: key
           secret: {secretName: wetware-key}
+        - name: account # for a policy that lists its accounts; without it, each pod creates a key
+          secret: {secretName: wetware-gateway, optional: true}

@@ -13,6 +13,18 @@ spec:
     - {name: node, port: 7000, protocol: TCP}
     - {name: gossip, port: 7000, protocol: UDP}
 ---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: wetware-policy
+data:
+  # The policy of a gateway's embedded node. Every holder of the cluster key may do everything.
+  policy.toml: |
+    [login]
+    policy = "allow"
+    grant = "all"
+    limits = { memory = "4GiB" }
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -60,7 +72,7 @@ spec:
         - name: node
           image: localhost/wetware:0.3.0
           imagePullPolicy: IfNotPresent
-          args: ["start", "--data=/data/node", "--listen=*:7000", "--advertise=$(POD_IP)", "--peer=dns:wetware:7000", "--no-multicast", "--metrics=*:9100"]
+          args: ["start", "--data=/data/node", "--policy=/policy/policy.toml", "--listen=*:7000", "--advertise=$(POD_IP)", "--peer=dns:wetware:7000", "--no-multicast", "--metrics=*:9100"]
           env:
             - {name: WW_PRIVATE_VOLUME, value: /data} # only this pod mounts it, and the kubelet sets its modes
             - name: POD_IP
@@ -78,7 +90,10 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: policy, mountPath: /policy, readOnly: true}
       volumes:
+        - name: policy
+          configMap: {name: wetware-policy}
         - name: key
           secret: {secretName: wetware-key}
   volumeClaimTemplates:

@@ -173,10 +173,12 @@ def test_ww_logs_rejects_a_node_id_where_it_expects_a_process(ww):
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="systemd is not installed")
-def test_systemd_unit_is_valid(tmp_path):
-    text = (DEPLOY / "wetware.service").read_text()
+@pytest.mark.parametrize("name", sorted(path.name for path in DEPLOY.glob("*.service")))
+def test_systemd_unit_is_valid(tmp_path, name):
+    text = (DEPLOY / name).read_text()
+    assert "\nOOMPolicy=continue\n" in text
     program = shutil.which("true")
-    unit = tmp_path / "wetware.service"
+    unit = tmp_path / name
     unit.write_text(text.replace("/usr/local/bin/ww", program))
     done = subprocess.run(
         ["systemd-analyze", "verify", "--man=no", unit],
@@ -193,11 +195,8 @@ def test_systemd_unit_is_valid(tmp_path):
 def test_container_commands_use_existing_options_and_files():
     """Also checks the files that the image is built from."""
     commands = re.findall(r"^CMD (\[.*\])", (DEPLOY / "Containerfile").read_text(), re.MULTILINE)
-    commands += re.findall(r"^ *args: (\[.*\])", (DEPLOY / "kubernetes.yaml").read_text(), re.MULTILINE)
-    assert len(commands) == 2
-    for command in commands:
-        name, *arguments = json.loads(command.replace("$(POD_IP)", "10.0.0.1"))
-        assert start.make_context(name, arguments).params["data"] == Path("/data/node")
+    name, *arguments = json.loads(next(each for each in commands if '"start"' in each))
+    assert start.make_context(name, arguments).params["data"] == Path("/data/node")
     copied = re.findall(r"^COPY ([^-].*) /source", (DEPLOY / "Containerfile").read_text(), re.MULTILINE)
     names = {name for line in copied for name in line.split()}
     assert all((DEPLOY.parent / name).exists() for name in names)

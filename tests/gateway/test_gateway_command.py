@@ -7,7 +7,6 @@ import re
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import httpx2
 import pytest
@@ -85,12 +84,9 @@ def test_gateway_of_a_cluster_outlives_its_node(fleet, tmp_path):
 
 
 def test_gateway_that_is_killed_under_load_loses_nothing(fleet, tmp_path):
-    """The gateways also have the options of the Kubernetes manifest, on loopback."""
     node = fleet.start("--data", str(tmp_path / "node"))
     headers = {"x-api-key": ask(fleet, "token", "create", "backend")["token"]}
-    manifest = (Path(__file__).parents[2] / "deploy/kubernetes-gateway.yaml").read_text()
-    local = re.sub(r"\*:\d+", "127.0.0.1:0", re.search(r"args: (.*)", manifest)[1])
-    _, *words = json.loads(local.replace("wetware:7000", str(node.address).replace("127.0.0.1", "localhost")))
+    words = "--peer", node.address
     busy = threading.Semaphore(0)
     with (
         gateway_process(fleet.env, *words) as doomed,

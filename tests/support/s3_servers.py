@@ -33,7 +33,7 @@ def use_endpoint(monkeypatch, endpoint):
 
 
 class FakeS3:
-    """Serves the buckets `blobs` and `other`.
+    """Serves buckets from memory.
 
     Attributes:
         objects: the contents, by `BUCKET/KEY`.
@@ -43,7 +43,8 @@ class FakeS3:
         waiting: the number of requests that do.
     """
 
-    def __init__(self):
+    def __init__(self, buckets=("blobs", "other")):
+        self.buckets = buckets
         self.objects, self.requests, self.failure = {}, [], None
         self.responding, self.waiting = asyncio.Event(), 0
         self.responding.set()
@@ -52,6 +53,18 @@ class FakeS3:
     def parts(self):
         """Return the objects that hold parts of blobs."""
         return {key: content for key, content in self.objects.items() if re.search(r"/[0-9a-f]{32}$", key)}
+
+    @contextlib.asynccontextmanager
+    async def serving(self, host, port):
+        """Listen at an address, and yield the port."""
+        server = await asyncio.start_server(self.accept, host, port, limit=1 << 20)
+        try:
+            yield server.sockets[0].getsockname()[1]
+        finally:
+            server.close()
+            for task in self.tasks:
+                task.cancel()
+            await asyncio.gather(*self.tasks, return_exceptions=True)
 
     def accept(self, reader, writer):
         self.tasks.add(task := asyncio.create_task(self._serve(reader, writer)))
@@ -85,7 +98,7 @@ class FakeS3:
             return error(*self.failure)
         if ACCESS_KEY not in headers.get("authorization", ""):
             return error(403, "InvalidAccessKeyId")
-        if path.partition("/")[0] not in ("blobs", "other"):
+        if path.partition("/")[0] not in self.buckets:
             return error(404, "NoSuchBucket")
         if "list-type" in query:
             prefix = query.get("prefix", [""])[0]
@@ -116,15 +129,9 @@ class FakeS3:
 async def fake_s3(monkeypatch):
     """Run a `FakeS3`, and point the environment to it."""
     s3 = FakeS3()
-    server = await asyncio.start_server(s3.accept, "127.0.0.1", 0, limit=1 << 20)
-    use_endpoint(monkeypatch, f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}")
-    try:
+    async with s3.serving("127.0.0.1", 0) as port:
+        use_endpoint(monkeypatch, f"http://127.0.0.1:{port}")
         yield s3
-    finally:
-        server.close()
-        for task in s3.tasks:
-            task.cancel()
-        await asyncio.gather(*s3.tasks, return_exceptions=True)
 
 
 @contextlib.asynccontextmanager

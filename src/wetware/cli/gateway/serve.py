@@ -25,6 +25,7 @@ from wetware.cli.node_options import NodeOptions, node_options
 from wetware.cli.options import DURATION_TYPE, SIZE_TYPE, TextParamType
 from wetware.cli.render import note
 from wetware.cli.results import SilentResult
+from wetware.cli.service_manager import notify_service_manager
 from wetware.cluster.environment import EMBEDDED_NAMESPACE
 from wetware.errors import LocalError
 from wetware.gateway.settings import Settings
@@ -212,7 +213,9 @@ async def _serve(plan: Plan, metrics: str | None) -> None:
         if token:
             for name, value in endpoint.client_environment(token).items():
                 click.echo(f"export {name}={shlex.quote(value)}")
+        notify_service_manager("READY=1", f"STATUS=listens at {endpoint.url}")
         await stop
+        notify_service_manager("STOPPING=1")
 
 
 async def _start_one(
