@@ -72,7 +72,7 @@ class _LimitedConnection(HttpToolsProtocol):
     def connection_lost(self, exc: Exception | None) -> None:
         self._stop_timer()
         super().connection_lost(exc)
-        if self.cycle:
+        if self.cycle is not None:
             self.cycle.transport = self.transport  # the wrapper forms a reference cycle
 
     def data_received(self, data: bytes) -> None:
