@@ -46,13 +46,16 @@ async def test_wildcard_listener_advertises_all_local_addresses(bound, monkeypat
         ]
 
 
+def resolve_anna(monkeypatch, *hosts):
+    def resolve(name, *rest, real=socket.getaddrinfo, **options):
+        return [real(host, *rest, **options)[0] for host in (hosts if name == "anna" else [name])]
+
+    monkeypatch.setattr(socket, "getaddrinfo", resolve)
+
+
 async def test_advertised_name_that_resolves_to_loopback_logs_a_warning(bound, monkeypatch, caplog):
     """Many /etc/hosts files map the host name to loopback, which other nodes cannot reach."""
-
-    async def addresses(host, port):
-        return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.1.1", 0))]
-
-    monkeypatch.setattr(module, "_addresses", addresses)
+    resolve_anna(monkeypatch, "127.0.1.1")
     await bound(Address("127.0.0.1", 0), Address("anna", 0))
     assert "--advertise: anna resolves to 127.0.1.1 on this machine" in caplog.text
 
@@ -60,11 +63,7 @@ async def test_advertised_name_that_resolves_to_loopback_logs_a_warning(bound, m
 async def test_non_loopback_address_is_advertised_if_the_host_name_also_resolves_to_loopback(
     bound, monkeypatch
 ):
-    async def addresses(host, port):
-        hosts = ["127.0.0.1"] if host == "127.0.0.1" else ["127.0.1.1", "10.0.0.7"]
-        return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (found, port or 0)) for found in hosts]
-
-    monkeypatch.setattr(module, "_addresses", addresses)
+    resolve_anna(monkeypatch, "127.0.1.1", "10.0.0.7")
     endpoint = await bound(Address("127.0.0.1", 0), Address("anna", 5))
     assert endpoint.advertised_addresses() == [Address("10.0.0.7", 5)]
 
@@ -116,3 +115,9 @@ async def test_advertised_address_that_names_no_machine_is_reported_and_replaced
 async def test_loopback_listener_that_advertises_an_outside_address_is_reported(bound, caplog, host):
     await bound(Address("127.0.0.1", 0), Address(host, 7000))
     assert ("other machines cannot reach" in caplog.text) == (host == "192.0.2.1")
+
+
+async def test_each_usable_advertised_address_is_published_once_and_in_order(bound):
+    given = [parse_address(each, default_port=0) for each in ("127.0.0.3:5", "::", "127.0.0.2", "127.0.0.2")]
+    endpoint = await bound(Address("127.0.0.1", 0), *given)
+    assert endpoint.advertised_addresses() == [given[0], Address("127.0.0.2", endpoint.address.port)]
