@@ -18,7 +18,7 @@ from s3_servers import FakeS3, s3_environment
 pytestmark = pytest.mark.slow
 
 NGINX = shutil.which("nginx")
-SANDBOX_IMAGE_ARGUMENTS = ["gateway", "--listen=*:49980", "--behind-proxy"]
+SANDBOX_IMAGE_ARGUMENTS = json.loads((DEPLOY / "Containerfile.sandbox").read_text().partition("\nCMD ")[2])
 VERDICTS = ["Success", "Failed"]
 """Those of an embedded node for 400 MiB, under limits of 1024 and 300 MB."""
 GRADER = """
