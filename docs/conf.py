@@ -44,14 +44,14 @@ html_css_files = ["site.css"]
 html_copy_source = False
 html_show_copyright = False
 
-_HEADING_OR_LINK = re.compile(r"^#{2,3} (.+)$|^\| \[(.+?)\]\((.+?)\.md\)", re.MULTILINE)
+_HEADING_OR_LINK = re.compile(r"^#{2,3} (.+)$|^- \[(.+?)\]\((.+?)\.md\)", re.MULTILINE)
 _CODE_OR_MARKUP = re.compile(r"(?<!`)`([^`]+)`(?!`)|([*|]|_(?!\w))")
 _DIRECTIVE_OR_TYPE = re.compile(r"\s*(\.\. |\| |:(type|rtype|vartype|default|options)\b)")
 _FIELD_NAME = re.compile(r"\s*:\w+[^:`]*: ")
 
 
 def add_navigation(_app: Sphinx, name: str, source: list[str]) -> None:
-    """Append a hidden toctree to the index for each of its tables of pages."""
+    """Append a hidden toctree to the index for each of its lists of pages."""
     if name != root_doc:
         return
     groups: dict[str, list[str]] = {}
