@@ -13,6 +13,7 @@ SOURCE = """
 import importlib.metadata, shapes
 from shapes import _area
 there = _area.__file__.endswith("shapes/_area.cpython-314-wasm32-wasi.so")
+assert (_area.patch(), open("/tmp/patched").read()) == (0, "Abc")
 text = open(shapes.here + "/text").read()
 (shapes.area(6, 7), _area.called(), there, text, importlib.metadata.version("shapes"))
 """

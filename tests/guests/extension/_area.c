@@ -44,7 +44,20 @@ static PyObject *area(PyObject *self, PyObject *arguments) {
 
 static PyObject *called(PyObject *self, PyObject *nothing) { return PyLong_FromLong(calls); }
 
+extern void *fopen(const char *, const char *);
+extern int fputc(int, void *), fseek(void *, long, int), fclose(void *);
+
+// Writes "ab", replaces the first letter, and adds one at the end.
+static PyObject *patch(PyObject *self, PyObject *nothing) {
+    void *file = fopen("/tmp/patched", "w");
+    fputc('a', file), fputc('b', file);
+    fseek(file, 0, 0), fputc('A', file);
+    fseek(file, 0, 2), fputc('c', file);
+    return PyLong_FromLong(fclose(file));
+}
+
 static PyMethodDef methods[] = {
+    {"patch", patch, METH_NOARGS, 0},
     {"area", area, METH_VARARGS, 0}, {"called", called, METH_NOARGS, 0}, {0, 0, 0, 0}};
 static PyModuleDef module = {{1, 0}, 0, 0, 0, "_area", 0, -1, methods, 0, 0, 0, 0};
 

@@ -83,7 +83,7 @@ WRAPPED_FUNCTIONS: Final = frozenset(
     {
         *_PATH_FUNCTIONS,
         *_STAT_FUNCTIONS,
-        *("lseek", "__wasilibc_tell", "read", "write", "fcntl", "localtime_r"),
+        *("lseek", "fseek", "fseeko", "__wasilibc_tell", "read", "write", "fcntl", "localtime_r"),
         *("socket", "recv", "send", "accept", "accept4", "shutdown", "setsockopt", "poll", "select"),
     }
 )
@@ -311,6 +311,8 @@ _MODULE_BODY_WAT: Final = f"""
     (import "env" "memory" (memory 0))
     (import "env" "__stack_pointer" (global $stack (mut i32)))
     (import "libc" "lseek" (func $lseek (param i32 i64 i32) (result i64)))
+    (import "libc" "fseeko" (func $fseeko (param i32 i64 i32) (result i32)))
+    (import "libc" "fileno" (func $fileno (param i32) (result i32)))
     (import "libc" "write" (func $write (param i32 i32 i32) (result i32)))
     (import "libc" "fcntl" (func $fcntl (param i32 i32 i32) (result i32)))
     (import "libc" "fsync" (func $fsync (param i32) (result i32)))
@@ -403,21 +405,26 @@ _MODULE_BODY_WAT: Final = f"""
       (call $fcntl (local.get $descriptor) (i32.const {_GET_FLAGS}) (i32.const 0))
       (global.set $omitting_access (i32.const 0)))
 
-    (func $has_type (param $descriptor i32) (param $type i32) (result i32)
+    (func $is_pipe (param $descriptor i32) (result i32)
       (local $found i32)
       (global.set $stack (local.tee $found (i32.sub (global.get $stack) (i32.const 160))))
       (i32.store offset={_ST_MODE_OFFSET} (local.get $found) (i32.const 0))
       (drop (call $fstat_with_mode (local.get $descriptor) (local.get $found)))
       (global.set $stack (i32.add (local.get $found) (i32.const 160)))
       (i32.eq (i32.and (i32.load offset={_ST_MODE_OFFSET} (local.get $found)) (i32.const {0o170000}))
-        (local.get $type)))
+        (i32.const {stat.S_IFIFO})))
 
     ;; Only the host knows where an appending write has ended, so it keeps the offset of such a file.
-    (func $opened (param $descriptor i32) (param $flags i32) (result i32)
+    ;; The command fails for a pipe, and on a node of 0.2.0.
+    (func $opened (param $descriptor i32) (param $flags i32) (result i32) (local $frame i32)
       (if (i32.and (i32.ge_s (local.get $descriptor) (i32.const 0))
             (i32.and (local.get $flags) (i32.const {_APPEND_FLAG}))) (then
-        (if (call $has_type (local.get $descriptor) (i32.const {stat.S_IFREG})) (then
-          (drop (call $lseek (local.get $descriptor) (i64.const {SHARED_OFFSET}) (i32.const {_SEEK_SET})))))))
+        (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 288))))
+        (i32.store8 (call $begin_command (local.get $frame) {_i32_const_from_text(b"tail")}) (i32.const 0))
+        (if (i32.le_s (i32.const 0) (call $readlinkat (local.get $descriptor) (local.get $frame)
+              (i32.add (local.get $frame) (i32.const 272)) (i32.const 16))) (then
+          (drop (call $lseek (local.get $descriptor) (i64.const {SHARED_OFFSET}) (i32.const {_SEEK_SET})))))
+        (global.set $stack (i32.add (local.get $frame) (i32.const 288)))))
       (local.get $descriptor))
     (func (export "open") (param i32 i32 i32) (result i32)
       (call $opened (call $open (local.get 0) (local.get 1) (local.get 2)) (local.get 1)))
@@ -441,9 +448,12 @@ _MODULE_BODY_WAT: Final = f"""
         (return (call $seek_in_host (local.get $descriptor) (local.get $offset) (local.get $from)))))
       ;; Pipes are opened in append mode, so that other files need no test for being one.
       (if (local.get $appends) (then
-        (if (call $has_type (local.get $descriptor) (i32.const {stat.S_IFIFO})) (then
+        (if (call $is_pipe (local.get $descriptor)) (then
           (i32.store (call $errno) (i32.const {_ESPIPE}))
-          (return (i64.const -1))))))
+          (return (i64.const -1))))
+        (if (i32.eq (local.get $from) (i32.const {_SEEK_CURRENT})) (then
+          (local.set $offset (i64.add (local.get $offset) (local.get $at)))
+          (local.set $from (i32.const {_SEEK_SET}))))))
       ;; For SEEK_END, libc moves its offset even if the call fails, and can leave its streams behind.
       (if (i32.eq (local.get $from) (i32.const {_SEEK_END})) (then
         (local.set $end (call $lseek (local.get $descriptor) (i64.const 0) (local.get $from)))
@@ -452,6 +462,17 @@ _MODULE_BODY_WAT: Final = f"""
         (local.set $offset (i64.add (local.get $offset) (local.get $end)))
         (local.set $from (i32.const {_SEEK_SET}))))
       (call $lseek (local.get $descriptor) (local.get $offset) (local.get $from)))
+
+    ;; stdio bypasses that wrapper. A step forth and back makes libc reopen the streams.
+    (func (export "fseek") (param i32 i32 i32) (result i32)
+      (call $seek_stream (local.get 0) (i64.extend_i32_s (local.get 1)) (local.get 2)))
+    (func $seek_stream (export "fseeko") (param $file i32) (param $offset i64) (param $from i32) (result i32)
+      (if (call $fseeko (local.get $file) (local.get $offset) (local.get $from)) (then
+        (return (i32.const -1))))
+      (if (i32.eq (local.get $from) (i32.const {_SEEK_END})) (then
+        (drop (call $seek (call $fileno (local.get $file)) (i64.const 1) (i32.const {_SEEK_CURRENT})))
+        (drop (call $seek (call $fileno (local.get $file)) (i64.const -1) (i32.const {_SEEK_CURRENT})))))
+      (i32.const 0))
 
     ;; libc reports every error of a stream as EIO; a call of fsync reveals the real error
     (func $reveal_error (param $descriptor i32)

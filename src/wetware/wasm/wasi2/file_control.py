@@ -97,6 +97,8 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
             return _describe_usage(caller)
         case ["mkfifo", mode]:
             files.make_named_pipe(number, path or ".", _parse_hex_number(mode, 0o7777))
+        case ["tail"] if at.cursor is not None and files.stat(number).filetype == abi.FILETYPE_REGULAR:
+            pass  # the reply confirms that appending moves the cursor
         case ["seek", distance, origin]:
             offset, whence = _parse_numbers([distance, origin])
             if is_shared_offset(offset):  # `pass_to_child` learns from this that the file is shared already
