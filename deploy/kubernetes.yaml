@@ -16,7 +16,7 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: wetware-policy
+  name: wetware-open-policy
 data:
   # The policy of a gateway's embedded node. Every holder of the cluster key may do everything.
   policy.toml: |
@@ -93,7 +93,7 @@ spec:
             - {name: policy, mountPath: /policy, readOnly: true}
       volumes:
         - name: policy
-          configMap: {name: wetware-policy}
+          configMap: {name: wetware-open-policy}
         - name: key
           secret: {secretName: wetware-key}
   volumeClaimTemplates:
