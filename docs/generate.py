@@ -29,7 +29,7 @@ MIN_USES_OF_COMMON_OPTION: Final = 20
 MEANINGS: Final = {
     "accounts": 'Who may use the template: `"all"`, or a list of peer ids and names in the policy. Required.',
     "args": "The program's arguments, as a list.",
-    "call_timeout": "How long a call of a capability may take, as a duration.",
+    "call_timeout": "How long a call waits for its provider, as a duration.",
     "capabilities": "The capabilities to grant, as a table of variables and the values of `--capability`.",
     "dirs": "The volumes and blobs to mount, as a table by guest path.",
     "env": "Environment variables, as a table of strings.",

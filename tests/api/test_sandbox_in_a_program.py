@@ -233,6 +233,9 @@ def test_blocking_client_has_runs_jobs_functions_and_the_store(cluster):
         jobs.use("'done'")
         assert jobs.add(row[0] for row in database.execute("select 'a' union select 'b'")) == 2
         assert sorted((each.key, each.value) for each in jobs.results()) == [("a", "done"), ("b", "done")]
+        granted = {"jobs": jobs, "store": client.store.narrowed("a/")}
+        name = client.functions.start("async def f(): return await jobs.add(['c'])", capabilities=granted)
+        assert client.functions.result(name, wait=3000).value == 1
         assert client.functions.wait(client.functions.start("def f(n): return n + 1", 1)).value == 2
     with pytest.raises(ClosedError):
         client.store.get("a/1")

@@ -50,6 +50,7 @@ class ConnectOptions(TypedDict, total=False):
 class BlockingStore(Blocking[Store]):
     """The blocking form of the reads and writes of `Store`."""
 
+    _is_grantable = True
     get = blocking(Store.get)
     items = blocking_iterator(Store.items)
     put = blocking(Store.put)
@@ -59,10 +60,19 @@ class BlockingStore(Blocking[Store]):
     changes = blocking(Store.changes)
     revision = blocking(Store.revision)
 
+    def narrowed(self, prefix: str = "", *, read_only: bool = False) -> BlockingStore:
+        """See `Store.narrowed`."""
+
+        async def target() -> Store:
+            return (await self._target()).narrowed(prefix, read_only=read_only)
+
+        return BlockingStore(target)
+
 
 class BlockingJobs(Blocking[Jobs]):
     """The blocking form of `Jobs`."""
 
+    _is_grantable = True
     use = blocking(Jobs.use)
     _add = blocking(Jobs.add)
     result = blocking(Jobs.result)
@@ -88,7 +98,7 @@ class BlockingJobs(Blocking[Jobs]):
         jobs: Mapping[str, object] | Iterable[str],
         *,
         priority: int = 0,
-        delay: float | str | dt.timedelta = 0.0,
+        delay: float | str | dt.timedelta | dt.datetime = 0.0,
         files: Mapping[str, Mapping[str, bytes | str]] | None = None,
         group: str | Mapping[str, str] | None = None,
     ) -> int:
@@ -101,6 +111,7 @@ class BlockingJobs(Blocking[Jobs]):
 class BlockingFunctions(Blocking[Functions]):
     """The blocking form of `Functions`."""
 
+    _is_grantable = True
     start = blocking(Functions.start)
     start_registered = blocking(Functions.start_registered)
     register = blocking(Functions.register)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from functools import partial
 from typing import Any
 
 import click
@@ -41,7 +42,7 @@ __all__ = ["mcp"]
 @dir_option
 @network_options
 @leash_option
-@limit_options
+@partial(limit_options, memory="2GiB", files="1GiB", descriptors="256", deadline="5m", output="8MiB")
 @click.option("--session-deadline", type=DURATION_TYPE, help="Maximum lifetime of a session, such as 2h.")
 @click.option("--session-cpu", type=DURATION_TYPE, help="Maximum CPU time of a whole session, such as 10m.")
 def mcp(

@@ -403,15 +403,15 @@ def pop_isolation_options(options: dict[str, object]) -> IsolationArguments:
     return {"isolation": mode} if mode else {}
 
 
-def limit_options(command: F, *, deadline: str = "") -> F:
+def limit_options(command: F, **defaults: str) -> F:
     """Add the resource limit options to a command. `limit_arguments_from_options` reads them.
 
-    `deadline` is the default of that limit, for the help text.
+    `defaults` are the command's own, for the help text.
     """
     for name, limit in reversed(LIMITS.items()):
         (kind, example), default = _LIMIT_TYPES[limit.unit], limit.default or limit.implied
         shown = format_size(default).replace(" ", "") if default and limit.unit == "size" else default
-        shown = deadline if name == "deadline" else shown
+        shown = defaults.get(name, shown)
         text = f"Maximum {limit.measures}{example}; by default {shown or 'no limit'}."
         command = click.option(limit.flag, type=kind, help=text)(command)
     return command

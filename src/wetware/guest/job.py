@@ -54,6 +54,11 @@ def take_info(environment: list[tuple[str, str]]) -> None:
             return
 
 
+def is_job() -> bool:
+    """Return whether this process runs a job."""
+    return bool(_encoded_info)
+
+
 def current() -> JobInfo:
     """Return the running job. Raises `LocalError` in any other process."""
     if not _encoded_info:

@@ -34,10 +34,10 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base import plain_data, snippet_request
 from wetware.base.call_log import CallLog
-from wetware.base.plain_values import to_plain
+from wetware.base.plain_values import to_plain, to_sendable
 from wetware.base.process_calls import Operation
 from wetware.errors import LocalError
-from wetware.guest import background_work, display, host, outcome, snapshot_resources, threads, unstarted
+from wetware.guest import background_work, display, host, job, outcome, snapshot_resources, threads, unstarted
 from wetware.guest.host_objects import CALL_LOGS
 from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
@@ -140,6 +140,7 @@ class SnippetRunner:
         self._survives_exit, self._keeps_modules = "survive_exit" in first, "keep_modules" in first
         site_packages.FINDER.prefers_own = "from_template" in first
         hints.FROM_TEMPLATE[0] = "from_template" in first or "script" in first
+        hints.IS_DURABLE[0] = self._keeps_modules or job.is_job()
 
     # --- running
     def load_inputs(self, request: dict[str, Any]) -> None:
@@ -228,6 +229,8 @@ class SnippetRunner:
         """Return a reply field with the value as plain data, or {} if that is impossible or too large."""
         with contextlib.suppress(Exception):  # the snippet has succeeded, and its value still has a `repr`
             plain = to_plain(value, self._max_value // _BYTES_PER_ARRAY_ELEMENT)
+            if hints.IS_DURABLE[0]:  # the stored value is for a program
+                plain = to_sendable(plain)
             if len(plain_data.encode(plain, large_numbers=self._large_numbers)) <= self._max_value:
                 return {"value": plain}
         return {}

@@ -43,6 +43,13 @@ def source_with_call(function: Callable[..., Any], argument: str, given: Collect
         LocalError: See `source_of`.
     """
     source = source_of(function, [argument, *given])
+    try:
+        inspect.signature(function).bind(None)
+    except TypeError:
+        raise LocalError(
+            f"{function.__name__} is called with one argument, the {argument}: give it one parameter, "
+            "and pass several values as a list or a dictionary"
+        ) from None
     call = f"{function.__name__}({argument})"
     return f"{source}\n{f'await {call}' if inspect.iscoroutinefunction(function) else call}"
 
@@ -81,11 +88,12 @@ def source_of(function: Callable[..., Any], given: Collection[str] = ()) -> str:
         raise LocalError(f"{name} uses {outer[0]!r} from an enclosing function: pass it in `values`")
     flags = __future__.annotations.compiler_flag
     compiled = compile(tree, "<function>", "exec", flags, dont_inherit=True)
-    missing = _global_names(compiled) - {name, *given, *dir(builtins)}
+    missing = _global_names(compiled) - {name, "__annotations__", *given, *dir(builtins)}
     if missing := missing & (function.__globals__.keys() | _global_names(compiled, nested=False)):
         raise LocalError(
-            f"{name} uses {min(missing)!r} from its module, but the module is not sent to the sandbox: "
-            "import or define it in the function, or pass it in `values` or `capabilities`"
+            f"{name} uses {', '.join(map(repr, sorted(missing)))} from its module, but the module is not "
+            "sent to the sandbox: import or define it in the function, or pass it in `values` or "
+            "`capabilities`"
         )
     return source
 

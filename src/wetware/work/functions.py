@@ -29,6 +29,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
 from wetware.base import plain_data
 from wetware.base.plain_steps import encoding
+from wetware.base.plain_values import to_sendable
 from wetware.base.steps import in_steps
 from wetware.base.units import format_duration
 from wetware.errors import LimitError, LocalError
@@ -208,7 +209,7 @@ class Functions:
             return await self.start_registered(function, *arguments, name=name)
         given, origin = build_definition(function, spec, "start", execution_timeout, filename, where)
         return await self._start(
-            replace(given, arguments=list(arguments)), origin, name, fetch=fetch_packages
+            replace(given, arguments=self._plain(*arguments)), origin, name, fetch=fetch_packages
         )
 
     async def start_registered(self, function: str, *arguments: Any, name: str = "") -> str:
@@ -217,7 +218,7 @@ class Functions:
             raise LocalError(
                 f"no function is registered as {function[:MAX_NAME_LENGTH]!r}: see `functions.register`"
             )
-        return await self._start(replace(found[0], arguments=list(arguments)), found[1], name)
+        return await self._start(replace(found[0], arguments=self._plain(*arguments)), found[1], name)
 
     async def _warn_if_refused(self, given: FunctionDefinition) -> None:
         self._queue.warn(await self._access.refusal_reason({**given.spec, "where": given.where}))
@@ -231,6 +232,10 @@ class Functions:
             given = replace(given, spec={**given.spec, "packages": packages})
             origin = replace(origin, code=given.code_version)
         return given, origin
+
+    def _plain(self, *values: object) -> list[object]:
+        """Convert dates, records and the like. What an account's guest sends is plain already."""
+        return [*values] if served_account(self._access) is not None else [*map(to_sendable, values)]
 
     async def _encode(self, value: object) -> bytes:
         """Encode plain data; in steps if it comes from an account's guest, because nothing changes that."""
@@ -406,9 +411,9 @@ class Functions:
         _check_name(name)
         await self._with_function_records(partial(restart_function, name=name, now=time.time()))
 
-    async def result(self, name: str) -> JobResult | None:
-        """Return the result of a function, or None if it has not finished."""
-        return await self._queue.result(name)
+    async def result(self, name: str, *, wait: float | str | timedelta = 0.0) -> JobResult | None:
+        """Return the result of a function, or None if it has not finished after the time `wait`."""
+        return await self._queue.result(name, wait=wait)
 
     async def wait(self, name: str) -> JobResult:
         """Wait until a function has finished, and return its result.
@@ -472,7 +477,7 @@ class Functions:
             LocalError: the function is no longer waiting for this answer, the answer was already given, or
                 there is no such function.
         """
-        store = partial(store_answer, address=str(address), content=await self._encode(answer))
+        store = partial(store_answer, address=str(address), content=await self._encode(*self._plain(answer)))
         if not await self._with_function_records(store):
             raise LocalError(
                 f"no function expects an answer at {address!r}: an answer was already sent, the function "

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import ast
 import asyncio
+import datetime as dt
 import inspect
 import logging
 import math
+import time
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.host_paths import open_host_path
+from wetware.base.keyword_arguments import to_seconds
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError, WetwareError
@@ -93,6 +96,15 @@ def validate_job_items(queue: str, jobs: object) -> Steps[dict[str, Any]]:
         items[key] = item
         yield 1
     return items
+
+
+def due_time(delay: float | str | dt.timedelta | dt.datetime) -> float:
+    """Return the Unix time at which a delayed job may start, or 0 if it need not wait."""
+    if isinstance(delay, dt.datetime):
+        if delay.utcoffset() is None:
+            raise LocalError(f"invalid delay {delay}: give the time a zone, as `datetime.now(UTC)` does")
+        delay = max(0.0, delay.timestamp() - time.time())
+    return time.time() + seconds if (seconds := to_seconds("delay", delay)) else 0.0
 
 
 def check_group(group: object) -> None:

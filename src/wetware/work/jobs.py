@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack
 
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.plain_steps import encoding
+from wetware.base.plain_values import to_sendable
 from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import Steps, finish, in_steps
 from wetware.errors import LimitError, LocalError, WetwareError
@@ -64,6 +65,7 @@ from wetware.work.job_checks import (
     check_size,
     check_types,
     distinct_keys,
+    due_time,
     parse_rate,
     source_of,
     validate_files,
@@ -271,7 +273,7 @@ class Jobs(PausableQueue, JobOutputs):
         jobs: Mapping[str, Any] | Iterable[str],
         *,
         priority: int = 0,
-        delay: float | str | dt.timedelta = 0.0,
+        delay: float | str | dt.timedelta | dt.datetime = 0.0,
         files: Mapping[str, Mapping[str, bytes | str]] | None = None,
         group: str | Mapping[str, str] | None = None,
     ) -> int:
@@ -281,7 +283,7 @@ class Jobs(PausableQueue, JobOutputs):
             jobs: a mapping from each job's key to its input (item), or just the keys, in which case each key
                 is also used as the item. A key that already has a job or a result is ignored.
             priority: jobs with a higher priority start first.
-            delay: how long the jobs wait before they may start.
+            delay: how long the jobs wait before they may start, or the time at which they may.
             files: additional files for individual jobs, by job key and then by file name. Each job also gets
                 the queue's files.
             group: the group of all these jobs, such as a customer or a host, or the groups by job key. Groups
@@ -297,7 +299,7 @@ class Jobs(PausableQueue, JobOutputs):
         )
         groups = await self._compute(validate_groups(items, group), len(items))
         check_integer("priority", priority)
-        due = time.time() + seconds if (seconds := to_seconds("delay", delay)) else 0.0
+        due = due_time(delay)
         check_types(Mapping, files=files or {})
         if files and not files.keys() <= items.keys():
             raise LocalError(
@@ -310,7 +312,8 @@ class Jobs(PausableQueue, JobOutputs):
             for key, each in (files or {}).items():
                 own[key] = yield from validate_files(each)
                 yield 1
-            for position, (key, item) in enumerate(items.items()):
+            for position, (key, given) in enumerate(items.items()):
+                item = given if self._data_only else to_sendable(given)  # a guest sends plain data
                 at = due + position * _DUE_TIME_STEP_SECONDS
                 job = records[key] = Job(item=item, priority=priority, due=at, group=groups.get(key, ""))
                 is_divided = self._data_only and isinstance(item, list | tuple | dict)
@@ -538,7 +541,7 @@ class Jobs(PausableQueue, JobOutputs):
             every=seconds,
             cron=normalize_cron_expression(cron),
             zone=zone_name,
-            item=item,
+            item=to_sendable(item),
             priority=priority,
             group=group or "",
         )

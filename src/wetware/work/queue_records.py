@@ -11,6 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 
 from wetware.base import plain_data
+from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import LocalError
 from wetware.kv.client import Store, item_from_message
 from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION_BYTES, CompactedError, Item
@@ -20,6 +21,7 @@ from wetware.work.job_records import read_attempts, read_result_and_blob
 from wetware.work.node.names import read_single_file_blob
 
 if TYPE_CHECKING:
+    import datetime as dt
     from collections.abc import AsyncGenerator, Awaitable, Callable
 
     from wetware.kv.core.transaction import Event
@@ -120,8 +122,11 @@ class QueueRecords:
             self._warned.add(kind)
             _log.warning("work in the queue %r has to wait or run elsewhere: %s", self.name, reason)
 
-    async def result(self, key: str) -> JobResult | None:
-        """Return the result of a job, or None if it has none (`state` explains why)."""
+    async def result(self, key: str, *, wait: float | str | dt.timedelta = 0.0) -> JobResult | None:
+        """Return the result of a job, or None if it has none (`state` explains why) after the time `wait`."""
+        if seconds := to_seconds("wait", wait):
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._wait_until_ended(key), seconds)
         found = await self._get(f"{self._results}{key}", f"{self._attempts}{key}")
         done = found.get(f"{self._results}{key}")
         return (
@@ -129,6 +134,15 @@ class QueueRecords:
             if done is None
             else await self._load_result_with_attempts(done, found.get(f"{self._attempts}{key}"))
         )
+
+    async def _wait_until_ended(self, key: str) -> None:
+        while True:
+            since = await self._send_request(Store.revision)
+            if not await self._get(task := f"{self._tasks}{key}"):
+                return
+            await self.warn_if_waiting()
+            with contextlib.suppress(CompactedError):
+                await self._send_request(partial(Store.changes, prefix=task, since=since))
 
     async def results(self, after: int = 0, *, follow: bool = False) -> AsyncGenerator[JobResult, None]:
         """Yield the stored results, oldest first, and then each new one as its job finishes.

@@ -9,6 +9,7 @@ from typing import Any, Final, TypedDict
 
 from wetware.base.keyword_arguments import check_names, to_seconds
 from wetware.base.limit_table import STORED_ZERO, LimitSpec
+from wetware.base.plain_values import to_sendable
 from wetware.base.renamed import rename_former_keys
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -104,6 +105,8 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
     check_names(spec, declared, function, _FORMER_NAMES)
     check_values(spec)
     stored = {"patience" if name == "call_timeout" else name: value for name, value in spec.items()}
+    if stored.get("values"):
+        stored["values"] = {name: to_sendable(value) for name, value in stored["values"].items()}
     split_grants(stored)
     _check_storable(stored)
     if "patience" in stored:

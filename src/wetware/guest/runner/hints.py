@@ -26,7 +26,7 @@ from wetware.base.package_extras import EXTRAS, extra_advice
 from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError
 
-__all__ = ["AWAIT_HINT", "FROM_TEMPLATE", "hint", "is_parser_overflow", "set_hint_audience"]
+__all__ = ["AWAIT_HINT", "FROM_TEMPLATE", "IS_DURABLE", "hint", "is_parser_overflow", "set_hint_audience"]
 
 AWAIT_HINT = "a coroutine runs only where it is awaited: await it, or asyncio.run(main()) at the top"
 
@@ -53,6 +53,8 @@ _DATABASE_ACCESS_ERROR_PATTERN = re.compile(
 _reader = ["shell", ""]
 """The audience of this process's hints, and a flag that is set if it has no standard input."""
 _in_subprocess = [False]
+IS_DURABLE = [False]
+"""Whether the snippet is a job or a durable function, which take other options than a run."""
 FROM_TEMPLATE = [False]
 """Whether the grants come from an operator's template, so that the reader has no option to change them."""
 
@@ -62,7 +64,12 @@ _HintByAudience = dict[str, str]
 _ALL_HINT_AUDIENCES = ("shell", "python", "snippet", "agent", "template")
 
 _NETWORK_MESSAGE = "can connect only to granted hosts, and to servers on the sandbox's own loopback"
+_DURABLE_NETWORK = (
+    "network=True (--network) gives it the hosts that its node grants you "
+    "(`ww start --http HOST`, `--connect HOST:PORT`)"
+)
 _NETWORK_HINTS: _HintByAudience = {
+    "durable": f"a guest {_NETWORK_MESSAGE}: {_DURABLE_NETWORK}",
     "shell": f"a guest {_NETWORK_MESSAGE}: --http HOST gives it HTTP, "
     "--connect HOST:PORT any other connection",
     "cluster": f"a guest {_NETWORK_MESSAGE}: --network gives it the hosts "
@@ -149,12 +156,14 @@ _GRANT_HINTS_BY_CAPABILITY: dict[str, _HintByAudience] = {
         **dict.fromkeys(("python", "snippet"), "cap_store=True gives it one"),
     },
     "http": {
+        "durable": _DURABLE_NETWORK,
         "shell": "--http HOST gives it HTTP to that host",
         "cluster": "--network gives it the HTTP that its node grants you (`ww start --http HOST`)",
         **dict.fromkeys(("python", "snippet"), 'http="HOST" gives it HTTP to that host'),
         "agent": "`ww mcp --http HOST` gives it HTTP to that host",
     },
     "tcp": {
+        "durable": _DURABLE_NETWORK,
         "shell": "--connect HOST:PORT gives it connections to there",
         "cluster": "--network gives it the connections that its node grants you (`ww start --connect …`)",
         **dict.fromkeys(("python", "snippet"), 'tcp="HOST:PORT" gives it connections to there'),
@@ -251,7 +260,7 @@ def set_hint_audience(reader: str) -> None:
 
 def _hint_for_audience(variants: _HintByAudience, files: Collection[str]) -> str | None:
     """Return the wording of a hint that suits how this process was started, or None if there is none."""
-    audience = _current_hint_audience(files)
+    audience = "durable" if IS_DURABLE[0] and "durable" in variants else _current_hint_audience(files)
     return variants.get(audience, variants.get("shell") if audience == "cluster" else None)
 
 

@@ -136,7 +136,7 @@ class FunctionExecutionStep(StepRecords):
             memory = self._worker.admission.check_grants(place.account, given).memory
             if memory < (asked := Limits.of(given.get("limits"))).memory:
                 given["limits"] = replace(asked, memory=memory)
-        return node, await resolve_spec(node, given, FunctionSpec, self._keys.next_key)
+        return node, await resolve_spec(node, given, FunctionSpec, self._keys.next_key, repeats=True)
 
     async def _create_interpreter(self) -> Session:
         node, spec = await self._resolve_session_and_spec()

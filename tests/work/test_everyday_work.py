@@ -1,0 +1,89 @@
+"""What users of task queues and workflow engines expect of jobs and durable functions."""
+
+import asyncio
+import datetime as dt
+import uuid
+from decimal import Decimal
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+
+import wetware
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import LocalError
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+
+PATIENCE = 3000
+
+
+@pytest.fixture
+def where(tmp_path):
+    return {"ns": "everyday", "runtime": RuntimeDirectory(tmp_path / "run")}
+
+
+@pytest.fixture
+async def node(tmp_path, where):
+    async with wetware.Node(data=tmp_path / "data") as node, wetware.Cluster(node, **where):
+        yield node
+
+
+def invoice(order):
+    import dataclasses
+    import uuid
+
+    @dataclasses.dataclass
+    class Invoice:
+        number: object
+        lines: set
+
+    return Invoice(uuid.UUID(int=1), {*order, tax})  # noqa: F821 - from `values`
+
+
+async def test_inputs_and_values_are_converted(node):
+    order, values = [Decimal("1.50"), dt.date(2027, 1, 2)], {"tax": Decimal("0.2")}
+    expected = {"number": str(uuid.UUID(int=1)), "lines": ["0.2", "1.50", "2027-01-02"]}
+    await (jobs := await node.jobs("invoices")).use(invoice, values=values)
+    await jobs.add({"a": order})
+    assert (await jobs.result("a", wait=PATIENCE)).value == expected
+    name = await node.functions.start(invoice, order, values=values)
+    assert (await node.functions.result(name, wait=PATIENCE)).value == expected
+
+
+async def test_job_waits_for_its_time_and_hints_name_its_own_options(node):
+    await (jobs := await node.jobs("calls")).use("import urllib.request as u; u.urlopen('http://a.test')")
+    for key, days in ("later", 1), ("missed", -1):
+        await jobs.add([key], delay=dt.datetime.now(dt.UTC) + dt.timedelta(days))
+    assert "network=True" in (await jobs.result("missed", wait=PATIENCE)).stderr
+    assert await jobs.result("later", wait=0.05) is None
+    assert await jobs.result("unknown", wait="1 day") is None
+    with pytest.raises(LocalError, match="a zone"):
+        await jobs.add(["naive"], delay=dt.datetime.fromisoformat("2027-01-01"))
+
+    def add(x, y):
+        return x + y
+
+    with pytest.raises(LocalError, match="one parameter"):
+        await jobs.use(add)
+
+
+@pytest.mark.parametrize("kind", ["function", "job"])
+async def test_only_a_functions_call_goes_to_the_next_worker_with_its_key(node, where, kind):
+    keys = asyncio.Queue()
+
+    async def hang():
+        keys.put_nowait(wetware.idempotency_key())
+        await asyncio.Future()
+
+    spec = {"capabilities": {"pay": "cluster/pay"}, "call_timeout": None, "limits": {"deadline": PATIENCE}}
+    if kind == "function":
+        await (work := node.functions).start("async def f(): return await pay()", name="a", **spec)
+    else:
+        await (work := await node.jobs("payments")).use("await pay()", **spec)
+        await work.add(["a"])
+    async with wetware.connect(timeout=PATIENCE, **where) as worker:
+        await (await worker.reached()).cap_store.set("cluster/pay", wetware.exported(hang))
+        key = await keys.get()
+    await node.cap_store.set("cluster/pay", wetware.exported(wetware.idempotency_key))
+    done = await work.result("a", wait=PATIENCE)
+    assert (done.ok, done.value) == ((True, key) if kind == "function" else (False, None)), done.stderr
