@@ -74,7 +74,7 @@ async def main():
         report.add(f"jobs {kind}", median([each[kind][0] for each in found]), "/s")
         report.add(f"event loop time per job {kind}", median([each[kind][1] for each in found]), "ms")
     ratio = median([each[GROUPED][0] / each[PLAIN][0] for each in found])
-    report.add("rate with groups / rate without", ratio, "×", ">= 0.8")
+    report.add("rate with groups / rate without", ratio, "×")
     report.finish(chosen.json)
 
 

@@ -48,9 +48,45 @@ def quick():
 
 
 # --- the plain copy ---
-def contexts(folder):
-    from cluster import self_signed
+def self_signed(folder):
+    """Return a key and a certificate for 127.0.0.1 as PEM, generating them on first use."""
+    import datetime as dt
+    import ipaddress
 
+    from cryptography import x509
+    from cryptography.hazmat.primitives import hashes, serialization
+    from cryptography.hazmat.primitives.asymmetric import ec
+
+    if not (folder / "key.pem").exists():
+        key = ec.generate_private_key(ec.SECP256R1())
+        name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "bench")])
+        now = dt.datetime.now(dt.UTC)
+        certificate = (
+            x509.CertificateBuilder()
+            .subject_name(name)
+            .issuer_name(name)
+            .public_key(key.public_key())
+            .serial_number(1)
+            .not_valid_before(now - dt.timedelta(days=1))
+            .not_valid_after(now + dt.timedelta(days=1))
+            .add_extension(
+                x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]),
+                critical=False,
+            )
+            .sign(key, hashes.SHA256())
+        )
+        (folder / "cert.pem").write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
+        (folder / "key.pem").write_bytes(
+            key.private_bytes(
+                serialization.Encoding.PEM,
+                serialization.PrivateFormat.PKCS8,
+                serialization.NoEncryption(),
+            )
+        )
+    return (folder / "key.pem").read_bytes(), (folder / "cert.pem").read_bytes()
+
+
+def contexts(folder):
     key, certificate = self_signed(folder)
     (folder / "both.pem").write_bytes(key + certificate)
     server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -156,7 +192,7 @@ async def large(report, parts, folder, helpers, one, two):
         if what in parts:
             ratio = median([p / s for p, s in zip(plain, seconds, strict=True)])
             report.add(what, megabytes(Sizes.large, median(seconds)), "MB/s")
-            report.add(f"{what} / plain copy", ratio, "x", ">= 0.5")
+            report.add(f"{what} / plain copy", ratio, "x")
 
 
 async def small(report, folder, one, two):

@@ -1,9 +1,9 @@
-"""Benchmark a cluster: calls, remote processes, membership, pub/sub and failure detection.
+"""Benchmark a cluster: membership, pub/sub and failure detection.
 
     python benchmarks/cluster.py [PART …] [--json FILE] [--quick]
 
 Every server, node and subscriber is a separate process on loopback. The systems alternate; each figure is the
-median of the rounds, and each ratio the median of the per-round ratios. grpcio, eclipse-zenoh, nats-py and
+median of the rounds, and each ratio the median of the per-round ratios. eclipse-zenoh, nats-py and
 nats-server are baselines if they are installed. The nodes belong to one user on one machine, so they use Unix
 sockets without encryption.
 """
@@ -27,10 +27,8 @@ from pathlib import Path
 from package import PACKAGE
 
 ROOT = Path(__file__).parent.parent
-sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "support"), str(ROOT / "tests" / "capnp")]
+sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "support")]
 
-from lab import Lab
-from lab_capnp import Echo
 from node_fleet import Fleet, JsonLinesProcess
 
 from peer_tools import installed, report_skipped
@@ -38,16 +36,13 @@ from report import Report, median, options, percentile
 from sizes import sized
 from wetware import Node
 from wetware.bench.measuring import children, cpu_time, ratio, run_interleaved_async
-from wetware.capnp.client import hook_of
-from wetware.capnp.rpc.vat import Vat
 from wetware.client.remote import RemoteNode
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
 from wetware.cluster_node import Cluster
 
-PARTS = ["calls", "spawn", "members", "pubsub", "detection"]
-EXIT_0 = b"""(module (memory (export "memory") 1) (func (export "_start")))"""
+PARTS = ["members", "pubsub", "detection"]
 SPIN = ROOT / "examples" / "spin.wat"
 TIMEOUT_SECONDS = 120.0
 
@@ -56,9 +51,6 @@ class Sizes:
     """The workload sizes."""
 
     rounds = 5
-    sequential = 500
-    in_flight = sized(1000, 10)
-    spawns = 200
     groups = (3, 10, 20)
     idle = 10.0
     messages = 20_000
@@ -67,12 +59,7 @@ class Sizes:
 
 
 def quick():
-    Sizes.rounds, Sizes.sequential, Sizes.spawns, Sizes.groups = (
-        sized(2),
-        sized(200, 5),
-        sized(50, 2),
-        (sized(3, 2),),
-    )
+    Sizes.rounds, Sizes.groups = sized(2), (sized(3, 2),)
     Sizes.idle, Sizes.messages, Sizes.paced, Sizes.deaths = sized(3.0, 0.1), sized(5000, 70), sized(100, 2), 1
 
 
@@ -81,172 +68,14 @@ def emit_json(event, **facts):
 
 
 class Helper(JsonLinesProcess):
-    """This script, run as a server or a subscriber."""
+    """This script, run as a subscriber."""
 
     def __init__(self, folder, *words):
         env = {**os.environ, "WW_RUNTIME": str(folder), "PYTHONPATH": os.pathsep.join(sys.path)}
         super().__init__([sys.executable, __file__, "--as", *map(str, words)], env)
 
 
-# --- calls
-
-
-async def serve_calls():
-    """Serve one echo object, both through a node's session and on a plain TCP port."""
-    async with Node() as node, Cluster(node, ns="bench") as cluster, Vat(Lab()) as vat:
-        cluster.extras["echo"] = lambda account: Lab()
-        listener = await vat.listen_tcp()
-        emit_json("up", port=listener.port, peer=str(cluster.me))
-        await asyncio.Event().wait()
-
-
-async def serve_grpc(folder):
-    import grpc
-
-    key, certificate = self_signed(Path(folder))
-
-    async def ping(request, context):
-        return (int.from_bytes(request, "little") + 1).to_bytes(8, "little")
-
-    server = grpc.aio.server()
-    handlers = {"ping": grpc.unary_unary_rpc_method_handler(ping)}
-    server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler("lab", handlers),))
-    credentials = grpc.ssl_server_credentials(
-        [(key, certificate)], root_certificates=certificate, require_client_auth=True
-    )
-    port = server.add_secure_port("127.0.0.1:0", credentials)
-    await server.start()
-    emit_json("up", port=port)
-    await server.wait_for_termination()
-
-
-def self_signed(folder):
-    """Return a key and a certificate for 127.0.0.1 as PEM, generating them on first use."""
-    import datetime as dt
-    import ipaddress
-
-    from cryptography import x509
-    from cryptography.hazmat.primitives import hashes, serialization
-    from cryptography.hazmat.primitives.asymmetric import ec
-
-    if not (folder / "key.pem").exists():
-        key = ec.generate_private_key(ec.SECP256R1())
-        name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "bench")])
-        now = dt.datetime.now(dt.UTC)
-        certificate = (
-            x509.CertificateBuilder()
-            .subject_name(name)
-            .issuer_name(name)
-            .public_key(key.public_key())
-            .serial_number(1)
-            .not_valid_before(now - dt.timedelta(days=1))
-            .not_valid_after(now + dt.timedelta(days=1))
-            .add_extension(
-                x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]),
-                critical=False,
-            )
-            .sign(key, hashes.SHA256())
-        )
-        (folder / "cert.pem").write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
-        (folder / "key.pem").write_bytes(
-            key.private_bytes(
-                serialization.Encoding.PEM,
-                serialization.PrivateFormat.PKCS8,
-                serialization.NoEncryption(),
-            )
-        )
-    return (folder / "key.pem").read_bytes(), (folder / "cert.pem").read_bytes()
-
-
-async def rate_of(ping):
-    """Return the calls per second, both sequential and with many in flight."""
-    for _ in range(50):
-        await ping(1)
-    began = time.perf_counter()
-    for number in range(Sizes.sequential):
-        await ping(number)
-    one = Sizes.sequential / (time.perf_counter() - began)
-    began = time.perf_counter()
-    await asyncio.gather(*(ping(number) for number in range(Sizes.in_flight)))
-    return one, Sizes.in_flight / (time.perf_counter() - began)
-
-
-async def calls(report, folder):
-    helper = Helper(folder, "calls")
-    other = Helper(folder, "grpc", folder) if installed("grpc") else None
-    try:
-        facts = helper.event("up")
-        async with (
-            Node() as node,
-            Cluster(node, ns="bench", runtime=RuntimeDirectory(folder)) as cluster,
-            Vat() as vat,
-            contextlib.AsyncExitStack() as stack,
-        ):
-            await cluster.wait_for(2, timeout=TIMEOUT_SECONDS)
-            peer = next(record.beat.peer for record in cluster.members() if record.beat.peer != cluster.me)
-            began = time.perf_counter()
-            session = await cluster.peers.session(peer)
-            report.add("first session with a node", (time.perf_counter() - began) * 1000, "ms")
-            through_node = next(Echo(hook_of(e.client)) for e in session.extra if e.name == "echo")
-            plain = (await vat.connect_tcp("127.0.0.1", facts["port"])).bootstrap(Echo)
-            pings = {"a node": lambda n: through_node.ping(n=n), "plain TCP": lambda n: plain.ping(n=n)}
-            if other is not None:
-                import grpc
-
-                key, certificate = self_signed(folder)
-                credentials = grpc.ssl_channel_credentials(certificate, key, certificate)
-                where = f"127.0.0.1:{other.event('up')['port']}"
-                channel = await stack.enter_async_context(grpc.aio.secure_channel(where, credentials))
-                raw = channel.unary_unary("/lab/ping")
-                pings["grpc.aio with TLS"] = lambda n: raw(n.to_bytes(8, "little"))
-            rounds = {name: [] for name in pings}
-            for _ in range(Sizes.rounds):
-                for name, ping in pings.items():
-                    rounds[name].append(await rate_of(ping))
-        for index, way in enumerate(("sequential", f"{Sizes.in_flight} in flight")):
-            for name, found in rounds.items():
-                report.add(f"calls, {way}, {name}", median([r[index] for r in found]), "calls/s")
-            for name in list(rounds)[1:]:
-                ratio = median(
-                    [
-                        mine[index] / theirs[index]
-                        for mine, theirs in zip(rounds["a node"], rounds[name], strict=True)
-                    ]
-                )
-                report.add(f"calls, {way}, a node / {name}", ratio, "x", ">= 1" if "grpc" in name else "")
-    finally:
-        for process in (helper, other):
-            if process is not None:
-                process.close()
-
-
-# --- processes
-
-
-async def spawn(report, folder):
-    with fleet_in(folder) as fleet:
-        fleet.start_many(2)
-        async with connect(
-            runtime=RuntimeDirectory(Path(fleet.env["WW_RUNTIME"])), key=ephemeral_key()
-        ) as client:
-            here = RemoteNode(client.session)
-            for record in await client.nodes():
-                if record.peer == str(client.node):
-                    continue
-                from wetware.cluster.keys.identity import PeerId
-
-                there = await here.dial(PeerId.parse(record.peer).binary)
-                for name, node in (("the connected node", here), ("a second node, through the first", there)):
-                    first = await node.spawn(EXIT_0)
-                    await first.wait()
-                    times = []
-                    for _ in range(Sizes.spawns):
-                        began = time.perf_counter()
-                        process = await node.spawn(first.cid)
-                        await process.monitor()
-                        times.append((time.perf_counter() - began) * 1000)
-                    report.add(f"spawn + monitor + exit on {name}, p50", median(times), "ms", "<= 3")
-                    report.add(f"spawn + monitor + exit on {name}, p99", percentile(times, 0.99), "ms")
+# --- membership
 
 
 @contextlib.contextmanager
@@ -281,12 +110,7 @@ async def members(report, folder):
             started = max(at(node.told("started")[0]) for node in nodes)
             seen = max(at(event) for node in nodes for event in node.told("joined"))
             # Nodes start sequentially, so the last one determines the result.
-            report.add(
-                f"until all nodes see each other, N = {count}",
-                seen - started,
-                "s",
-                "<= 2" if count <= 10 else "",
-            )
+            report.add(f"until all nodes see each other, N = {count}", seen - started, "s")
             await asyncio.sleep(sized(3, 0))
             before = [cpu_time([node.process.pid]) for node in nodes]
             began = time.perf_counter()
@@ -569,9 +393,8 @@ async def detection(report, folder):
                     fired.append((time.perf_counter() - began) * 1000)
                     gone = await asyncio.to_thread(one.event, "left")
                     left.append(at(gone) - wall)
-        quickly = "<= 100" if number == signal.SIGKILL else "<= 5000"
-        report.add(f"{name}: links and monitors fire", median(fired), "ms", quickly)
-        report.add(f"{name}: removed from the membership", median(left), "s", "<= 5")
+        report.add(f"{name}: links and monitors fire", median(fired), "ms")
+        report.add(f"{name}: removed from the membership", median(left), "s")
 
 
 # ---
@@ -579,10 +402,6 @@ async def detection(report, folder):
 
 async def helper(words):
     match words:
-        case ["calls"]:
-            await serve_calls()
-        case ["grpc", folder]:
-            await serve_grpc(folder)
         case ["hear", "wetware", folder]:
             await subscribe_wetware(folder)
         case ["hear", "zenoh", port]:

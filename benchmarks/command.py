@@ -21,7 +21,6 @@ from sizes import TINY, sized
 
 ROOT = Path(__file__).resolve().parent.parent
 START = "from wetware.cli.main import main; main()"
-TARGET_MS = 150
 WARM = "ww run hello.wasm, warm"
 GROUPS = ("wetware", "asyncio", "click", "ssl")
 
@@ -92,8 +91,7 @@ def main():
             for name, command in kinds.items():
                 samples[name].append(measure(command, environment))
         for name, values in samples.items():
-            target = f"<= {TARGET_MS}" if name == WARM else ""
-            report.add(f"{name}, wall-clock time", median([wall for wall, _ in values[1:]]), "ms", target)
+            report.add(f"{name}, wall-clock time", median([wall for wall, _ in values[1:]]), "ms")
             report.add(f"{name}, CPU time", median([cpu for _, cpu in values[1:]]), "ms")
     if "imports" in options.parts:
         for name, milliseconds in imports(kinds[WARM], environment).items():

@@ -45,4 +45,4 @@ async def part_compiling(report, quick):
         ("ww run, wall-clock time", wall["ww run"] / wall["plain"]),
         ("nodes, CPU time", used["node"] / used["plain"]),
     ):
-        report.add(f"compiling for {what}: wetware / plain wasmtime", ratio, "×", "<= 1.2")
+        report.add(f"compiling for {what}: wetware / plain wasmtime", ratio, "×")

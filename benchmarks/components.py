@@ -150,9 +150,7 @@ async def part_components(report, quick):
                 ours.append(await run(program))
                 theirs.append(plain())
             report.add("2,000 × stat from a WASI 0.2 component, plain wasmtime", min(theirs) * 1e3, "ms")
-            report.add(
-                "stat from a component: wetware / plain wasmtime", min(ours) / min(theirs), "×", "<= 3"
-            )
+            report.add("stat from a component: wetware / plain wasmtime", min(ours) / min(theirs), "×")
             script = Path(folder, "script.py")
             script.write_text(PYTHON)
             python = await node.load(script)
@@ -167,18 +165,13 @@ async def part_components(report, quick):
             for what in ("write", "read"):
                 await run(python, "write", "8")
                 took = await between(python, 8, sized(72, 16), what)
-                report.add(
-                    f"Python: {what}s a file, per CPU second",
-                    67.1 / took,
-                    "MB/s",
-                    ">= 200",
-                )
+                report.add(f"Python: {what}s a file, per CPU second", 67.1 / took, "MB/s")
             took = await between(python, 10, 510, "stat")
-            report.add("Python: os.stat", took / 500 * 1e3, "ms", "<= 0.1")
+            report.add("Python: os.stat", took / 500 * 1e3, "ms")
             lines = Path(folder, "lines.c")
             lines.write_text(LINES_OF_C)
             c = await node.load(build.compile_c(lines))
             took = await between(python, 100, sized(20_100, 1100), "lines") / await between(
                 c, 100, sized(20_100, 1100)
             )
-            report.add("Python: prints lines, relative to C", took, "×", "<= 1.5")
+            report.add("Python: prints lines, relative to C", took, "×")

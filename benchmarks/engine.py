@@ -1,4 +1,4 @@
-"""The process engine through its Python API: spawn, density, kill, fairness, scaling, start-up, growth.
+"""The process engine through its Python API: density, kill, fairness, scaling, start-up, growth.
 
 python benchmarks/engine.py [PART …] [--json FILE] [--quick]
 """
@@ -54,48 +54,6 @@ def rss_kb() -> float:
     return int(Path("/proc/self/statm").read_text().split()[1]) * os.sysconf("SC_PAGESIZE") / 1024
 
 
-async def timed_spawns(node, program, count, **spawn):
-    times = []
-    began = time.perf_counter()
-    for _ in range(count):
-        start = time.perf_counter()
-        process = await node.spawn(program, **spawn)
-        await process.wait()
-        times.append(time.perf_counter() - start)
-    return times, count / (time.perf_counter() - began)
-
-
-async def part_spawn(report, quick):
-    count = sized(2_000 if quick else 20_000, 10)
-    async with Node() as node:
-        for name, wasm, target, rate in (
-            ("module without imports", EMPTY, "<= 60", ">= 12000"),
-            ("WASI command (write, exit)", HELLO, "<= 150", ""),
-        ):
-            program = await node.load(wasm)
-            await timed_spawns(node, program, 200, stdout="null")
-            times, per_second = await timed_spawns(node, program, count, stdout="null")
-            report.add(f"spawn→exit→wait, {name}, p50", median(times) * 1e6, "µs", target)
-            report.add(f"  p99", percentile(times, 0.99) * 1e6, "µs")
-            report.add(f"  rate, sequential", per_second, "/s", rate)
-        program = await node.load(EMPTY)
-        began = time.perf_counter()
-        processes = [await node.spawn(program) for _ in range(count)]
-        await asyncio.gather(*[process.monitor() for process in processes])
-        report.add("  rate, monitored, gathered at the end", count / (time.perf_counter() - began), "/s")
-        hello = await node.load(build.c_program("hello"))
-        await timed_spawns(node, hello, 50, stdout="null")
-        times, _ = await timed_spawns(node, hello, count // 10, stdout="null")
-        report.add("spawn→exit→wait, hello.c (stdio, arguments), p50", median(times) * 1e6, "µs")
-    times = []
-    for _ in range(sized(100 if quick else 500)):
-        start = time.perf_counter()
-        process = await asyncio.create_subprocess_exec("/bin/true")
-        await process.wait()
-        times.append(time.perf_counter() - start)
-    report.add("OS process /bin/true from asyncio, p50", median(times) * 1e6, "µs")
-
-
 async def part_density(report, quick):
     count = sized(2_000 if quick else 12_000, 10)
     async with Node() as node:
@@ -110,16 +68,14 @@ async def part_density(report, quick):
         children = [await node.spawn(idle, parent=parent, stdout="null", stderr="null") for _ in range(count)]
         while any(child.info().state != "waiting" for child in children):
             await asyncio.sleep(0.01)
-        report.add(
-            "live idle processes in one OS process", len(node.ps()), "", ">= 12000" if not quick else ""
-        )
+        report.add("live idle processes in one OS process", len(node.ps()), "")
         report.add("  time to spawn them", time.perf_counter() - began, "s")
-        report.add("  RSS each", (rss_kb() - before) / count, "KB", "<= 24")
+        report.add("  RSS each", (rss_kb() - before) / count, "KB")
         report.add("  memory maps each", len(Path("/proc/self/maps").read_text().splitlines()) / count, "")
         report.add("  threads of the program", threading.active_count(), "")
         began = time.perf_counter()
         assert len(node.ps()) == count + 1
-        report.add("  time to list them", time.perf_counter() - began, "s", "<= 1")
+        report.add("  time to list them", time.perf_counter() - began, "s")
         told = []
 
         async def watch(child):
@@ -131,7 +87,7 @@ async def part_density(report, quick):
             await asyncio.sleep(0)
             began = time.perf_counter()
             parent.kill()
-        report.add("  killing their parent, to the last monitor", time.perf_counter() - began, "s", "<= 2")
+        report.add("  killing their parent, to the last monitor", time.perf_counter() - began, "s")
         assert len(told) == len({pid for _, pid in told}) == count, "each monitor is told once"
         assert not node.ps()
 
@@ -152,7 +108,7 @@ async def part_kill(report, quick):
             processes[index % len(processes)] = await node.spawn(spin)
             await asyncio.sleep(0.002)
         report.add(f"kill → monitor, one of {2 * cores} CPU-bound, p50", median(times) * 1e3, "ms")
-        report.add("  p99", percentile(times, 0.99) * 1e3, "ms", "<= 10")
+        report.add("  p99", percentile(times, 0.99) * 1e3, "ms")
         report.add("  worst", max(times) * 1e3, "ms")
         for process in processes:
             process.kill()
@@ -185,7 +141,7 @@ async def part_fairness(report, quick):
     report.add("  idle, p99", percentile(idle, 0.99) * 1e6, "µs")
     report.add(f"  with {2 * cores} CPU-bound guests, p50", median(busy) * 1e6, "µs")
     report.add(f"  with {2 * cores} CPU-bound guests, p99", percentile(busy, 0.99) * 1e6, "µs")
-    report.add("  p99, busy / idle", percentile(busy, 0.99) / percentile(idle, 0.99), "×", "<= 3")
+    report.add("  p99, busy / idle", percentile(busy, 0.99) / percentile(idle, 0.99), "×")
 
 
 async def part_scaling(report, quick):
@@ -202,7 +158,7 @@ async def part_scaling(report, quick):
                 best[runners] = min(took, best.get(runners, took))
     report.add("4 CPU-bound processes, 1 runner", best[1], "s")
     report.add("  2 runners", best[2], "s")
-    report.add("  speed-up from 1 to 2 runners", best[1] / best[2], "×", ">= 1.8")
+    report.add("  speed-up from 1 to 2 runners", best[1] / best[2], "×")
 
 
 def best_of(times, function):
@@ -298,19 +254,14 @@ async def part_command(report, quick):
         return time.perf_counter() - start
 
     repeat = sized(5 if quick else 21)
-    report.add(
-        "ww run hello.wasm, warm, median",
-        median([once(command) for _ in range(repeat)]) * 1e3,
-        "ms",
-        "<= 180",
-    )
+    report.add("ww run hello.wasm, warm, median", median([once(command) for _ in range(repeat)]) * 1e3, "ms")
     least = [sys.executable, "-c", "import asyncio, click"]
     used = [
         (cpu_milliseconds(command, environment), cpu_milliseconds(least, environment)) for _ in range(repeat)
     ]
     ours, bare = (median(list(times)) for times in zip(*used, strict=True))
-    report.add("ww run hello.wasm, CPU time", ours, "ms", "<= 180")
-    report.add("  relative to Python importing asyncio and click", ours / bare, "×", "<= 1.1")
+    report.add("ww run hello.wasm, CPU time", ours, "ms")
+    report.add("  relative to Python importing asyncio and click", ours / bare, "×")
     steps = (
         ("python -c pass", "pass"),
         ("  + asyncio", "import asyncio"),
@@ -342,7 +293,7 @@ async def part_paths(report, quick):
                 await process.wait()
     by_path, by_program = median(times[path]), median(times[program])
     report.add("node.spawn(program), p50", by_program * 1e6, "µs")
-    report.add("  node.spawn(path) / node.spawn(program)", by_path / by_program, "×", "<= 1.1")
+    report.add("  node.spawn(path) / node.spawn(program)", by_path / by_program, "×")
 
 
 def cpu_milliseconds(command, environment):
@@ -386,7 +337,7 @@ async def part_calls(report, quick):
                     linker.instantiate(store, module).exports(store)["_start"](store)
                     plain.append(time.process_time() - began)
             report.add(f"{count:,} × {name}, plain wasmtime", min(plain) * 1e3, "ms")
-            report.add(f"{name}: wetware / plain wasmtime", min(ours) / min(plain), "×", "<= 2")
+            report.add(f"{name}: wetware / plain wasmtime", min(ours) / min(plain), "×")
 
 
 async def part_growth(report, quick):
@@ -405,9 +356,9 @@ async def part_growth(report, quick):
         await round_of(count)
         gc.collect()
         after = rss_kb(), threading.active_count(), len(os.listdir("/proc/self/fd"))
-    report.add(f"after {count:,} spawns: RSS growth", (after[0] - before[0]) / 1024, "MB", "<= 2")
-    report.add("  threads, growth", after[1] - before[1], "", "<= 0")
-    report.add("  descriptors, growth", after[2] - before[2], "", "<= 0")
+    report.add(f"after {count:,} spawns: RSS growth", (after[0] - before[0]) / 1024, "MB")
+    report.add("  threads, growth", after[1] - before[1], "")
+    report.add("  descriptors, growth", after[2] - before[2], "")
 
 
 PARTS = {

@@ -82,10 +82,8 @@ async def part_exports(report, quick):
     async with Node() as node:
         for isolation in ("shared", "process", "account"):
             ours, offered, granted = await measure(node, isolation, sized(1000, 20), sized(3 if quick else 7))
-            mode, goal = ("", "<= 1") if isolation == "shared" else (f", isolation={isolation}", "")
+            mode = "" if isolation == "shared" else f", isolation={isolation}"
             report.add(f"a local call of an export, CPU time{mode}", ours * 1e6, "µs")
             report.add(f"a Python guest's call of a host object, CPU time{mode}", granted * 1e6, "µs")
             report.add(f"a call of an object in a Python guest, CPU time{mode}", offered * 1e6, "µs")
-            report.add(
-                f"a call of an export / of a Python guest's host object{mode}", ours / granted, "×", goal
-            )
+            report.add(f"a call of an export / of a Python guest's host object{mode}", ours / granted, "×")

@@ -8,7 +8,7 @@ import math
 import re
 from functools import partial
 
-from figure_rows import ENGINE, GATEWAY_MODES, ISOLATION, KEPT, MODES, ROWS, SESSIONS, SHELL, STORE
+from figure_rows import ENGINE, GATEWAY_MODES, ISOLATION, KEPT, MODES, PACKAGES, ROWS, SESSIONS, SHELL, STORE
 from wetware.bench.results import format_cell
 
 EVENT_LOOP_SHARE = 0.7
@@ -52,28 +52,23 @@ def amount(row):
     return f"{rounded(value)}{'' if unit == '/s' else ' '}{unit}"
 
 
-def goal(row):
-    if not row["target"]:
-        return "-"
-    return f"{row['target'].replace('<=', 'at most').replace('>=', 'at least')} {row['unit']}"
+def baselines(rows, keys):
+    """Format the figures of the baselines that were measured, given each one's row by name."""
+    return "; ".join(f"{name} {amount(rows[key])}" for name, key in keys.items() if key in rows) or "-"
 
 
 def compared(table, found):
-    """Build a table of wetware's figures, the baselines' figures and the bottlenecks."""
+    """Build a table of wetware's figures and those of the baselines."""
     rows = by_name(found)
-    yield header("", "wetware", "others", "bottleneck")
+    yield header("", "wetware", "others")
     for row in ROWS[table]:
-        peers = "; ".join(f"{name} {amount(rows[key])}" for name, key in row.peers.items() if key in rows)
-        yield line(row.what, amount(rows[row.wetware]), peers or "-", row.bottleneck)
+        yield line(row.what, amount(rows[row.wetware]), baselines(rows, row.peers))
 
 
 def engine(found):
-    """Build a table of figures and goals, with the bottleneck for each missed goal."""
     rows = by_name(found)
-    yield header("", "wetware", "goal", "bottleneck")
-    for what, (name, bottleneck) in ENGINE.items():
-        row = rows[name]
-        yield line(what, amount(row), goal(row), "-" if row["met"] else bottleneck)
+    yield header("", "wetware")
+    yield from (line(what, amount(rows[name])) for what, name in ENGINE.items())
 
 
 def isolation(found):
@@ -81,37 +76,18 @@ def isolation(found):
     yield header("", '`"process"`', '`"shared"`')
     for what, name in ISOLATION.items():
         cells = rows[f"{name}: process"], rows.get(f"{name}: shared")
-        yield line(
-            what, *(amount(row) + (f" ({row['note']})" if row and row["note"] else "") for row in cells)
-        )
+        yield line(what, *map(amount, cells))
 
 
 def modes(found):
     rows = by_name(found)
     variants = {name: f'`"{name}"`' for name in ("account", "process", "shared")}
-    variants |= {"python -I": "`python -I`", "bubblewrap": "bubblewrap", "fork server": "fork server"}
-    yield header("CPU time", *variants.values())
+    peers = {"python -I": "`python -I`"} | {name: name for name in ("bubblewrap", "fork server", "Monty")}
+    yield header("CPU time", *variants.values(), "others")
     for work, label in MODES.items():
         if work == "run" or f"{work}: shared" in rows:
-            yield line(label, *(amount(rows.get(f"{work}: {name}")) for name in variants))
-    yield ""
-    yield header("", "relative to", "ratio", "goal")
-    for name, row in rows.items():
-        if " / " in name:
-            pairs = (each.split(": ") for each in name.split(" / "))
-            labels = (f"{MODES[work]}, {variants[variant]}" for work, variant in pairs)
-            yield line(*labels, amount(row), goal(row))
-
-
-def snippets(found):
-    rows = by_name(found)
-    yield header("", "one run", "20 concurrent runs", "CPU time per run", "memory")
-    for name in ("Node.run", "Node(standby=4).run", "persistent interpreter", "pyeryx", "python -I"):
-        if name == "pyeryx" and name not in rows:
-            continue
-        cells = rows[name], rows[f"{name}, 20 concurrent"]
-        cells += rows.get(f"{name}, CPU time"), rows.get(f"{name}, memory")
-        yield line(name if name == "persistent interpreter" else f"`{name}`", *map(amount, cells))
+            others = baselines(rows, {shown: f"{work}: {name}" for name, shown in peers.items()})
+            yield line(label, *(amount(rows[f"{work}: {name}"]) for name in variants), others)
 
 
 def agents(found):
@@ -123,80 +99,63 @@ def agents(found):
 
 def imports(found):
     rows = {tuple(name.split(": ", 1)): row for name, row in by_name(found).items()}
-    yield header("code of the snippet", "CPU time of a run")
-    yield from (line(name, amount(row)) for (kind, name), row in rows.items() if kind == "snippet")
-    yield ""
     yield header("program that imports", "CPU time of the first `ww run`", "of later runs")
     for (kind, name), row in rows.items():
         if kind == "first run":
             yield line(name, amount(row), amount(rows["later runs", name]))
+    yield f"\nA snippet that imports sympy without preloading it uses {amount(rows['snippet', 'sympy'])}."
 
 
 def sessions(found):
     rows = by_name(found)
-    yield header("", "wetware, elapsed", "wetware, CPU time", "pyeryx, elapsed", "`dill`, elapsed")
+    yield header("", "wetware", "pyeryx", "`dill`")
     for what, name in SESSIONS.items():
-        cells = rows[name], rows[f"{name}, CPU time"], rows.get(f"pyeryx, {name}"), rows.get(f"dill, {name}")
+        cells = rows[name], rows.get(f"pyeryx, {name}"), rows.get(f"dill, {name}")
         yield line(what, *map(amount, cells))
     idle, used = amount(rows["fork, memory"]), amount(rows["fork, memory after a snippet"])
     yield f"\nA new fork uses {idle} of additional memory, and {used} once it has run a short snippet."
 
 
 def packages(found):
-    rows = {tuple(name.split(", ", 1)): row for name, row in by_name(found).items()}
-    yield header(
-        "a run with", "wall-clock time", "relative to `python -I`", "CPU time", "relative to `python -I`"
-    )
-    for package in ("numpy", "pandas"):
-        keys = [f"{kind}{end}" for kind in ("wall-clock time", "CPU time") for end in ("", " / python -I")]
-        yield line(package, *(amount(rows[package, key]) for key in keys))
-    yield ""
+    rows = by_name(found)
     yield header("operation", "CPU time relative to native")
-    for (package, what), row in rows.items():
-        if row["unit"] == "times native":
-            yield line(f"{package}, {what}", f"{number(row)} ×")
+    yield from (line(name, f"{number(rows[name])} ×") for name in PACKAGES)
 
 
 def shell(found):
     rows = by_name(found)
-    yield header("", "shared", "relative to native", "isolated", "relative to native", "goal, shared")
+    yield header("", "shared", "relative to native", "isolated", "relative to native")
     for what, name in SHELL.items():
         cells = [rows[f"{mode}: {name}{end}"] for mode in ("shared", "isolated") for end in ("", " / native")]
-        yield line(what, *map(amount, cells), *(goal(row) for row in cells if row["target"]))
+        yield line(what, *map(amount, cells))
 
 
 def repository(found):
     rows = by_name(found)
-    yield header("", "native", "shared", "relative to native", "isolated", "relative to native", "goal")
+    yield header("", "isolated", "relative to native")
     for name in (each.removeprefix("native: ") for each in rows if each.startswith("native: ")):
-        cells = [rows[f"{mode}: {name}{end}"] for mode in ("shared", "isolated") for end in ("", " / native")]
-        yield line(name, amount(rows[f"native: {name}"]), *map(amount, cells), goal(cells[1]))
+        yield line(name, amount(rows[f"isolated: {name}"]), amount(rows[f"isolated: {name} / native"]))
 
 
 def run_code(found):
     rows = by_name(found)
-    yield header("", "requests", "CPU time per request", "rate relative to `python -I`")
-    for name, label in GATEWAY_MODES.items():
-        cells = rows[name], rows[f"{name}: CPU time"], rows[f"{name} / python -I"]
-        yield line(label, *map(amount, cells))
-    yield line("`python -I`", amount(rows["python -I"]), amount(rows["python -I: CPU time"]), "-")
-    ratio = rows["account / shared: CPU time"]
-    yield f'\nThe CPU time of `"account"` relative to `"shared"` is {amount(ratio)} (goal: {goal(ratio)}).'
+    yield header("", "requests")
+    for name, label in (GATEWAY_MODES | {"python -I": "`python -I`"}).items():
+        yield line(label, amount(rows[name]))
 
 
 def gateway_processes(found):
     rows = by_name(found)
-    yield header("", "share of the other processes", "goal")
+    yield header("", "share of the other processes")
     for name, label in GATEWAY_MODES.items():
-        share = rows[f"{name}: in other processes"]
-        yield line(label, amount(share), goal(share))
+        yield line(label, amount(rows[f"{name}: in other processes"]))
 
 
 def store(found):
     rows = by_name(found)
-    yield header("requests per second", "wetware", "etcd", "wetware / etcd")
+    yield header("requests per second", "wetware", "etcd")
     for what, name in STORE.items():
-        cells = rows[f"wetware: {name}"], rows.get(f"etcd: {name}"), rows.get(f"wetware / etcd, {name}")
+        cells = rows[f"wetware: {name}"], rows.get(f"etcd: {name}")
         yield line(what, *map(number, cells))
     median, slowest = rows["leader killed: median"], rows["leader killed: slowest"]
     yield (
@@ -208,10 +167,9 @@ def store(found):
 def jobs(found):
     """Build the table that compares jobs with pools and Celery, and the table of each voter's cost."""
     rows = by_name(found)
-    yield header("", "per second", "rate of jobs / this rate", "CPU time, ms", "event loop time, ms")
+    yield header("", "per second", "CPU time, ms", "event loop time, ms")
     for name in (what.removesuffix(": CPU time") for what in rows if what.endswith(": CPU time")):
-        ratio = None if name == JOBS else rows[f"{JOBS} / {name}"]
-        cells = rows[name], ratio, rows[f"{name}: CPU time"], rows.get(f"{name}: event loop time")
+        cells = rows[name], rows[f"{name}: CPU time"], rows.get(f"{name}: event loop time")
         yield line(name, *map(number, cells))
     yield ""
     yield header("in a cluster of three voters", "event loop time per job, ms")
@@ -222,19 +180,23 @@ def jobs(found):
 
 def relay(found):
     rows = by_name(found)
-    yield header("per call", "direct", "relayed", "ratio")
+    yield header("per call", "direct", "relayed")
     for what in dict.fromkeys(name.partition(": ")[0] for name in rows):
-        yield line(what, *(amount(rows[f"{what}: {column}"]) for column in ("direct", "relayed", "ratio")))
+        yield line(what, *(amount(rows[f"{what}: {column}"]) for column in ("direct", "relayed")))
 
 
 def bucket(found):
     rows, columns = by_name(found), ("requests", "transferred", "time")
-    slower = amount(rows.pop("cold relative to cached"))
+    del rows["cold relative to cached"]
     yield header("", *columns)
     for what in dict.fromkeys(name.partition(": ")[0] for name in rows):
         yield line(what, *(amount(rows[f"{what}: {column}"]).strip() for column in columns))
-    yield ""
-    yield f"A cold wake-up takes {slower} as long as a cached one."
+
+
+def backlog(found):
+    rows = by_name(found)
+    yield header("", "wetware")
+    yield from (line(name, amount(rows[name])) for name in ("backlog", "rate with groups / rate without"))
 
 
 def recovery(found):
@@ -276,23 +238,11 @@ def capacity_cores(found):
         yield line(what, *cores(guest_ms))
 
 
-def pools(found):
-    rows = by_name(found)
-    yield header("", "throughput relative to one subprocess per job (`python -c`)")
-    for what, name in (
-        ("`node.pool()`", "node.pool(), embedded node"),
-        ("`client.pool()`, one node", "client.pool(), one node"),
-        ("`client.pool()`, three nodes", "client.pool(), three nodes"),
-        ("`concurrent.futures.ProcessPoolExecutor`, without isolation", "ProcessPoolExecutor"),
-    ):
-        yield line(what, f"{number(rows[f'{name} / one subprocess per job'])} ×")
-
-
 def crawler(found):
     rows = {(row["what"], row["unit"]): row["value"] for row in found["rows"]}
-    yield header("", "pages/s", "CPU time per page")
+    yield header("", "pages/s")
     for name in dict.fromkeys(name for name, _ in rows):
-        yield line(name, rounded(rows[name, "pages/s"]), f"{rows[name, 'ms per page']:.1f} ms")
+        yield line(name, rounded(rows[name, "pages/s"]))
 
 
 def messages(found):
@@ -300,17 +250,6 @@ def messages(found):
     yield header("", "encode", "decode")
     for case in dict.fromkeys(name.partition(" ")[2] for name in ratios):
         yield line(case, format_cell(ratios[f"encode {case}"]), format_cell(ratios[f"decode {case}"]))
-
-
-def compiled(found):
-    rows = {tuple(name.split(": ")): row for name, row in by_name(found).items()}
-    sides = ("compiled", "Python")
-    yield header("CPU time", "compiled", "plain Python", "others")
-    for what in dict.fromkeys(what for what, _ in rows):
-        others = [
-            f"{by} {amount(row)}" for (case, by), row in rows.items() if case == what and by not in sides
-        ]
-        yield line(what, *(amount(rows[what, side]) for side in sides), "; ".join(others) or "-")
 
 
 def complete_section(found):
@@ -337,15 +276,6 @@ def native(found):
     yield f"\nThe native baseline for Python is {section['settings']['Python']}."
 
 
-def computing(found):
-    """Build a table of times relative to native CPython, with one row per program."""
-    cells = {tuple(row["what"].split(": ")): row["value"] for row in found["rows"] if ": " in row["what"]}
-    ways = dict.fromkeys(way for _, way in cells)
-    yield header("", *ways)
-    for name in dict.fromkeys(name for name, _ in cells):
-        yield line(name, *(f"{cells[name, way]:.2f}" for way in ways))
-
-
 def libraries(found):
     """Build a table of times relative to native CPython, with three workloads in each row."""
     cells = [cell for row in found["rows"] for cell in (row["what"], rounded(row["value"]))]
@@ -368,21 +298,19 @@ def busy(found):
 
 def kept(found):
     rows = by_name(found)
-    yield header("", '`"process"`', '`"shared"`', "goal, shared")
+    yield header("", '`"process"`', '`"shared"`')
     for what, name in KEPT.items():
-        if "E2B" not in name or f"shared: {name}" in rows:
-            shared = rows[f"shared: {name}"]
-            yield line(what, amount(rows[f"isolated: {name}"]), amount(shared), goal(shared))
+        yield line(what, amount(rows[f"isolated: {name}"]), amount(rows[f"shared: {name}"]))
     edits = [rows[f"files, {mode}: one edit and a save"] for mode in ("process", "shared")]
     what = "CPU time of one edit and a save among 6,900 files, relative to a save without files"
-    yield line(what, *map(amount, edits), goal(edits[0]))
-    yield line("size of the test", *(rows[f"{mode}: memory"]["note"] for mode in ("isolated", "shared")), "-")
+    yield line(what, *map(amount, edits))
+    yield line("size of the test", *(rows[f"{mode}: memory"]["note"] for mode in ("isolated", "shared")))
 
 
 def listed(found):
     """Build a table of all rows of a report."""
-    yield header("", "wetware", "goal")
-    yield from (line(what, amount(row), goal(row)) for what, row in by_name(found).items())
+    yield header("", "wetware")
+    yield from (line(what, amount(row)) for what, row in by_name(found).items())
 
 
 def machine(conditions):
@@ -404,15 +332,12 @@ BLOCKS = {  # block: the table whose results it shows, and the function that ren
     **{
         render.__name__: (render.__name__, render)
         for render in (
-            *(agents, bucket, busy, compiled, computing, crawler, engine, imports, isolation, jobs, messages),
-            *(native, packages, pools, recovery, relay, repository, run_code, sessions, shell, snippets),
+            *(agents, backlog, bucket, busy, crawler, engine, imports, isolation, jobs, messages),
+            *(native, packages, recovery, relay, repository, run_code, sessions, shell),
             *(gateway_processes, kept, libraries, modes, store),
         )
     },
-    **{
-        name: (name, listed)
-        for name in ("backlog", "capacity", "idle_functions", "large_calls", "large_store")
-    },
+    **{name: (name, listed) for name in ("capacity", "idle_functions", "large_calls", "large_store")},
     "capacity_costs": ("jobs", capacity_costs),
     "capacity_cores": ("jobs", capacity_cores),
 }

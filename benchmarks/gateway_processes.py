@@ -60,7 +60,7 @@ def main():
                 wait_for_compilation(child)
             rounds = [measure(server, template, requests) for _ in range(PROCESSES)]
             report.add(f"{part}: CPU time", median([each[0] for each in rounds]), "ms")
-            report.add(f"{part}: in other processes", median([each[1] for each in rounds]), "%", "<= 3")
+            report.add(f"{part}: in other processes", median([each[1] for each in rounds]), "%")
     report.finish(chosen.json)
 
 

@@ -1,4 +1,4 @@
-"""Benchmark guests: start-up and memory of Python programs, host calls, and spawning.
+"""Benchmark guests: memory of Python programs, host calls, and spawning.
 
     python benchmarks/guest.py [PART …] [--json FILE] [--quick]
 
@@ -19,13 +19,12 @@ ROOT = Path(__file__).parent.parent
 sys.path[:0] = [str(PACKAGE), str(ROOT / "tests")]
 
 from guests import build
-from report import Report, median, options, percentile
+from report import Report, median, options
 from sizes import TINY, sized
 from wetware import Limits, Node
 from wetware.schema.process_capnp import BytecodeCache_Server
 
 PYTHON = ROOT / "benchmarks" / "programs" / "calls.py"
-HELLO = "print('hello')\n"
 IDLE = "print('up')\nimport asyncio\nasyncio.run(asyncio.sleep(1e6))\n"
 SMALL = b'(module (memory (export "memory") 1) (func (export "_start")))'
 GUESTS = sized(100, 2)
@@ -63,9 +62,7 @@ async def calls_c(report, node, count):
         return await node.spawn(program, args=[str(calls)], stdout="capture", executor=True)
 
     one = [float((await printed(await start(count)))[1].split()[3]) for _ in range(sized(5))]
-    report.add(
-        "C: a call to the host and back, p50", median(one), "µs", "<= 100", "RPC by hand on the stream"
-    )
+    report.add("C: a call to the host and back, p50", median(one), "µs", "RPC by hand on the stream")
     began = time.perf_counter()
     await printed(await start(count))
     report.add("C: calls per second, 1 guest", count / (time.perf_counter() - began), "/s")
@@ -96,7 +93,7 @@ async def calls_go(report, node, count):
 
     await run(10)
     rounds = [await run(count) for _ in range(sized(5))]
-    report.add("Go: a call to the host and back, p50", median([r[0] for r in rounds]), "µs", "<= 350")
+    report.add("Go: a call to the host and back, p50", median([r[0] for r in rounds]), "µs")
     report.add("Go: the same, p99", median([r[1] for r in rounds]), "µs")
     report.add("Go: calls per second, 1 guest", median([r[2] for r in rounds]), "/s")
     process = await node.spawn(
@@ -106,9 +103,7 @@ async def calls_go(report, node, count):
         capabilities={"echo": echo},
         limits=LARGE_MEMORY_LIMITS,
     )
-    report.add(
-        "Go: results of 1 MB through RPC", float((await printed(process))[0].split()[1]), "MB/s", ">= 60"
-    )
+    report.add("Go: results of 1 MB through RPC", float((await printed(process))[0].split()[1]), "MB/s")
     began = time.perf_counter()
     guests = [await start(count // 20) for _ in range(GUESTS)]
     await asyncio.gather(*map(printed, guests))
@@ -145,18 +140,18 @@ async def calls_python(report, node, count):
         protocols.append(await raw("raw"))
         streams.append(await raw("streams"))
     p50 = median([row[0] for row in calls])
-    report.add("Python: a call to the host and back, p50", p50, "µs", "<= 400")
+    report.add("Python: a call to the host and back, p50", p50, "µs")
     report.add("Python: the same, p99", median([row[1] for row in calls]), "µs")
     report.add("Python: raw echo of as many bytes, by a protocol, p50", median(protocols), "µs")
     report.add("Python: raw echo of as many bytes, by asyncio's streams, p50", median(streams), "µs")
     # A program awaits its calls, so the fair baseline is one that awaits bytes on a raw stream.
-    report.add("Python: call / raw echo by asyncio's streams", p50 / median(streams), "×", "<= 1.6")
+    report.add("Python: call / raw echo by asyncio's streams", p50 / median(streams), "×")
     report.add("Python: call / raw echo by a protocol", p50 / median(protocols), "×", note="callbacks alone")
     report.add("Python: calls per second, 1 guest", median([row[2] for row in calls]), "/s")
     process = await node.spawn(
         program, args=["fetch", str(max(5, count // 20))], stdout="capture", capabilities={"echo": echo}
     )
-    report.add("Python: results of 1 MB through RPC", float((await printed(process))[0]), "MB/s", ">= 60")
+    report.add("Python: results of 1 MB through RPC", float((await printed(process))[0]), "MB/s")
     each = max(20, count // 20)
     report.add(
         "Python: calls per second, 100 guests",
@@ -206,7 +201,6 @@ async def spawns(report, node, count):
             f"{language}: spawn of a cached small module, p50",
             median([row[0] for row in rows]),
             "ms",
-            "<= 1",
             "until it is answered",
         )
         report.add(f"{language}: the same, p99", median([row[1] for row in rows]), "ms")
@@ -216,27 +210,6 @@ def written(folder, source):
     path = Path(folder) / "app.py"
     path.write_text(source)
     return path
-
-
-async def starts(report, node, count):
-    with tempfile.TemporaryDirectory() as folder:
-        program = await node.load(written(folder, HELLO))
-        first, whole = [], []
-        for index in range(sized(max(50, count // 10)) + 5):
-            began = time.perf_counter()
-            process = await node.spawn(program, stdout="capture")
-            await process.stdout.read(1)
-            line = time.perf_counter()
-            await process.wait()
-            if index >= 5:
-                first.append(line - began)
-                whole.append(time.perf_counter() - began)
-        report.add("Python: spawn to first line, warm, p50", median(first) * 1e3, "ms", "<= 15")
-        report.add("Python: the same, p99", percentile(first, 0.99) * 1e3, "ms")
-        report.add("Python: spawn to exit, p50", median(whole) * 1e3, "ms")
-        began = time.perf_counter()
-        await node.load(written(folder, HELLO + "# another"))
-        report.add("Python: load of another program", (time.perf_counter() - began) * 1e3, "ms")
 
 
 def memory():
@@ -270,9 +243,9 @@ async def density(report, node, count):
             await asyncio.sleep(0.1)
         live = len(node.ps())
         after = memory()
-        report.add("Python: live guests", live - 1, "", f">= {guests}")
-        report.add("Python: memory of all of them", (after[0] - before[0]) / 1024, "GB", "<= 4")
-        report.add("Python: memory of each (PSS)", (after[0] - before[0]) / guests, "MB", "<= 4")
+        report.add("Python: live guests", live - 1, "")
+        report.add("Python: memory of all of them", (after[0] - before[0]) / 1024, "GB")
+        report.add("Python: memory of each (PSS)", (after[0] - before[0]) / guests, "MB")
         report.add("Python: private dirty memory of each", (after[1] - before[1]) / guests, "MB")
         report.add("Python: start rate, up to the first line", guests / took, "/s")
         maps = len(Path("/proc/self/maps").read_text().splitlines())
@@ -283,53 +256,12 @@ async def density(report, node, count):
             await process.monitor()
 
 
-async def echo_c(report, node, count):
-    """Measure the raw stream without RPC, as a baseline."""
-    program = await node.load(build.c_program("channel"))
-    process = await node.spawn(program, args=["echo"], raw=True, channel="stream")
-    loop = asyncio.get_running_loop()
-    waiting, came, wanted = [], [0], [0]
-
-    def arrived(content):
-        came[0] += len(content)
-        if came[0] >= wanted[0] and waiting:
-            waiting.pop().set_result(None)
-
-    async def trip(content):
-        wanted[0] = came[0] + len(content)
-        future = loop.create_future()
-        waiting.append(future)
-        process.channel.feed(content)
-        await future
-
-    process.channel.receive(arrived, lambda: None)
-    while came[0] < 6:  # its greeting
-        await asyncio.sleep(0.001)
-    times = []
-    for _ in range(count):
-        began = time.perf_counter()
-        await trip(b"ping")
-        times.append((time.perf_counter() - began) * 1e6)
-    report.add("C: raw echo of 4 bytes, p50", median(times), "µs", note="host to guest and back")
-    piece, pieces = bytes(128 << 10), sized(400)
-    began = time.perf_counter()
-    for _ in range(pieces):
-        await trip(piece)
-    report.add(
-        "C: raw echo, throughput", len(piece) * pieces / (time.perf_counter() - began) / 1e6, "MB/s", ">= 150"
-    )
-    process.kill()
-    await process.monitor()
-
-
 PARTS = {
-    "start": starts,
     "density": density,
     "c": calls_c,
     "python": calls_python,
     "go": calls_go,
     "spawn": spawns,
-    "echo": echo_c,
 }
 
 

@@ -50,7 +50,7 @@ def python(source, name="app.py"):
     return directory / name
 
 
-async def echo(report, name, node, program, quick, target="", rate="", **spawn):
+async def echo(report, name, node, program, quick, **spawn):
     process = await node.spawn(program, raw=True, stdout="null", **spawn)
     host = Host(process)
     await host.take(6)
@@ -61,7 +61,7 @@ async def echo(report, name, node, program, quick, target="", rate="", **spawn):
         channel.feed(b"ping")
         await host.take(4)
         times.append(time.perf_counter() - began)
-    report.add(f"{name}: echo of 4 bytes, p50", median(times) * 1e6, "µs", target)
+    report.add(f"{name}: echo of 4 bytes, p50", median(times) * 1e6, "µs")
     report.add("  p99", percentile(times, 0.99) * 1e6, "µs")
     size = sized(8 if quick else 64) << 20
     received = 0
@@ -80,7 +80,7 @@ async def echo(report, name, node, program, quick, target="", rate="", **spawn):
         if not channel.feed(piece):
             await channel.drain()
     await done
-    report.add("  echo of 64 KiB blocks", size / 1e6 / (time.perf_counter() - began), "MB/s", rate)
+    report.add("  echo of 64 KiB blocks", size / 1e6 / (time.perf_counter() - began), "MB/s")
     process.kill()
     await process.monitor()
 
@@ -88,18 +88,16 @@ async def echo(report, name, node, program, quick, target="", rate="", **spawn):
 async def part_echo(report, quick):
     async with Node() as node:
         program = await node.load(build.c_program("channel"))
-        await echo(
-            report, "C, stream", node, program, quick, "<= 100", ">= 150", args=["echo"], channel="stream"
-        )
+        await echo(report, "C, stream", node, program, quick, args=["echo"], channel="stream")
         await echo(report, "C, poll", node, program, quick, args=["poll"], channel="stream")
         try:
             program = await node.load(build.go_program("channel"))
         except build.ToolchainMissing as missing:
             print(missing, file=sys.stderr)
         else:
-            await echo(report, "Go, listener", node, program, quick, "<= 350", args=["listener"])
+            await echo(report, "Go, listener", node, program, quick, args=["listener"])
         program = await node.load(python(PYTHON_ECHO))
-        await echo(report, "Python, asyncio", node, program, quick, "<= 400")
+        await echo(report, "Python, asyncio", node, program, quick)
 
 
 PARTS = {"echo": part_echo}

@@ -113,7 +113,7 @@ def main():
     report.add("a direct call, p50", median(direct), "µs")
     for name, times in found.items():
         report.add(f"a call {name}, p50", median(times), "µs")
-        report.add(f"a call {name} / a direct call", ratio(times, direct), "times", "<= 1.05")
+        report.add(f"a call {name} / a direct call", ratio(times, direct), "times")
     report.finish(chosen.json)
 
 

@@ -21,14 +21,6 @@ from sizes import sized
 
 SMALL_PACKAGE = ("six==1.17.0", "six")
 REQUIREMENT, MODULE = sized(("sympy==1.14.0", "sympy"), SMALL_PACKAGE)
-SNIPPETS = {
-    "`1`": ("1", {}),
-    '`import sympy`, with `packages=["sympy"]`': (f"import {MODULE}", {"packages": [REQUIREMENT]}),
-    'the same, with `imports=["sympy"]`': (
-        f"import {MODULE}",
-        {"packages": [REQUIREMENT], "imports": [MODULE]},
-    ),
-}
 PROGRAMS = {
     "sympy 1.14": (REQUIREMENT, MODULE),
     "jinja2 3.1": sized(("jinja2==3.1.6", "jinja2"), SMALL_PACKAGE),
@@ -38,11 +30,13 @@ LIMITS = wetware.Limits(memory="512MiB", deadline="10m")
 
 async def snippets(report, rounds):
     async with wetware.Node() as node:
-        for name, (source, needs) in SNIPPETS.items():
-            await node.prepare(**needs)
-            results = [await node.run(source, limits=LIMITS, **needs) for _ in range(2 + rounds)]
-            assert all(result.ok for result in results), results[0].stderr
-            report.add(f"snippet: {name}", median([result.cpu for result in results[2:]]) * 1000, "ms")
+        await node.prepare(packages=[REQUIREMENT])
+        results = [
+            await node.run(f"import {MODULE}", limits=LIMITS, packages=[REQUIREMENT])
+            for _ in range(2 + rounds)
+        ]
+        assert all(result.ok for result in results), results[0].stderr
+        report.add("snippet: sympy", median([result.cpu for result in results[2:]]) * 1000, "ms")
 
 
 def cpu_seconds_of_run(script):

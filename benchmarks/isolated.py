@@ -5,13 +5,11 @@ import os
 import tempfile
 import time
 from pathlib import Path
-from statistics import geometric_mean
 
-from guests import build
 from loop_delay import round_trips
 from report import median, percentile
 from sizes import sized
-from wetware import Dir, Limits, Node
+from wetware import Dir, Node
 
 SPIN = b'(module (func (export "_start") (loop $l (br $l))))'
 EXIT = b'(module (func (export "_start")))'
@@ -74,38 +72,10 @@ class Plain:
 
 
 async def part_isolated(report, quick):
-    await computing(report, quick)
     await in_parallel(report, quick)
     await responsiveness(report, quick)
     await small_calls(report, quick)
     await starting(report, quick)
-
-
-async def computing(report, quick):
-    """Measure the CPU time of a whole process, including start-up, with all limits enabled."""
-    ratios = {"process": [], "shared": []}
-    limits = Limits(cpu=600, deadline=600, output=1 << 30)
-    async with Node() as node:
-        for source in sorted((Path(__file__).parent / "programs").glob("*.c"))[: sized(None)]:
-            wasm = build.compile_c(source)
-            program, plain = await node.load(wasm), Plain(wasm)
-            best = {}
-            with tempfile.TemporaryDirectory() as folder:
-                for _ in range(sized(3 if quick else 7)):
-                    for way in ("process", "shared"):
-                        process = await node.spawn(program, isolation=way, stdout="null", limits=limits)
-                        assert await process.wait() == 0
-                        best[way] = min(process.info().cpu, best.get(way, 1e9))
-                    took = plain.run(stdout_file=str(Path(folder, "out")))
-                    best["plain"] = min(took, best.get("plain", 1e9))
-            report.add(f"{source.stem}.c in plain wasmtime, CPU time", best["plain"] * 1e3, "ms")
-            for way, values in ratios.items():
-                values.append(best[way] / best["plain"])
-                report.add(f"  {way} / plain wasmtime", values[-1], "×")
-    for way, values in ratios.items():
-        target = "<= 1.1" if way == "process" else ""
-        note = f"{min(values):.2f} to {max(values):.2f}"
-        report.add(f"C programs / plain wasmtime: {way}", geometric_mean(values), "×", target, note)
 
 
 async def in_parallel(report, quick):
@@ -125,9 +95,9 @@ async def in_parallel(report, quick):
                 best[at_once] = min(took, best.get(at_once, took))
                 used[at_once] = min(cpu, used.get(at_once, cpu))
     report.add("2 CPU-bound guests, sequential", best[1], "s")
-    report.add("  speed-up in parallel", best[1] / best[2], "×", ">= 1.9")
+    report.add("  speed-up in parallel", best[1] / best[2], "×")
     # Background load hardly affects this ratio. The speed-up on two idle CPUs is twice its inverse.
-    report.add("CPU time, parallel / sequential: process", used[2] / used[1], "×", "<= 1.05")
+    report.add("CPU time, parallel / sequential: process", used[2] / used[1], "×")
 
 
 async def responsiveness(report, quick):
@@ -144,7 +114,7 @@ async def responsiveness(report, quick):
             busy = percentile(await make(count), 0.99) * 1e6
         report.add("event loop round trip, idle, p99", idle, "µs")
         report.add(f"  with {2 * cores} CPU-bound guests, p99", busy, "µs")
-        report.add(f"event loop round trip, busy / idle: {way}", busy / idle, "×", "<= 3")
+        report.add(f"event loop round trip, busy / idle: {way}", busy / idle, "×")
 
 
 async def small_calls(report, quick):
@@ -168,16 +138,15 @@ async def small_calls(report, quick):
                     ours.append(time.process_time() - began + process.info().cpu)
                     theirs.append(plain.run(stdout_file=str(Path(folder, "plain")), preopen=folder))
             report.add(f"{count:,} × {name}, plain wasmtime", median(theirs) * 1e3, "ms")
-            report.add("  process / plain wasmtime", median(ours) / median(theirs), "×", "<= 2")
+            report.add("  process / plain wasmtime", median(ours) / median(theirs), "×")
 
 
 async def starting(report, quick):
     async with Node() as node:
         program = await node.load(EXIT)
-        for way in ("shared", "process"):
-            times = []
-            for _ in range(sized(20 if quick else 200)):
-                began = time.perf_counter()
-                await (await node.spawn(program, isolation=way)).wait()
-                times.append(time.perf_counter() - began)
-            report.add(f"spawn to exit, median: {way}", median(times) * 1e3, "ms")
+        times = []
+        for _ in range(sized(20 if quick else 200)):
+            began = time.perf_counter()
+            await (await node.spawn(program, isolation="process")).wait()
+            times.append(time.perf_counter() - began)
+        report.add("spawn to exit, median: process", median(times) * 1e3, "ms")

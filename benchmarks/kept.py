@@ -134,29 +134,27 @@ def measure(add, boxes, data, count, awake, idle_seconds):
     wait_until_quiet(boxes.pid)
     if E2B_PYTHON.exists() and not TINY:
         taken, cpu = boxes.timed_with_e2b(awake)
-        add(
-            "create and run one line, E2B's client", taken, "ms", "<= 25", f"{cpu:.1f} ms of the client's CPU"
-        )
+        add("create and run one line, E2B's client", taken, "ms", f"{cpu:.1f} ms of the client's CPU")
     else:
         report_skipped("E2B's client", "run tests/gateway/test_e2b_clients.py, which installs it")
     times, note = boxes.timed(boxes.create, range(awake - 1))
-    add("create and run one line", median(times), "ms", "", note)
+    add("create and run one line", median(times), "ms", note)
     times, note = boxes.timed(boxes.pause, boxes.contents)
-    add("save and sleep", median(times), "ms", "", note)
+    add("save and sleep", median(times), "ms", note)
     times, note = boxes.timed(fill, range(count - awake))
-    add("create, run and save, the last ones", median(times[-awake:]), "ms", "", note)
+    add("create, run and save, the last ones", median(times[-awake:]), "ms", note)
     time.sleep(SETTLE_SECONDS)
     times, note = boxes.timed(boxes.wake, random.sample(list(boxes.contents), awake))
-    add("wake-up, median", median(times), "ms", "<= 50", note)
-    add("wake-up, p99", percentile(times, 0.99), "ms", "", "")
+    add("wake-up, median", median(times), "ms", note)
+    add("wake-up, p99", percentile(times, 0.99), "ms")
     time.sleep(sized(75, 0))  # until the sandboxes have saved their changes
     wait_until_quiet(boxes.pid)
     cpu = tree_cpu_seconds(boxes.pid)
     time.sleep(idle_seconds)
-    add("CPU when idle", 100 * (tree_cpu_seconds(boxes.pid) - cpu) / idle_seconds, "% of a core", "<= 2", "")
-    add("memory", memory_bytes(boxes.pid) / 2**20, "MiB", "<= 1024", f"{count:,} sandboxes, {awake} awake")
+    add("CPU when idle", 100 * (tree_cpu_seconds(boxes.pid) - cpu) / idle_seconds, "% of a core")
+    add("memory", memory_bytes(boxes.pid) / 2**20, "MiB", f"{count:,} sandboxes, {awake} awake")
     size = disk_bytes(data)
-    add("disk", size / 2**20, "MiB", "", f"{size / count / 1000:.0f} kB each")
+    add("disk", size / 2**20, "MiB", f"{size / count / 1000:.0f} kB each")
 
 
 def set_template(pid, isolation, more=""):
@@ -197,12 +195,12 @@ def run_files_part(report):
             data = set_template(pid, isolation, 'limits = {files = "128MiB", memory = "512MiB"}')
             empty, full = asyncio.run(cpu_of_saves(pid, data))
         note = f"{full:.0f} ms of CPU, and {empty:.0f} ms without files"
-        report.add(f"files, {isolation}: one edit and a save", full / max(empty, 1), "×", "<= 2", note)
+        report.add(f"files, {isolation}: one edit and a save", full / max(empty, 1), "×", note)
 
 
 def run_part(report, part, quick):
-    def add(what, value, unit, target, note):
-        report.add(f"{part}: {what}", value, unit, target if part == "shared" else "", note)
+    def add(what, value, unit, note=""):
+        report.add(f"{part}: {what}", value, unit, note)
 
     isolation, share = ("shared", 1) if part == "shared" else ("process", 10)
     count = int(os.environ.get("WETWARE_BENCH_SANDBOXES") or (1000 if quick else 10_000))

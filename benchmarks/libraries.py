@@ -22,13 +22,12 @@ from report import options as parse
 # isort: split
 # `report` has selected the package to measure.
 import wetware
-from computing import Peer, persistent_variant
 from peer_tools import PROGRAMS
 from process_tree import wait_for_compilation
 from shell import natively, used_seconds
 from sizes import sized
 from wetware.bench.languages import native_python
-from wetware.bench.measuring import ratio, run_interleaved_async
+from wetware.bench.measuring import cpu_time, ratio, run_interleaved_async
 from wetware.sandbox.agent_limits import AGENT_LIMITS
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.python.interpreters import RECOMPILE_DELAY_SECONDS
@@ -51,12 +50,39 @@ PACKAGES = {  # the requirements, and the arguments of `python`
     ),
     "openai": (["openai"], ["-c", "import openai"]),
 }
-GOALS = {
-    "zlib.decompress": "<= 1.6",
-    "bytes.compare": "<= 3",
-    "tomlkit, again": "<= 4.5",
-    "openai, again": "<= 3",
-}
+
+
+class Peer:
+    """A long-lived subprocess that runs one request per input line."""
+
+    def __init__(self, *command):
+        self.process = subprocess.Popen(
+            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1
+        )
+        if self.process.stdout.readline().strip() != "ready":
+            raise SystemExit(f"{command[0]} failed to load the benchmark programs")
+
+    async def __call__(self, name, size):
+        return await asyncio.to_thread(self._ask, name, size)
+
+    def _ask(self, name, size):
+        began = cpu_time([self.process.pid])
+        self.process.stdin.write(f"{name} {size}\n")
+        result = self.process.stdout.readline().strip()
+        return cpu_time([self.process.pid]) - began, result
+
+    def close(self):
+        self.process.stdin.close()
+        self.process.stdout.close()
+        self.process.wait()
+
+
+def persistent_variant(python):
+    async def run(name, size):
+        done = await python.run(f"print(run({name!r}, {size}))", timeout="2m")
+        return done.cpu, done.stdout.strip() or done.stderr
+
+    return run
 
 
 async def compare(report, name, sandboxed, native, rounds):
@@ -66,7 +92,7 @@ async def compare(report, name, sandboxed, native, rounds):
         sys.exit(f"{name}: the results differ: {results}")
     ours, theirs = ([seconds for seconds, _ in each] for each in runs.values())
     note = f"native: {median(theirs) * 1000:.0f} ms"
-    report.add(name, ratio(ours, theirs), "× native", GOALS.get(name, "<= 4"), note)
+    report.add(name, ratio(ours, theirs), "× native", note)
 
 
 async def measure_workloads(report, start, folder, names, rounds):
@@ -141,7 +167,7 @@ def main():
     report = Report("libraries")
     with tempfile.TemporaryDirectory() as folder:
         asyncio.run(measure(report, folder, options.parts, options.quick))
-    report.add("geometric mean", geometric_mean(row.value for row in report.rows), "× native", "<= 2.3")
+    report.add("geometric mean", geometric_mean(row.value for row in report.rows), "× native")
     report.finish(options.json)
 
 

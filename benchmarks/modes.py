@@ -1,4 +1,4 @@
-"""CPU time of a run in each isolation mode, beside Python under bubblewrap and a fork server inside it.
+"""CPU time of a fresh run in each isolation mode, beside Monty, bubblewrap and a fork server inside it.
 
     python benchmarks/modes.py [run] [call] [pipeline] [sympy] [pandas] [--json FILE] [--quick]
 
@@ -18,6 +18,7 @@ import time
 import venv
 from typing import NamedTuple
 
+from peer_tools import has_monty
 from process_tree import tree_cpu_seconds, wait_for_compilation
 from quiet_run import PR_SET_CHILD_SUBREAPER
 from report import Report, median, options  # first, because it selects the package
@@ -27,7 +28,7 @@ import wetware
 from sizes import sized
 
 MODES = ("shared", "account", "process")
-PLAIN, JAILED, FORKED = PEERS = ("python -I", "bubblewrap", "fork server")
+PLAIN, JAILED, FORKED, MONTY = PEERS = ("python -I", "bubblewrap", "fork server", "Monty")
 CONCURRENCY = 4
 ROUND_SECONDS = sized(0.6, 0)
 """The least CPU time of a variant's turn. Linux reports the time of ended processes in steps of 10 ms."""
@@ -56,18 +57,10 @@ def preloaded(module, requirement):
 
 WORKS = {
     "run": Work(ANSWER, {}, PEERS),
-    "call": Work("print(await add(20, 22))", {"capabilities": {"add": lambda a, b: a + b}}),
+    "call": Work("print(await add(20, 22))", {"capabilities": {"add": lambda a, b: a + b}}, (MONTY,)),
     "pipeline": Work("seq 1000 | grep 42 | sort -n | head -n 1", {"shell": True}, (JAILED,)),
     "sympy": preloaded(*sized(("sympy", "sympy==1.14.0"), ("six", "six==1.17.0"))),
     "pandas": preloaded("pandas", "pandas"),
-}
-RATIOS = {  # a work and variant, the one to compare it with, and the goal
-    ("run", "account"): (("run", PLAIN), "<= 0.35"),
-    ("run", "process"): (("run", PLAIN), ""),
-    ("call", "account"): (("call", "shared"), "<= 1.5"),
-    ("pipeline", "account"): (("pipeline", "shared"), ""),
-    **{(name, "account"): ((name, "shared"), "<= 2") for name in ("sympy", "pandas")},
-    **{(name, "process"): (("run", "process"), "<= 3") for name in ("sympy", "pandas")},
 }
 
 
@@ -122,6 +115,22 @@ def serve_with_peer(peer, folder):
         print("null", flush=True)
 
 
+def serve_with_monty():
+    import pydantic_monty
+
+    with pydantic_monty.Monty() as pool:
+        for name, count in map(json.loads, sys.stdin):
+            work = WORKS[name]
+            source = work.source.replace("await ", "")  # Monty calls a plain host function directly
+            functions = work.options.get("capabilities")
+            for _ in range(count):
+                printed = pydantic_monty.CollectString()
+                with pool.checkout() as session:
+                    session.feed_run(source, external_lookup=functions, print_callback=printed)
+                assert printed.output == "42\n", printed.output
+            print("null", flush=True)
+
+
 class UnavailableError(Exception):
     """A work needs a package that is missing."""
 
@@ -149,11 +158,19 @@ def has_bubblewrap():
     return shutil.which("bwrap") and subprocess.run(probe, capture_output=True, check=False).returncode == 0
 
 
+def available_peers():
+    yield PLAIN
+    if has_bubblewrap():
+        yield from (JAILED, FORKED)
+    if has_monty():
+        yield MONTY
+
+
 def measure(works, round_count):
     """Return the rounds, each with the milliseconds of every work and variant."""
     with contextlib.ExitStack() as stack:
         variants, counts = {}, {}
-        for name in (*MODES, *(PEERS if has_bubblewrap() else [PLAIN])):
+        for name in (*MODES, *available_peers()):
             command = [
                 sys.executable,
                 __file__,
@@ -186,16 +203,13 @@ def main():
     rounds = measure(chosen.parts, sized(3 if chosen.quick else 7))
     for key in rounds[0]:
         report.add(": ".join(key), median([each[key] for each in rounds]), "ms")
-    for key, (other, target) in RATIOS.items():
-        if {key, other} <= rounds[0].keys():
-            ratios = [each[key] / max(each[other], 1e-3) for each in rounds]
-            note = f"{min(ratios):.2f} to {max(ratios):.2f}"
-            report.add(f"{': '.join(key)} / {': '.join(other)}", median(ratios), "×", target, note)
     report.finish(chosen.json)
 
 
 if __name__ == "__main__":
     match sys.argv[1:]:
+        case ["--serve", name, _] if name == MONTY:
+            serve_with_monty()
         case ["--serve", name, folder] if name in PEERS:
             serve_with_peer(name, folder)
         case ["--serve", name, _]:

@@ -25,6 +25,16 @@ def installed(module):
     return found
 
 
+def has_monty():
+    """Return whether Monty is installed. Exit if it would be measured at a disadvantage."""
+    if not installed("pydantic_monty"):
+        return False
+    if importlib.util.find_spec("opentelemetry") is None:
+        # Monty imports it for each snippet and host call, and a failing import searches `sys.path` each time.
+        sys.exit("Monty is several times slower without opentelemetry-api: install that package")
+    return True
+
+
 def go_client():
     """Build `programs/client/`. Return None if Go is missing or its modules cannot be fetched."""
     if os.environ.get("WETWARE_BENCH_GO_CLIENT") == "0":  # the first build compiles gRPC, which is slow

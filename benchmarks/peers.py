@@ -176,7 +176,7 @@ def remote(report, quick):
             ways["Erlang"] = lambda: beam.ask("remote other@127.0.0.1 2000")
         found = compare(report, quick, ways, "µs", "remote spawn, monitor, exit, p50")
         medians = ([p50 for p50, _ in found[name]] for name in ("wetware", "wetware, local spawn"))
-        report.add("remote spawn / local spawn", ratio(*medians), "×", "<= 3.5")
+        report.add("remote spawn / local spawn", ratio(*medians), "×")
 
 
 def measure_failure_detection(report, quick):

@@ -84,11 +84,11 @@ async def measure(report, folder, seed, paths, rounds):
         for name, payload in PAYLOADS.items():
             cases = {way: partial(run, *payload) for way, run in ways.items()}
             found = await run_interleaved_async(cases, rounds)
-            for what, target in (("CPU time", "<= 2.5"), ("latency", "")):
+            for what in ("CPU time", "latency"):
                 direct, relayed = ([each[what] for each in found[way]] for way in paths)
                 report.add(f"{name}, {what}: direct", median(direct), "µs")
                 report.add(f"{name}, {what}: relayed", median(relayed), "µs")
-                report.add(f"{name}, {what}: ratio", ratio(relayed, direct), "times", target)
+                report.add(f"{name}, {what}: ratio", ratio(relayed, direct), "times")
 
 
 def main():

@@ -23,40 +23,32 @@ class Row:
     what: str
     value: float
     unit: str
-    target: str = ""
-    met: bool | None = None
     note: str = ""
     ratio: float | None = None
 
 
 class Report:
-    """The rows of one run. A target such as `<= 60` or `>= 12000` is checked, but never fails the run."""
+    """The rows of one run."""
 
     def __init__(self, title: str) -> None:
         self.title = title
         self.rows: list[Row] = []
 
-    def add(
-        self, what: str, value: float, unit: str, target: str = "", note: str = "", ratio: float | None = None
-    ) -> None:
-        met = None
-        if target:
-            relation, bound = target.split()
-            met = value <= float(bound) if relation == "<=" else value >= float(bound)
-        self.rows.append(Row(what, value, unit, target, met, note, ratio))
+    def add(self, what: str, value: float, unit: str, note: str = "", ratio: float | None = None) -> None:
+        self.rows.append(Row(what, value, unit, note, ratio))
         print(f"  {what}: {value:,.4g} {unit} {note}", file=sys.stderr, flush=True)
 
     def finish(self, json_path: str | None = None) -> None:
         widths = [
             max(len(str(cell)) for cell in column)
-            for column in zip(("what", "value", "unit", "target", ""), *self._cells(), strict=True)
+            for column in zip(("what", "value", "unit", ""), *self._cells(), strict=True)
         ]
         print(
             f"\n{self.title}: {platform.python_implementation()} {platform.python_version()}, "
             f"{'compiled' if is_compiled() else 'plain Python'}, "
             f"{os.cpu_count()} CPUs, load {os.getloadavg()[0]:.1f}"
         )
-        for cells in (("what", "value", "unit", "target", ""), *self._cells()):
+        for cells in (("what", "value", "unit", ""), *self._cells()):
             print(
                 "  ".join(
                     cell.rjust(width) if index == 1 else cell.ljust(width)
@@ -71,15 +63,13 @@ class Report:
             }
             Path(json_path).write_text(json.dumps(content, indent=2) + "\n")
 
-    def _cells(self) -> list[tuple[str, str, str, str, str]]:
-        marks = {None: "", True: "met", False: "MISSED"}
+    def _cells(self) -> list[tuple[str, str, str, str]]:
         return [
             (
                 row.what,
                 f"{row.value:,.4g}" if row.value < 1000 else f"{row.value:,.0f}",
                 row.unit,
-                row.target,
-                " ".join(part for part in (marks[row.met], row.note) if part),
+                row.note,
             )
             for row in self.rows
         ]

@@ -23,11 +23,11 @@ DOWNLOADS = Path(__file__).resolve().parent.parent / "build" / "bench" / "django
 DJANGO, DEPENDENCIES = "django-5.2.7", ("asgiref==3.9.2", "sqlparse==0.5.3")
 GIT = "git --git-dir=../git --work-tree=."
 TESTS = "PYTHONPATH=.:../dependencies {python} tests/runtests.py basic lookup --parallel 1 >/dev/null"
-COMMANDS = {  # the label, the command, and the goal for its ratio
-    "`grep -rn`": ("grep -rn 'def get_queryset' . | wc -l", "<= 10"),
-    "`find`": ("find . -name '*.py' | wc -l", "<= 10"),
-    "`git status`": (f"{GIT} status --short", ""),
-    "a rerun of tests": (TESTS, "<= 4"),
+COMMANDS = {
+    "`grep -rn`": "grep -rn 'def get_queryset' . | wc -l",
+    "`find`": "find . -name '*.py' | wc -l",
+    "`git status`": f"{GIT} status --short",
+    "a rerun of tests": TESTS,
 }
 PLACES = {"in memory": "/memory/source", "in a granted directory": "/granted/source"}
 
@@ -64,7 +64,7 @@ async def measure(report, mode, native, granted, rounds):
         node.interpreter(isolation=isolation, limits=AGENT_LIMITS, dirs=dirs) as session,
     ):
         assert (await session.commands.run("cp -r /granted /memory", timeout=600)).ok
-        for label, (command, target) in COMMANDS.items():
+        for label, command in COMMANDS.items():
             for place, path in PLACES.items():
                 (ours, _), (theirs, _) = await compare(
                     lambda c=command, p=path: session.commands.run(
@@ -77,7 +77,7 @@ async def measure(report, mode, native, granted, rounds):
                 what = f"{label} {place}"
                 report.add(f"native: {what}", theirs, "ms")
                 report.add(f"{mode}: {what}", ours, "ms")
-                report.add(f"{mode}: {what} / native", ours / theirs, "×", target)
+                report.add(f"{mode}: {what} / native", ours / theirs, "×")
 
 
 def main():

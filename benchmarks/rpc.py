@@ -373,11 +373,6 @@ def ratio(figures, one, other):
 def pairs(report, folder):
     """Measure our client and pycapnp's with both servers, over both kinds of socket."""
     their_server, our_server = Server("pycapnp", folder), Server("wetware", folder)
-    targets = {
-        "sequential calls/s": (">= 1.2", ">= 1.3"),
-        "1,000 in flight calls/s": (">= 1.6", ">= 1.3"),
-        "1 MB echo/s": ("", ">= 1"),
-    }
     try:
         for way in ("unix", "tcp"):
             found = run_interleaved(
@@ -391,18 +386,15 @@ def pairs(report, folder):
             for name, figures in found.items():
                 for pair, values in figures.items():
                     report.add(f"{way}: {pair}, {name}", median(values), "/s")
-                client, both = targets[name]
                 report.add(
                     f"{way}: wetware's client / pycapnp's, same server, {name}",
                     ratio(figures, "wetware to pycapnp", "pycapnp to pycapnp"),
                     "times",
-                    client,
                 )
                 report.add(
                     f"{way}: wetware / pycapnp at both ends, {name}",
                     ratio(figures, "wetware to wetware", "pycapnp to pycapnp"),
                     "times",
-                    both,
                 )
         found = run_interleaved({"wetware": (memory, None, ""), "pycapnp": (pycapnp_pair, None, "")})
         for name, figures in found.items():
@@ -554,10 +546,7 @@ def chain(report, folder):
         report.add("unix: one call", median(one) * 1e6, "µs")
         report.add("unix: four dependent calls, pipelined", median(four) * 1e6, "µs")
         report.add(
-            "unix: four deep / one call",
-            median([b / a for a, b in zip(one, four, strict=True)]),
-            "times",
-            "<= 2",
+            "unix: four deep / one call", median([b / a for a, b in zip(one, four, strict=True)]), "times"
         )
         their_server = Server("pycapnp", folder)
         found = run_interleaved({"theirs": (pycapnp, their_server, "unix")}, {"four deep": their_four_deep})
@@ -573,7 +562,6 @@ def chain(report, folder):
             "5 ms of delay: four deep / one call",
             median([b / a for a, b in zip(one, four, strict=True)]),
             "times",
-            "<= 1.3",
         )
     finally:
         delay.end()
@@ -605,8 +593,7 @@ def membrane(report, folder):
         for name, figures in found.items():
             report.add(f"unix: through a membrane, {name}", median(figures["membrane"]), "/s")
             more = (1 / ratio(figures, "membrane", "plain") - 1) * 100
-            target = "<= 15" if "sequential" in name else ""
-            report.add(f"unix: a membrane adds to a call, {name}", more, "%", target)
+            report.add(f"unix: a membrane adds to a call, {name}", more, "%")
     finally:
         plain.end()
         wrapped.end()

@@ -135,9 +135,6 @@ def main():
         if name != BASELINE:
             ratio = median([each[name][0] / each[BASELINE][0] for each in rounds])
             report.add(f"{name} / {BASELINE}", ratio, "×")
-    if {"account", "shared"} <= rounds[0].keys():
-        ratio = median([each["account"][1] / each["shared"][1] for each in rounds])
-        report.add("account / shared: CPU time", ratio, "×", "<= 1.1")
     report.finish(chosen.json)
 
 

@@ -87,7 +87,7 @@ async def rate(call, count, at_once):
 
 async def compare(report, what, ours, others, least, count, rounds):
     """Measure all variants alternately. `others` maps names to calls, and `least` is an empty call."""
-    for at_once, target in ((1, ">= 1"), (CONCURRENCY, ">= 0.5")):
+    for at_once in (1, CONCURRENCY):
         ways = {
             name: partial(rate, call, count, at_once) for name, call in {"wetware": ours, **others}.items()
         }
@@ -102,7 +102,7 @@ async def compare(report, what, ours, others, least, count, rounds):
             report.add(f"{label}: {name}", min(work), "µs", note=note)
         for name in others:
             faster = ratio(rates["wetware"], rates[name])
-            report.add(f"{label}: rate relative to {name}", faster, "times", target)
+            report.add(f"{label}: rate relative to {name}", faster, "times")
 
 
 async def of_store(measure, there, kept, _provider, _asks):

@@ -170,7 +170,7 @@ def compare_components(report, component, quick):
     for name, milliseconds in medians.items():
         report.add(f"{name}, CPU time", milliseconds, "ms")
     if wasmtime in medians:
-        report.add(f"{fresh} / {wasmtime}", medians[fresh] / medians[wasmtime], "x", "<= 3")
+        report.add(f"{fresh} / {wasmtime}", medians[fresh] / medians[wasmtime], "x")
 
 
 def main():

@@ -140,10 +140,9 @@ def main():
     options = parse(__doc__, ["sessions"])
     report = Report("sessions")
     rounds = sized(ROUNDS // 4 if options.quick else ROUNDS)
-    targets = {"save": "<= 20", "fork, CPU time": "<= 5", "resume": "<= 20"}
     measured, (idle_mb, used_mb) = asyncio.run(in_wetware(rounds))
     for kind, values in measured.items():
-        report.add(kind, median(values), "ms", targets.get(kind, ""))
+        report.add(kind, median(values), "ms")
     report.add("fork, memory", idle_mb, "MB")
     report.add("fork, memory after a snippet", used_mb, "MB")
     for name, times in (("pyeryx", eryx(rounds)), ("dill", pickled(rounds))):

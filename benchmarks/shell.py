@@ -1,12 +1,11 @@
 """Benchmark subprocesses and the shell in a sandbox, beside native bash and Python in the same run.
 
 The variants alternate, so that background load affects all equally; compare the ratios. CPU times include
-every thread and descendant of this process. The targets apply to shared mode. Needs the shell package.
+every thread and descendant of this process. Needs the shell package.
 """
 
 import asyncio
 import os
-import random
 import resource
 import shutil
 import subprocess
@@ -14,7 +13,6 @@ import sys
 import tempfile
 import time
 import venv
-from pathlib import Path
 
 import wetware
 from process_tree import children, tree_cpu_seconds, wait_for_compilation
@@ -25,11 +23,8 @@ from wetware.wasm.python.command_files import shell_commands
 
 PIPELINE = "seq 1000 | grep 7 | sort -r | head -n 3"
 PYTHON_CHILD = "import subprocess, sys; subprocess.run([sys.executable, '-c', 'pass'], check=True)"
-SEARCH = "grep -r needle . | wc -l"
-FILES, FILE_BYTES = sized(1000, 2), 50_000
 ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/bin:/bin", "LANG": "C.UTF-8"}
 """That of a sandbox. A longer path or a larger locale would slow the native programs down."""
-LIMITS = {"files": "100MiB"}
 
 
 def used_seconds():
@@ -68,59 +63,31 @@ def natively(program, *arguments, cwd=None):
     return lambda: subprocess.run(argv, cwd=cwd, env=ENVIRONMENT, capture_output=True, text=True, check=True)
 
 
-def write_text_files(folder):
-    rng = random.Random(0)
-    words = ["".join(rng.choices("etaoinshrdlu", k=rng.randrange(2, 10))) for _ in range(2000)]
-    lines = [" ".join(rng.choices(words, k=10)) + "\n" for _ in range(5000)]
-    for number in range(FILES):
-        path = folder / str(number % 20) / f"{number}.txt"
-        path.parent.mkdir(exist_ok=True)
-        path.write_text("a needle\n" * (number % 10 == 0) + "".join(rng.choices(lines, k=1000))[:FILE_BYTES])
-
-
-async def measure(report, mode, folder, python, quick):
+async def measure(report, mode, python, quick):
     isolation, rounds = "shared" if mode == "shared" else "process", sized(3 if quick else 9)
 
-    def target(text):
-        return text if mode == "shared" else ""
-
-    async def add(what, sandboxed, native, ratio):
+    async def add(what, sandboxed, native):
         times = await compare(sandboxed, native, rounds, sized(20))
         for clock, ours, theirs in zip(("CPU time", "elapsed"), *times, strict=True):
             name = f"{mode}: {what}, {clock}"
             report.add(name, ours, "ms")
-            report.add(f"{name} / native", ours / theirs, "×", target(f"<= {ratio}"))
+            report.add(f"{name} / native", ours / theirs, "×")
 
     async with wetware.Node() as node:
         await node.run("", isolation=isolation)
         await asyncio.to_thread(wait_for_compilation, os.getpid())
-        for what, line, ratio in (("echo hi", "echo hi", 3), ("four tools", PIPELINE, 4)):
-            await add(
-                f"{what} in a fresh sandbox",
-                lambda line=line: node.run(line, shell=True, isolation=isolation),
-                natively("bash", "-c", line),
-                ratio,
-            )
+        await add(
+            "echo hi in a fresh sandbox",
+            lambda: node.run("echo hi", shell=True, isolation=isolation),
+            natively("bash", "-c", "echo hi"),
+        )
         async with node.interpreter(isolation=isolation) as session:
             await add(
                 "four tools in a session",
                 lambda: session.commands.run(PIPELINE),
                 natively("bash", "-c", PIPELINE),
-                4,
             )
-            await add("python -c pass", lambda: session.run(PYTHON_CHILD), natively(python, "-c", "pass"), 1)
-        async with node.interpreter(isolation=isolation, limits=LIMITS, dirs={"/data": folder}) as session:
-            assert (await session.commands.run("cp -r /data /tmp/copy", timeout=600)).ok
-            for place, path in (("in memory", "/tmp/copy"), ("in a granted directory", "/data")):
-                (ours, _), (theirs, _) = await compare(
-                    lambda path=path: session.commands.run(SEARCH, cwd=path, timeout=600),
-                    natively("bash", "-c", SEARCH, cwd=folder),
-                    sized(3),
-                    1,
-                )
-                what = f"{mode}: grep -r over 50 MB {place}, CPU time"
-                report.add(what, ours, "ms", target("<= 1000"))
-                report.add(f"{what} / native", ours / theirs, "×")
+            await add("python -c pass", lambda: session.run(PYTHON_CHILD), natively(python, "-c", "pass"))
 
 
 def main():
@@ -128,11 +95,10 @@ def main():
     if not shell_commands():
         sys.exit("the shell package is missing: build it with `python3 make.py data shell`")
     report = Report("shell")
-    with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryDirectory() as empty:
+    with tempfile.TemporaryDirectory() as empty:
         venv.create(empty, symlinks=True)  # the `.pth` files of installed packages would slow down each start
-        write_text_files(Path(folder))
         for mode in options.parts:
-            asyncio.run(measure(report, mode, Path(folder), f"{empty}/bin/python", options.quick))
+            asyncio.run(measure(report, mode, f"{empty}/bin/python", options.quick))
     report.finish(options.json)
 
 

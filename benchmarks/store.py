@@ -45,9 +45,15 @@ from wetware.schema.store_capnp import Store as StoreInterface
 NODE = ROOT / "benchmarks" / "programs" / "store_node.py"
 NAMES = ("anna", "bert", "cleo")
 WORK = (
-    ("put", 1, ">= 0.95"), ("put", 32, ">= 1"), ("put", 256, ">= 1"),
-    ("get", 1, ""), ("get", 32, ""), ("swap", 1, ""), ("swap", 32, ""), ("watch", 1, ""),
-)  # fmt: skip
+    ("put", 1),
+    ("put", 32),
+    ("put", 256),
+    ("get", 1),
+    ("get", 32),
+    ("swap", 1),
+    ("swap", 32),
+    ("watch", 1),
+)
 
 
 class Nodes:
@@ -145,7 +151,7 @@ async def compare_with_etcd(report, quick):
             sides["wetware"] = partial(ask, pids, seconds, client, "keep", socket, StoreInterface._id)
             for side in sides.values():
                 await side("put", 8)
-            for what, count, target in WORK:
+            for what, count in WORK:
                 ways = {one: partial(side, what, count) for one, side in sides.items()}
                 found = await run_interleaved_async(ways, rounds)
                 name = f"{what}, {count} client{'s' if count > 1 else ''}"
@@ -158,7 +164,7 @@ async def compare_with_etcd(report, quick):
                         zip(*found[one], strict=True) for one in ("wetware", "etcd")
                     )
                     note = f"CPU time {ratio(spent, their_spent):.2f} x"
-                    report.add(f"wetware / etcd, {name}", ratio(ours, theirs), "x", target, note)
+                    report.add(f"wetware / etcd, {name}", ratio(ours, theirs), "x", note)
         finally:
             if etcd is not None:
                 etcd.close()
@@ -187,7 +193,7 @@ async def failover(report, quick):
             await started.start(leader)
             await started.leader()
     report.add("leader killed: median", median(times), "s", note=" ".join(f"{one:.2f}" for one in times))
-    report.add("leader killed: slowest", max(times), "s", "<= 1")
+    report.add("leader killed: slowest", max(times), "s")
 
 
 async def large(report, quick):

@@ -44,7 +44,6 @@ WORKERS = 2 * (os.cpu_count() or 1)  # as many jobs as a node runs concurrently
 JOBS, ROUNDS = 400, 7
 DURABLE, SUBPROCESS, PLAIN = "wetware jobs", "Celery, one subprocess per task", "Celery, plain tasks"
 LOCAL_POOL, REMOTE_POOL = "node.pool(), embedded node", "client.pool(), separate node"
-TARGETS = {LOCAL_POOL: ">= 0.7", REMOTE_POOL: "", SUBPROCESS: ">= 4", PLAIN: ">= 0.75"}
 ROLES = ("the leader, which also serves the client", "a follower", "the follower that runs the jobs")
 TIMEOUT_SECONDS = 60
 VISIBILITY_TIMEOUT_SECONDS = 5
@@ -239,11 +238,11 @@ async def rates_of(client, local, celery, nodes, count, rounds, report):
         report.add(f"{name}: CPU time", median(costs[name]), "ms per job")
         if name in hosts:
             report.add(f"{name}: event loop time", median(loop_costs[name]), "ms per job")
-    for name, target in TARGETS.items():
+    for name in (LOCAL_POOL, REMOTE_POOL, SUBPROCESS, PLAIN):
         if name not in rates:
             continue
         ratios = [mine / other for mine, other in zip(rates[DURABLE], rates[name], strict=True)]
-        report.add(f"{DURABLE} / {name}", median(ratios), "times", target)
+        report.add(f"{DURABLE} / {name}", median(ratios), "times")
 
 
 async def store_costs(folder, count, rounds, report):

@@ -39,9 +39,9 @@ COSTLY_PARTS = {
     "store": ["requests"],
 }
 """The parts that first install or compile something large. Only the slow suite runs them."""
-GO_CLIENT_PARTS = {"compiled": ["calls", "puts"], "peers": ["calls"], "raft": ["puts"]}
+GO_CLIENT_PARTS = {"peers": ["calls"]}
 """The parts that the slow suite runs again with the Go client."""
-INCOMPLETE_TABLES = {"compiled", "packages", "raft", "serving", "snippets", "store", "topics"}
+INCOMPLETE_TABLES = {"packages", "serving", "store", "topics"}
 """The tables of performance.md that need a costly build, or whose rows are named after a full size."""
 
 

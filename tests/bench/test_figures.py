@@ -23,7 +23,7 @@ JOB_ROWS = {
 }
 OLD_PAGE = "".join(
     f"<!-- figures: {name} -->\nold\n<!-- end -->\n"
-    for name in ("capacity_costs", "capacity_cores", "raft", "machine")
+    for name in ("capacity_costs", "capacity_cores", "store", "machine")
 )
 
 
@@ -72,6 +72,14 @@ def test_every_documented_benchmark_can_be_run_by_make(figures):
     assert not [name for name in names if "__main__" not in (BENCHMARKS / f"{name}.py").read_text()]
 
 
+def test_published_headlines_and_conditions_match_the_committed_results(figures):
+    conditions = json.loads(figures.CONDITIONS_FILE.read_text())
+    assert conditions.keys() == figures.RUNS.keys()
+    published = " ".join(word for page in figures.PAGES for word in page.read_text().split())
+    for render in figures.headlines, figures.machine:
+        assert " ".join(word for line in render(conditions) for word in line.split()) in published
+
+
 def test_capacity_tables_are_derived_from_the_results_for_jobs(regenerate_jobs):
     page = regenerate_jobs()
     assert "| 1 ms | 700/s per node |" in page
@@ -79,7 +87,7 @@ def test_capacity_tables_are_derived_from_the_results_for_jobs(regenerate_jobs):
     assert "| 1.2 ms | 580/s per cluster |" in page
     assert "| 10 ms | 8 | 4 |" in page
     assert "| 100 ms | 71 | 36 |" in page
-    assert "<!-- figures: raft -->\nold\n" in page
+    assert "<!-- figures: store -->\nold\n" in page
 
 
 def test_new_conditions_replace_only_those_of_their_table(regenerate_jobs):
@@ -88,7 +96,7 @@ def test_new_conditions_replace_only_those_of_their_table(regenerate_jobs):
         "| `jobs` | 2 CPUs (Z80, AVX2) | Python 3, wasmtime 1 | compiled modules, optimised interpreter |"
         in page
     )
-    assert (page.count("`jobs`"), page.count("`raft`")) == (1, 1)
+    assert (page.count("`jobs`"), page.count("`store`")) == (1, 1)
 
 
 @pytest.mark.parametrize(

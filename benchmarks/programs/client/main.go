@@ -1,14 +1,12 @@
 // A compiled benchmark client, so that the client's language does not affect a comparison of servers.
 //
-//	client etcd HOST:PORT CLIENTS SECONDS             puts to etcd
-//	client raft SOCKET INTERFACE CLIENTS SECONDS      puts to a Raft member of wetware
 //	client keep-etcd HOST:PORT WHAT CLIENTS SECONDS   put, get, swap (a transaction) or watch, with etcd
 //	client keep SOCKET INTERFACE WHAT CLIENTS SECONDS the same with a store of wetware
 //	client serve SOCKET                               serves an Echo on go-capnp, until its standard input ends
-//	client calls SOCKET [AT_ONCE]                     calls an Echo
+//	client calls SOCKET                               calls an Echo
 //
 // For puts, it prints the rate per second and the median latency in milliseconds. For calls, it prints the
-// rate per second, both sequentially and with 1,000 (or the requested number) in flight.
+// rate per second, both sequentially and with 1,000 in flight.
 package main
 
 import (
@@ -39,14 +37,6 @@ func seconds(word string) time.Duration {
 func main() {
 	var err error
 	switch words := os.Args[1:]; words[0] {
-	case "etcd":
-		err = etcd(words[1], number(words[2]), seconds(words[3]))
-	case "raft":
-		id, wrong := strconv.ParseUint(words[2], 0, 64)
-		if wrong != nil {
-			panic(wrong)
-		}
-		err = raft(words[1], id, number(words[3]), seconds(words[4]))
 	case "keep-etcd":
 		client, wrong := clientv3.New(
 			clientv3.Config{Endpoints: []string{words[1]}, DialTimeout: 10 * time.Second})
@@ -67,11 +57,7 @@ func main() {
 	case "serve":
 		err = serve(words[1])
 	case "calls":
-		atOnce := []uint64{1, 1000}
-		if len(words) > 2 {
-			atOnce = []uint64{uint64(number(words[2]))}
-		}
-		err = calls(words[1], atOnce)
+		err = calls(words[1], []uint64{1, 1000})
 	default:
 		err = fmt.Errorf("there is no %q", words[0])
 	}
