@@ -51,6 +51,7 @@ class Release:
     address: str
     base: str
     tag: str
+    builder: str = "podman"
 
     def files(self) -> list[Path]:
         """Return the files to publish, without the checksums."""
@@ -113,8 +114,18 @@ def wheel(release: Release) -> None:
     call("wasm-opt", "--version")
     archive = release.only(f"wetware-{__version__}.tar.gz", "source")
     with tempfile.TemporaryDirectory() as scratch:
-        command = sys.executable, "-m", "pip", "wheel", "--no-deps", "--wheel-dir", scratch, archive
-        call(*command, WETWARE_COMPILED="1", WETWARE_OPTIMIZED="1")
+        # pip's cache would supply the wheel of an earlier archive with this path.
+        options = "--no-deps", "--no-cache-dir", "--wheel-dir", scratch
+        call(
+            sys.executable,
+            "-m",
+            "pip",
+            "wheel",
+            *options,
+            archive,
+            WETWARE_COMPILED="1",
+            WETWARE_OPTIMIZED="1",
+        )
         (built,) = Path(scratch).iterdir()
         for old in release.folder.glob(_own_wheel()):
             old.unlink()
@@ -155,13 +166,9 @@ def checksums(release: Release) -> None:
     (release.folder / "SHA256SUMS").write_text("".join(lines), encoding="utf-8")
 
 
-def _image_builder() -> str:
-    return next(filter(shutil.which, ("podman", "docker", "buildah")), "podman")
-
-
 def _build_image(release: Release, name: str, file: str, context: Path) -> None:
     options = "--build-arg", f"BASE={release.base}", "-t", f"localhost/{name}:{__version__}"
-    call(_image_builder(), "build", *options, "-f", ROOT / "deploy" / file, context)
+    call(release.builder, "build", *options, "-f", ROOT / "deploy" / file, context)
 
 
 def image(release: Release) -> None:
@@ -222,6 +229,8 @@ def main(arguments: list[str]) -> None:
     parser.add_argument("--address", help="where users find the files; default: the release, else the folder")
     base = f"docker.io/library/python:3.{sys.version_info.minor}-slim"
     parser.add_argument("--base", default=base, help="the base image; default: %(default)s")
+    builder = next(filter(shutil.which, ("podman", "docker")), "buildah")
+    parser.add_argument("--builder", default=builder, help="builds the images; default: %(default)s")
     parser.add_argument("--tag", default=TAG, help="the tag to check")
     given = parser.parse_args(arguments)
     if unknown := [name for name in given.steps if name not in STEPS]:
@@ -234,7 +243,7 @@ def main(arguments: list[str]) -> None:
     address = given.address or (published if given.repository else folder.as_uri())
     for name in given.steps or DEFAULT_STEPS:
         say(f"release step: {name}")
-        STEPS[name](Release(folder, given.repository, address, given.base, given.tag))
+        STEPS[name](Release(folder, given.repository, address, given.base, given.tag, given.builder))
 
 
 if __name__ == "__main__":
