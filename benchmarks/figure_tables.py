@@ -278,10 +278,13 @@ def native(found):
 
 def libraries(found):
     """Build a table of times relative to native CPython, with three workloads in each row."""
-    cells = [cell for row in found["rows"] for cell in (row["what"], rounded(row["value"]))]
+    rows = [row for row in found["rows"] if row["unit"] == "× native"]
+    cells = [cell for row in rows for cell in (row["what"], rounded(row["value"]))]
     yield header(*["workload", "× native"] * 3)
     for start in range(0, len(cells), 6):
         yield line(*(cells + [""] * 4)[start : start + 6])
+    for row in found["rows"][len(rows) :]:
+        yield f"\nWithout files and packages, the geometric mean is {rounded(row['value'])} times Pyodide's."
 
 
 def busy(found):

@@ -87,6 +87,8 @@ BASELINE_COMMANDS = {
     "Erlang/OTP": ("erl", "-noshell", "-eval", "io:put_chars(erlang:system_info(otp_release)), halt()."),
     "etcd": ("etcd", "--version"),
     "nats-server": ("nats-server", "--version"),
+    "Node.js": ("node", "--version"),
+    "Pyodide": ("node", "-p", f"require({str(RESULTS_DIRECTORY / 'node_modules/pyodide')!r}).version"),
     "pyeryx": (
         os.environ.get("ERYX_PYTHON", sys.executable),
         *("-c", "from importlib.metadata import version; print(version('pyeryx'))"),

@@ -33,6 +33,7 @@ from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.python.interpreters import RECOMPILE_DELAY_SECONDS
 
 WORKLOADS = PROGRAMS / "workloads.py"
+PYODIDE = PROGRAMS.parents[1] / "build/bench/node_modules/pyodide"
 FILE_WORKLOADS = "add_file_workloads('memory', {!r}); add_file_workloads('granted', {!r})"
 SERVER = """
 import sys
@@ -98,6 +99,8 @@ async def compare(report, name, sandboxed, native, rounds):
 async def measure_workloads(report, start, folder, names, rounds):
     source = WORKLOADS.read_text(encoding="utf-8")
     native = Peer(native_python(), "-I", "-c", source + FILE_WORKLOADS.format("/dev/shm", folder) + SERVER)
+    pyodide = PYODIDE.exists() and Peer("node", PROGRAMS / "pyodide.mjs", PYODIDE, WORKLOADS)
+    beside_pyodide = []
     async with start() as session:
         await session.run(source + FILE_WORKLOADS.format("/tmp", "/granted"))
         ways = persistent_variant(session), native
@@ -106,7 +109,19 @@ async def measure_workloads(report, start, folder, names, rounds):
                 await way(name, 1)
             repetitions = math.ceil(NATIVE_SECONDS / max((await native(name, 1))[0], 1e-4))
             await compare(report, name, *(partial(way, name, repetitions) for way in ways), rounds)
-    native.close()
+            if pyodide and not name.startswith("files."):
+                await pyodide(name, repetitions)  # its engine optimises code once that has run
+                both = {
+                    "ours": partial(ways[0], name, repetitions),
+                    "theirs": partial(pyodide, name, repetitions),
+                }
+                runs = await run_interleaved_async(both, rounds)
+                if len({result for each in runs.values() for _, result in each}) != 1:
+                    sys.exit(f"{name}: Pyodide's result differs: {runs}")
+                beside_pyodide.append(ratio(*([seconds for seconds, _ in each] for each in runs.values())))
+    for peer in filter(None, (native, pyodide)):
+        peer.close()
+    return beside_pyodide
 
 
 async def measure_package(report, start, folder, name, rounds):
@@ -151,11 +166,12 @@ async def measure(report, folder, parts, quick):
         await node.prepare(isolation=sized("process", "shared"))
         dirs = [wetware.Dir(folder, "/granted", writable=True)]
         start = partial(node.interpreter, isolation="process", limits=AGENT_LIMITS, dirs=dirs)
-        await measure_workloads(
+        beside_pyodide = await measure_workloads(
             report, start, folder, [each for each in parts if each not in PACKAGES], rounds
         )
         for name in (each for each in parts if each in PACKAGES):
             await measure_package(report, start, folder, name, 1 if quick else rounds)
+    return beside_pyodide
 
 
 def main():
@@ -166,8 +182,10 @@ def main():
         sys.exit("the shell package is missing: build it with `python3 make.py data shell`")
     report = Report("libraries")
     with tempfile.TemporaryDirectory() as folder:
-        asyncio.run(measure(report, folder, options.parts, options.quick))
+        beside_pyodide = asyncio.run(measure(report, folder, options.parts, options.quick))
     report.add("geometric mean", geometric_mean(row.value for row in report.rows), "× native")
+    if beside_pyodide:
+        report.add("without files and packages", geometric_mean(beside_pyodide), "× Pyodide")
     report.finish(options.json)
 
 
