@@ -52,7 +52,8 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.addresses import Address, addresses_of
 from wetware.cluster.net.dial_pacer import DialPacer
 from wetware.cluster.net.dialer import UnreachableError
-from wetware.errors import BrokenError, ClosedError, NodeLostError, WetwareError
+from wetware.errors import BrokenError, ClosedError, LocalError, NodeLostError, WetwareError
+from wetware.pool.core.placement import named
 from wetware.schema.cluster_capnp import View_Handler_Server
 from wetware.work_methods import RemoteWorkMethods
 
@@ -218,14 +219,21 @@ class ClusterClient(RemoteWorkMethods):
             finding.result()
 
     async def at(self, peer: PeerId | str) -> RemoteNode:
-        """Return a node of the cluster, over a direct connection if possible.
+        """Return a node of the cluster by its peer id or name, over a direct connection if possible.
 
         Raises the same errors as `reached` and `RemoteNode.dial`.
         """
         here = await self.reached()
         if str(peer) == here.peer:
             return here
-        peer = PeerId.parse(str(peer))
+        try:
+            peer = PeerId.parse(str(peer))
+        except LocalError as invalid:
+            try:
+                found = named(await self.nodes(), str(peer))
+            except WetwareError as error:
+                raise LocalError(f"{invalid}; as a name: {error}") from None
+            return await self.at(PeerId.parse(found.peer))
         if not self._trust.allows(peer):
             self._others.pop(peer, None)  # it may have been accepted when this connection was made
         return await self._connect_directly(peer) or await here.dial(peer) or here

@@ -153,6 +153,10 @@ _GRANT_HINTS_BY_CAPABILITY: dict[str, _HintByAudience] = {
     "blobs": {"cluster": "--blobs gives it those of its node"},
     "capability store": {
         "shell": "--cap-store gives it one",
+        **dict.fromkeys(
+            ("cluster", "durable"),
+            "--cap-store gives it one; jobs and services can only call a name: --capability VARIABLE=NAME",
+        ),
         **dict.fromkeys(("python", "snippet"), "cap_store=True gives it one"),
     },
     "http": {
