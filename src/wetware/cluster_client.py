@@ -53,7 +53,6 @@ from wetware.cluster.net.addresses import Address, addresses_of
 from wetware.cluster.net.dial_pacer import DialPacer
 from wetware.cluster.net.dialer import UnreachableError
 from wetware.errors import BrokenError, ClosedError, LocalError, NodeLostError, WetwareError
-from wetware.pool.core.placement import named
 from wetware.schema.cluster_capnp import View_Handler_Server
 from wetware.work_methods import RemoteWorkMethods
 
@@ -229,8 +228,11 @@ class ClusterClient(RemoteWorkMethods):
         try:
             peer = PeerId.parse(str(peer))
         except LocalError as invalid:
+            from wetware.pool.core.placement import named
+
             try:
-                found = named(await self.nodes(), str(peer))
+                await self.nodes()
+                found = named(self.members, str(peer))
             except WetwareError as error:
                 raise LocalError(f"{invalid}; as a name: {error}") from None
             return await self.at(PeerId.parse(found.peer))

@@ -464,7 +464,8 @@ class Node(WorkMethods):
             await self._running_components[3].worker_code_cache.finish_compilation(program)
         if packages and (isolated or not imports):
             await compile_modules(self, packages, imports, isolation)
-        await self._running_components[3].interpreters.finish_recompilation()
+        if not isolated:  # workers do not run that code
+            await self._running_components[3].interpreters.finish_recompilation()
 
     def interpreter(
         self,

@@ -14,7 +14,7 @@ import pytest
 import release
 
 from wetware.base import prebuilt
-from wetware.base.extras import ALL_EXTRAS
+from wetware.base.extras import ALL_EXTRAS, extra_command
 from wetware.base.package_extras import extra_advice
 from wetware.cli import prebuilt_extras
 from wetware.cli.app import run_command_line
@@ -119,3 +119,9 @@ def test_hints_name_the_command_only_in_a_release(publish):
     assert all("make.py data" in each and "ww install" not in each for each in hints())
     publish()
     assert all("make.py" not in each and "ww install" in each for each in hints())
+
+
+def test_hint_in_a_project_of_uv_survives_its_next_sync(tmp_path, monkeypatch):
+    monkeypatch.setattr(sys, "prefix", str(tmp_path / ".venv"))
+    (tmp_path / "uv.lock").touch()
+    assert extra_command("mcp") == "uv add 'mcp>=2,<3'"

@@ -31,6 +31,7 @@ def here(tmp_path, monkeypatch):
         ("data:rw", "data", "data", True),
         ("data:/in", "data", "/in", False),
         ("data:/in:rw", "data", "/in", True),
+        ("data::/in:rw", "data", "/in", True),
         (".", ".", ".", False),
         ("a\\:b:/in", "a:b", "/in", False),
         ("rw", "rw", "rw", False),

@@ -325,6 +325,9 @@ WRONG = {
         "main function and without -mexec-model=reactor or -buildmode=c-shared"
     ),
     # for another host
+    f'(module (import "wasi:http/types" "f" (func)) {COMMAND})': (
+        "the program imports wasi:http/types.f, which this host does not provide; make it a component"
+    ),
     f'(module (import "env" "emscripten_resize_heap" (func)) {COMMAND})': (
         "the program imports env.emscripten_resize_heap, which this host does not provide; it was built by "
         "Emscripten for a browser: build it for wasm32-wasi, as `ww build` does, or with -sSTANDALONE_WASM"

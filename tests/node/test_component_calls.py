@@ -123,6 +123,7 @@ async def test_invalid_arguments_fail_only_their_call(start):
             await call
     assert (await plugin._as(HostObject).call(method="echo", arguments=b"[")).raised == "TypeError"
     assert await plugin.echo([]) == []
+    assert await plugin.echo([{key.replace("_", "-"): value for key, value in A_LINE.items()}]) == [A_LINE]
 
 
 async def test_calls_run_in_order_and_wait_during_a_pause(start):

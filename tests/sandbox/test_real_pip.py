@@ -2,7 +2,9 @@
 
 import contextlib
 import re
+from pathlib import Path
 
+import coverage
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from memory_cluster import Cluster
@@ -149,3 +151,15 @@ async def test_snippet_uses_the_real_pip(node):
 async def test_pip_fails_if_nothing_is_installable(node, isolation):
     async with node.interpreter(isolation=isolation) as python:
         assert "tree is not installable here" in await sh(python, "pip install tree", ok=False)
+
+
+async def test_coverage_reports_only_the_projects_files(node, index):  # noqa: F811 - a fixture
+    package = Path(coverage.__file__).parent
+    files = {str(path.relative_to(package.parent)): path.read_text() for path in package.glob("*.py")}
+    make_wheel(index, "coverage", files=files)
+    async with node.interpreter(installable=["coverage"]) as session:
+        await sh(
+            session, "pip install coverage; mkdir /w; echo 'import b, csv, venv' >/w/a.py; touch /w/b.py"
+        )
+        report = await sh(session, "cd /w && python -m coverage run a.py && python -m coverage report")
+    assert re.findall(r"(?m)^(\S+\.py) ", report) == ["a.py", "b.py"]

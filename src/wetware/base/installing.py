@@ -6,6 +6,7 @@ import shlex
 import shutil
 import sys
 from importlib.util import find_spec
+from pathlib import Path
 
 __all__ = ["install_command"]
 
@@ -16,6 +17,8 @@ def install_command(*packages: str) -> str:
     A plain `pip` often belongs to another Python, and environments created by uv have no pip.
     """
     python, wanted = shlex.quote(sys.executable or "python3"), shlex.join(packages)
+    if "--no-deps" not in packages and (Path(sys.prefix).parent / "uv.lock").is_file():
+        return f"uv add {wanted}"  # `uv sync` would remove what pip installs
     if find_spec("pip") is None and shutil.which("uv"):
         return f"uv pip install --python {python} {wanted}"
     missing = "" if find_spec("pip") is not None else f"{python} -m ensurepip && "

@@ -58,7 +58,7 @@ def _condensed(findings: Sequence[Finding]) -> list[Finding]:
     shown = [each for each in findings if each.what not in absent]
     if names := [name for name in absent.values() if not ALL_EXTRAS[name].requirements]:
         offered = [*filter(is_prebuilt, names)]
-        found = ", ".join(names) + (" of this release" if offered else "; in a checkout of wetware")
+        found = ", ".join(names) + ("" if offered else "; in a checkout of wetware")
         shown.append(Finding("sandbox extras", "missing", found, extra_command(*offered or names)))
     if names := [name for name in absent.values() if ALL_EXTRAS[name].requirements]:
         shown.append(

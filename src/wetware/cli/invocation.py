@@ -35,6 +35,7 @@ def parse_invocation(program: Program, method: str | None, words: Sequence[str])
         problem = "this component has no main function; call one of its functions with --invoke NAME"
         raise CommandError(problem, exit_code=ExitCode.NOT_RUNNABLE, hint=hint)
     if (function := functions.get(method := method.replace("-", "_"))) is None:
+        hint = "put the arguments after the file: --invoke NAME FILE 1 2" if "(" in method else hint
         raise CommandError(f"there is no function {method!r}", exit_code=ExitCode.USAGE, hint=hint)
     kinds = [*function.signature.parameters, *[None] * len(words)]
     return method, list(map(_parse_argument, kinds, words))

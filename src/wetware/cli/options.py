@@ -111,6 +111,8 @@ def parse_volume(text: str) -> VolumeGrant:
 
 def _split_mount(text: str, what: str) -> tuple[str, str, bool]:
     parts = [part.replace("\\:", ":") for part in re.split(r"(?<!\\):", text)]
+    if len(parts) > 2 and not parts[1] and parts[2].startswith(("/", ".")):  # wasmtime's HOST::GUEST
+        del parts[1]
     mode = parts.pop().lower() if len(parts) > 1 and parts[-1].lower() in {"ro", "rw"} else "ro"
     if len(parts) > 2 or not all(parts):
         raise ValueError(

@@ -39,7 +39,7 @@ _TOOL_DESCRIPTION: Final = """Run Python code. Returns its output, its last expr
 Args:
     source: the code; `await` is allowed at the top level.
     session: an optional name. Variables and files persist between calls with the same name. Without
-        it, the code runs in a new interpreter.
+        it, the code runs in a new interpreter. "default" has the files and packages of `run_shell`.
     stdin: the code's standard input.
     files: text files to create, by name ("a.csv" or "/mnt/data/a.csv").
     files_base64: binary files to create, by name, in base64.

@@ -338,7 +338,8 @@ def _with_advice(finding: Finding) -> str:
     if finding.extra and finding.package not in data_package.wheels():
         advice = f"wetware's extra `{finding.extra}` provides it, which only the operator can install"
     elif finding.usable and finding.kind in {Kind.NATIVE, Kind.VERSION}:
-        advice = f"the newest version of {finding.package} with a wheel for this sandbox is {finding.usable}"
+        newest = f"the newest version of {finding.package} with a wheel for this sandbox is {finding.usable}"
+        advice = advice or newest
     place = " that cannot run in this sandbox" * (finding.kind is Kind.NATIVE)
     return "; ".join(filter(None, (f"{finding}{place}", advice)))
 

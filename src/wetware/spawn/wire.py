@@ -151,7 +151,7 @@ def new_spawn_request(
             raise LocalError("cannot grant the cluster view: the spawning program does not have it")
         request.session.view = own.view
     if cap_store := given.get("cap_store"):
-        request.session.cap_store = own.cap_store if cap_store is True else as_capability(cap_store)
+        request.session.cap_store = own.cap_store if cap_store is True else capability_of(cap_store)
         if not request.session.cap_store:
             raise LocalError("cannot grant a capability store: this program was not granted one")
     if capabilities := given.get("capabilities"):

@@ -12,6 +12,7 @@ from importlib.machinery import ModuleSpec, SourceFileLoader
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.wrapping import wrap_method
 from wetware.guest import display
 from wetware.guest.runner import figures, trio_support
 from wetware.guest.runner.float_errors import warn_of_error_modes
@@ -194,6 +195,15 @@ def _keep_joblib_serial(module: ModuleType) -> None:
     vars(module)["mp"] = None
 
 
+def _hide_runner_from_coverage(module: ModuleType) -> None:
+    """Keep coverage.py from measuring the runner: its report would fail for lack of the sources."""
+
+    def reason(original: Callable[..., str | None], _self: object, file: str, frame: object) -> str | None:
+        return "is part of the interpreter" if file.startswith("/0/") else original(file, frame)
+
+    wrap_method(module.InOrOut, "check_include_omit_etc", reason)
+
+
 def _add_scripts_to_venv(module: ModuleType) -> None:
     """Give virtual environments `activate` and `pip`. The guest's standard library has no data files."""
 
@@ -232,6 +242,7 @@ MODULE_PATCHES: Final[dict[str, Callable[[Any], object]]] = {
     "_pytest.faulthandler": _disable_fault_handler,
     "altair": _show_altair,
     "anyio._backends._asyncio": _run_synchronously,
+    "coverage.inorout": _hide_runner_from_coverage,
     "joblib._multiprocessing_helpers": _keep_joblib_serial,
     "numpy": warn_of_32_bit_numpy,
     "numpy._core._ufunc_config": warn_of_error_modes,

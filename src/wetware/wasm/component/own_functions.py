@@ -72,7 +72,8 @@ def read_own_functions(engine: Engine, component: Component, *, is_callable: boo
         raise NotRunnableError([LocalError(f"{problem}; give it a smaller interface")]) from None
     problems: list[LocalError] = [
         ImportTypeError(
-            f"the import {each} cannot call a capability, because {each.problem}; change its type"
+            f"the import {each} cannot call a capability, because {each.problem}; change its type, "
+            "or do without it if it belongs to another host, such as Spin"
         )
         for each in imports
         if each.problem

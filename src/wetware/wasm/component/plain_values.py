@@ -160,6 +160,8 @@ def _from_sequence(kind: ValueType, items: list[object] | bytes, charge: ValueCh
 def _from_mapping(kind: ValueType, fields: dict[object, object], charge: ValueCharge) -> object:
     if kind.kind == "record":
         keys = list(map(python_name, kind.names))
+        if len(fields) <= len(keys) and not fields.keys() <= set(keys):
+            keys = list(kind.names)  # as `ww inspect` prints them
         if len(fields) > len(keys) or not fields.keys() <= set(keys):
             return None
         converted = []

@@ -177,10 +177,13 @@ def _missing_import_advice(wanted: Import) -> str:
             return "AssemblyScript builds for WASI with @assemblyscript/wasi-shim"
         case "env":
             return "link the library that defines it, or build for wasm32-wasi instead of a browser"
+        case module if ":" in module:  # an interface, as Spin's SDK imports them under wasm32-wasip1
+            return "make it a component: build it for wasm32-wasip2, or use `wasm-tools component new`"
         case _:
             return "build it without this import"
 
 
+_EXPORTS_ADVICE = "; to call its exports instead, build a component"
 _THREADS_ADVICE = "it was built with threads, but a guest has only one: build it without -pthread"
 _WASM_BINDGEN_ADVICE = "it was built for a browser: build it for wasm32-wasip1 without wasm-bindgen"
 _EMSCRIPTEN_IMPORT_PATTERN = re.compile(
@@ -195,9 +198,10 @@ def _start_export_problem(info: ModuleInfo) -> MissingStartError | None:
             return MissingStartError(
                 "missing export: _start; this is a library (it exports _initialize): build it as a command, "
                 "with a main function and without -mexec-model=reactor or -buildmode=c-shared"
+                + _EXPORTS_ADVICE
             )
         return MissingStartError(
-            "missing export: _start; build the program as a command, with a main function"
+            "missing export: _start; build the program as a command, with a main function" + _EXPORTS_ADVICE
         )
     if export.kind != "function":
         return MissingStartError(f"missing export: _start is a {export.kind}, not the main function")
