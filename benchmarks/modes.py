@@ -153,6 +153,11 @@ def runs_per_round(variant, work):
     return max(count, int(ROUND_SECONDS * 1000 / max(milliseconds_per_run(variant, work, count), 0.5)))
 
 
+def measure_turn(variant, work, count):
+    milliseconds_per_run(variant, work, sized(CONCURRENCY))  # the other works have displaced its idle workers
+    return milliseconds_per_run(variant, work, count)
+
+
 def has_bubblewrap():
     probe = ["bwrap", "--unshare-all", "--ro-bind", "/", "/", "true"]
     return shutil.which("bwrap") and subprocess.run(probe, capture_output=True, check=False).returncode == 0
@@ -190,7 +195,7 @@ def measure(works, round_count):
                 print(f"  {work} is skipped: {error}", file=sys.stderr)
         return [
             {
-                (work, name): milliseconds_per_run(variants[name], work, count)
+                (work, name): measure_turn(variants[name], work, count)
                 for (work, name), count in counts.items()
             }
             for _ in range(round_count)
