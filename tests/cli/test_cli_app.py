@@ -248,7 +248,7 @@ def test_completion_prints_a_shell_script(ww, shell):
 
 def test_completion_offers_commands_and_options(ww):
     done = ww(env={"_WW_COMPLETE": "bash_complete", "COMP_WORDS": "ww in", "COMP_CWORD": "1"})
-    assert done.stdout == b"plain,inspect\n"
+    assert done.stdout == b"plain,inspect\nplain,install\n"
     done = ww(env={"_WW_COMPLETE": "bash_complete", "COMP_WORDS": "ww run --dead", "COMP_CWORD": "2"})
     assert done.stdout == b"plain,--deadline\n"
 

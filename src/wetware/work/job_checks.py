@@ -8,7 +8,6 @@ import datetime as dt
 import inspect
 import logging
 import math
-import time
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -98,13 +97,13 @@ def validate_job_items(queue: str, jobs: object) -> Steps[dict[str, Any]]:
     return items
 
 
-def due_time(delay: float | str | dt.timedelta | dt.datetime) -> float:
+def due_time(delay: float | str | dt.timedelta | dt.datetime, now: float) -> float:
     """Return the Unix time at which a delayed job may start, or 0 if it need not wait."""
     if isinstance(delay, dt.datetime):
         if delay.utcoffset() is None:
             raise LocalError(f"invalid delay {delay}: give the time a zone, as `datetime.now(UTC)` does")
-        delay = max(0.0, delay.timestamp() - time.time())
-    return time.time() + seconds if (seconds := to_seconds("delay", delay)) else 0.0
+        delay = max(0.0, delay.timestamp() - now)
+    return now + seconds if (seconds := to_seconds("delay", delay)) else 0.0
 
 
 def check_group(group: object) -> None:

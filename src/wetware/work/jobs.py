@@ -299,7 +299,7 @@ class Jobs(PausableQueue, JobOutputs):
         )
         groups = await self._compute(validate_groups(items, group), len(items))
         check_integer("priority", priority)
-        due = due_time(delay)
+        due = due_time(delay, time.time())
         check_types(Mapping, files=files or {})
         if files and not files.keys() <= items.keys():
             raise LocalError(
