@@ -15,7 +15,7 @@ from typing import Self
 
 import pytest
 
-MAX_QUICK_SECONDS = 0.4
+MAX_QUICK_SECONDS = 0.3
 """The CPU time that the unmarked cases of a quick test function may take together."""
 RECORD_PATH = "tests/durations.json"
 
