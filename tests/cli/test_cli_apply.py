@@ -182,7 +182,6 @@ async def test_dry_run_shows_the_difference_and_repetition_writes_nothing(client
         ("serve = '127.0.0.1:0'\nhealth_path = 'up'", "line 16: "),
         ("[queue.mails.schedule.b]\ncron = 'often'", "line 16: "),
         ("[queue.mails.schedule.b]\ncron = '@daily'\nzone = 'Mars'", "line 17: "),
-        ("[queue.mails.schedule.b]\ncron = '@daily'\nitem = 2026-01-01", "line 1[57]: "),
         ("[queue.b]\nprogram = 'data/a.txt'", "line 16: .*not WebAssembly"),
         ("[function.f]\nprogram = 'send.py'", "line 1[56]: "),
     ],

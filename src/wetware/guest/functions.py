@@ -36,6 +36,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, cast
 
 from wetware.base import plain_data
+from wetware.base.plain_values import to_sendable
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError
 from wetware.guest import display, host, snapshot_resources, threads, unstarted
@@ -532,7 +533,7 @@ def continue_as_new(*arguments: object) -> NoReturn:
     the code that is registered now. Raises `LocalError` if an argument is not plain data.
     """
     _mine()
-    raise _ContinueAsNew(*plain_data.decode(plain_data.encode(arguments, large_numbers=True)))
+    raise _ContinueAsNew(*plain_data.decode(plain_data.encode(to_sendable(arguments), large_numbers=True)))
 
 
 class Reply:

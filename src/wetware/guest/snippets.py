@@ -202,8 +202,9 @@ class SnippetRunner:
             size = len(encoded := plain_data.encode(value, large_numbers=self._large_numbers))
         except LocalError:
             unstarted.note_result(value)
-            display.queue_display(value)
-            fields = self._plain_value_field(value)
+            # The stored value of durable work is for a program. A figure is not rendered twice.
+            with_records = not display.queue_display(value) and hints.IS_DURABLE[0]
+            fields = self._plain_value_field(value, with_records=with_records)
             describe = outcome.plain_repr if fields and self._inline_figures else outcome.safe_repr
             return {**fields, "repr": describe(value)}
         if size > self._max_value:
@@ -225,11 +226,11 @@ class SnippetRunner:
         _print_calls()
         return {"error": outcome.error_fields(error, text, self._max_value)}
 
-    def _plain_value_field(self, value: object) -> dict[str, Any]:
+    def _plain_value_field(self, value: object, *, with_records: bool) -> dict[str, Any]:
         """Return a reply field with the value as plain data, or {} if that is impossible or too large."""
         with contextlib.suppress(Exception):  # the snippet has succeeded, and its value still has a `repr`
             plain = to_plain(value, self._max_value // _BYTES_PER_ARRAY_ELEMENT)
-            if hints.IS_DURABLE[0]:  # the stored value is for a program
+            if with_records:
                 plain = to_sendable(plain)
             if len(plain_data.encode(plain, large_numbers=self._large_numbers)) <= self._max_value:
                 return {"value": plain}

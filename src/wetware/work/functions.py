@@ -155,16 +155,17 @@ class Functions:
 
     Args:
         access: the connection to the account's work.
+        data_only: whether arguments and answers need no conversion, because they come from a guest.
     """
 
-    def __init__(self, access: Access) -> None:
-        self._access = access
+    def __init__(self, access: Access, *, data_only: bool = False) -> None:
+        self._access, self._data_only = access, data_only or served_account(access) is not None
         self._queue = _FunctionResultRecords(access, FUNCTIONS_QUEUE)
 
     @property
     def capability(self) -> Server:
         """The capability that a guest receives when this object is granted to it; see `FunctionsObject`."""
-        return exported(FunctionsObject(self))
+        return exported(FunctionsObject(Functions(self._access, data_only=True)))
 
     async def _with_function_records(self, request: Callable[[Store], Awaitable[T]]) -> T:
         return await self._access.call_with_record_store(
@@ -234,8 +235,7 @@ class Functions:
         return given, origin
 
     def _plain(self, *values: object) -> list[object]:
-        """Convert dates, records and the like. What an account's guest sends is plain already."""
-        return [*values] if served_account(self._access) is not None else [*map(to_sendable, values)]
+        return [*values] if self._data_only else [*map(to_sendable, values)]
 
     async def _encode(self, value: object) -> bytes:
         """Encode plain data; in steps if it comes from an account's guest, because nothing changes that."""
