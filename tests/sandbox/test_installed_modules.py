@@ -64,7 +64,7 @@ async def test_module_works_within_the_command_that_installs_it_and_after_a_rest
     )
     async with node.interpreter(installable=["shapes"], isolation=isolation) as session:
         await session.run("x = 1; open('/kept', 'w').write('text')")
-        assert await python(session, script) == "42\n"
+        assert (await python(session, script)).splitlines()[-1] == "42"  # after a warning of pip
         assert "Run the snippet `%restart`" in (await session.run(USE)).stderr
         assert (await session.run("%restart")).ok
         result = await session.run(f"{USE}\n'x' in globals(), open('/kept').read()", timeout=900)

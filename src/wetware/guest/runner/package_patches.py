@@ -196,10 +196,11 @@ def _keep_joblib_serial(module: ModuleType) -> None:
 
 
 def _hide_runner_from_coverage(module: ModuleType) -> None:
-    """Keep coverage.py from measuring the runner: its report would fail for lack of the sources."""
+    """Keep coverage.py from measuring built-in modules: its report would fail for lack of the sources."""
 
     def reason(original: Callable[..., str | None], _self: object, file: str, frame: object) -> str | None:
-        return "is part of the interpreter" if file.startswith("/0/") else original(file, frame)
+        is_built_in = file.startswith(("/0/", "/python/", "/bundled/", "/world/")) and not Path(file).exists()
+        return "is part of the interpreter" if is_built_in else original(file, frame)
 
     wrap_method(module.InOrOut, "check_include_omit_etc", reason)
 
