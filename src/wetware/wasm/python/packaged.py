@@ -13,20 +13,22 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+from pathlib import Path
 from typing import TYPE_CHECKING
 
+from wetware.base.package_extras import COMPRESSION
+from wetware.base.private_paths import scratch_folder
 from wetware.wasm.engine import Component, Engine, Module
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.preparation import prepare
-from wetware.wasm.python import runner
-from wetware.wasm.python.interpreter_files import SUFFIXES, write_interpreter_files
+from wetware.wasm.python import data_package, runner
+from wetware.wasm.python.interpreter_files import SUFFIXES, prepare_linking, write_interpreter_files
 from wetware.wasm.python.optimizing import optimize
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
-    from pathlib import Path
 
-__all__ = ["build_packaged_files", "compile_into"]
+__all__ = ["add_template_code", "build_packaged_files", "compile_into"]
 
 
 def build_packaged_files(directory: Path) -> list[Path]:
@@ -40,6 +42,29 @@ def build_packaged_files(directory: Path) -> list[Path]:
     code = compile_into(directory, [units.component], units.modules.values())
     code += compile_into(directory, [units.component], units.modules.values(), worker=True)
     return [*(path.with_suffix(suffix) for suffix in SUFFIXES), *code]
+
+
+def add_template_code() -> None:
+    """Add the code that links the installed packages of `code-interpreter-v1`, for a container image.
+
+    No wheel can have it, because it depends on both the interpreter and the choice of extras.
+    """
+    from wetware.wasm.python.linked_interpreter import find_native_modules
+    from wetware.wasm.python.wheels import read_wheel
+
+    names = data_package.installed_requirements([*data_package.INTERPRETER_PACKAGES, COMPRESSION])
+    libraries = {
+        f"/{name}": content
+        for path in data_package.resolve_to_installed_wheels(names) or ()
+        for name, content in find_native_modules(read_wheel(path).files).items()
+    }
+    if libraries:
+        folder = runner.PACKAGED_INTERPRETER_DIRECTORY
+        base = folder / f"{runner.cid_of(runner.sources())}.wasm"
+        with scratch_folder() as scratch:
+            units = prepare_linking(Path(scratch, "linked.wasm"), base, dict(sorted(libraries.items())))()
+        missing = [each for each in units.modules.values() if not runner.packaged_code_path(Cid.of(each))]
+        compile_into(folder, [units.component], missing)
 
 
 def compile_into(

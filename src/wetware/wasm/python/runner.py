@@ -73,6 +73,7 @@ __all__ = [
     "load_or_build",
     "load_or_compile",
     "load_or_create",
+    "packaged_code_path",
     "packaged_worker_code",
     "read_compilation_units",
     "sources",
@@ -271,7 +272,7 @@ async def load_cached(compiler: Compiler, linkage: ComponentLinkage, cid: Cid, p
     return _checked_runner(cid, linkage, component, modules, parts)
 
 
-def _packaged_code_path(code: Cid) -> Path | None:
+def packaged_code_path(code: Cid) -> Path | None:
     """Return the installed package's file with this native code, or None."""
     places = [
         PACKAGED_INTERPRETER_DIRECTORY,
@@ -300,13 +301,13 @@ def _is_loadable(path: Path, *, core: bool) -> bool:
 
 
 async def _cached_component(compiler: Compiler, code: Cid) -> Component | None:
-    packaged = _packaged_code_path(code)
+    packaged = packaged_code_path(code)
     found = None if packaged is None else await compiler.load_component(packaged)
     return found or await compiler.cached_component(code)
 
 
 async def _cached_module(compiler: Compiler, code: Cid) -> Module | None:
-    packaged = _packaged_code_path(code)
+    packaged = packaged_code_path(code)
     found = None if packaged is None else await compiler.load_module(packaged)
     return found or await compiler.cached_module(code)
 
@@ -315,7 +316,9 @@ async def load_or_compile(
     compiler: Compiler, linkage: ComponentLinkage, cid: Cid, parts: InterpreterParts, units: CompilationUnits
 ) -> Runner:
     """Return the guest interpreter, compiling any native code that is not cached."""
-    component = await compiler.compile_component(parts.code, units.component)
+    packaged = packaged_code_path(parts.code)
+    component = None if packaged is None else await compiler.load_component(packaged)
+    component = component or await compiler.compile_component(parts.code, units.component)
     modules: dict[str, Module] = {}
     for name, source in units.modules.items():
         code = parts.modules[name]
