@@ -227,7 +227,8 @@ def main(arguments: list[str]) -> None:
     """Build into a folder, and record in it what was built."""
     parser = argparse.ArgumentParser(description="Compile wetware's listed modules to native code.")
     parser.add_argument("target", type=Path)
-    parser.add_argument("optimization", nargs="?", default="2", help="the C compiler's level")
+    level = os.environ.get("WETWARE_COMPILE_LEVEL", "2")
+    parser.add_argument("optimization", nargs="?", default=level, help="the C compiler's level")
     parser.add_argument("--unless-current", action="store_true", help="keep a build of the same sources")
     given = parser.parse_args(arguments)
     stamp, wanted = given.target / "fingerprint", fingerprint(given.optimization)

@@ -82,12 +82,12 @@ def test_build_is_kept_only_if_it_was_finished_and_its_sources_are_unchanged(tmp
         compiled_modules.main(["--unless-current", str(tmp_path), *more])
         return build.called
 
-    assert [is_built("a"), is_built("a"), is_built("b"), is_built("b", "0")] == [True, False, True, True]
+    assert [is_built("a"), is_built("a"), is_built("b"), is_built("b", "3")] == [True, False, True, True]
     build.side_effect = SystemExit
     with pytest.raises(SystemExit):
         is_built("c")
     build.side_effect = None
-    assert is_built("b", "0")
+    assert is_built("b", "3")
 
 
 @pytest.fixture(scope="module")
