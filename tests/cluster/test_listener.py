@@ -27,7 +27,7 @@ from wetware.cluster.net import dialer
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.dialer import UnreachableError, WrongPeerError, _HandshakeReader, dial
 from wetware.cluster.net.tls import Tls
-from wetware.errors import BrokenError
+from wetware.errors import BrokenError, ClosedError
 
 ANNA, BERT = key(1), key(2)
 
@@ -63,6 +63,21 @@ async def test_handshake_that_is_cancelled_before_it_starts_closes_its_connectio
         await until(lambda: transports and transports[0].is_closing())
         with contextlib.suppress(BrokenError):
             (await dialling).transport.abort()
+
+
+async def test_connection_that_a_stopping_node_refuses_is_closed(monkeypatch):
+    def refuse(secured):
+        refused.append(secured.transport)
+        raise ClosedError("this node is not in a cluster")
+
+    refused = []
+    async with start_listener() as (listener, address, _):
+        monkeypatch.setattr(listener, "_admit", refuse)
+        with contextlib.ExitStack() as stack:
+            with contextlib.suppress(BrokenError):
+                stack.callback((await dial(address, Tls(BERT), RING, "ww")).transport.abort)
+            await until(lambda: refused)
+            assert refused[0].is_closing()
 
 
 async def test_listener_identifies_every_peer_when_many_connect_at_once():

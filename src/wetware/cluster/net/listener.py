@@ -168,6 +168,7 @@ class Listener:
         try:
             async with self._handshakes:
                 secured = await start_tls(transport, self.tls, peer, name, server=True)
+            transport = secured.transport  # it has taken over the socket, which would otherwise stay open
             admit(secured)
         except WetwareError as error:
             log.debug("rejected connection from %s: %s", peer.peer, error)
