@@ -133,7 +133,7 @@ async def history(seed, monkeypatch):
     monkeypatch.setattr(function_step, "AccountSpawner", lambda *_: SimpleNamespace(find=succeed))
     monkeypatch.setattr(function_step, "probe_capacity", succeed)
 
-    async def key_maker(_node, _given, _declared, next_key):
+    async def key_maker(_node, _given, _declared, next_key, **_options):
         return next_key
 
     monkeypatch.setattr(function_step, "resolve_spec", key_maker)
