@@ -316,8 +316,7 @@ async def load_or_compile(
     compiler: Compiler, linkage: ComponentLinkage, cid: Cid, parts: InterpreterParts, units: CompilationUnits
 ) -> Runner:
     """Return the guest interpreter, compiling any native code that is not cached."""
-    packaged = packaged_code_path(parts.code)
-    component = None if packaged is None else await compiler.load_component(packaged)
+    component = await _cached_component(compiler, parts.code)
     component = component or await compiler.compile_component(parts.code, units.component)
     modules: dict[str, Module] = {}
     for name, source in units.modules.items():
