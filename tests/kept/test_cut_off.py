@@ -92,6 +92,8 @@ async def test_stop_saves_the_files_of_a_named_session_that_does_not_react(tmp_p
         async with first.interpreter(keep="s") as python:
             await python.files.write("f", "new")
             await python._process.pause(force=True)
+            # A time slice that has just begun could still answer the stopping node.
+            await until(lambda: cluster.nodes[0].find(python._process.pid).fiber.state != "running")
             await cluster.kept[0].finish_work(0)
             assert "only its files" in cluster.kept[0].unsaved_at_stop[0]
             await until(lambda: not python.alive)
