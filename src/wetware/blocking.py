@@ -14,12 +14,14 @@ import os
 import sys
 import threading
 from collections import deque
+from collections.abc import Mapping
 from concurrent.futures import CancelledError
 from contextvars import copy_context
-from typing import TYPE_CHECKING, Any, Final, TypeVar, TypeVarTuple, Unpack
+from typing import TYPE_CHECKING, Any, Final, TypeVar, TypeVarTuple, Unpack, cast
 
 from wetware.errors import ClosedError, LocalError, WetwareError
 from wetware.sandbox.call_places import WAITER, BlockedThread
+from wetware.spawn.host_objects import is_blocking_handle
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
@@ -40,9 +42,11 @@ __all__ = [
     "run",
     "run_in_background",
     "run_on_background_node",
+    "with_async_grants",
 ]
 
 T = TypeVar("T")
+_Options = TypeVar("_Options", bound=Mapping[str, object])
 _log = logging.getLogger("wetware")
 _Arguments = TypeVarTuple("_Arguments")
 
@@ -316,9 +320,25 @@ def close_at_exit(closer: Callable[[], Awaitable[None]], *, last: bool = False) 
     return lambda: closers.pop(closer, None)
 
 
+async def with_async_grants(options: _Options) -> _Options:
+    """Replace a blocking client's queues, functions and store in `capabilities` by their async forms.
+
+    Call this on the background node's event loop, to which those belong.
+    """
+    granted = options.get("capabilities")
+    if not isinstance(granted, Mapping) or not any(map(is_blocking_handle, granted.values())):
+        return options
+    replaced = {name: await each._target() for name, each in granted.items() if is_blocking_handle(each)}  # noqa: SLF001 - users cannot await it
+    return cast("_Options", {**options, "capabilities": {**granted, **replaced}})
+
+
 def run(source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result:
     """Run Python source or a program to completion: the blocking form of `Node.run`.
 
     Functions passed as `capabilities` are called in the node's background thread, unless `call_in` is given.
     """
-    return run_on_background_node(lambda node: node.run(source, **spec))
+
+    async def work(node: Node) -> Result:
+        return await node.run(source, **await with_async_grants(spec))
+
+    return run_on_background_node(work)

@@ -10,6 +10,7 @@ import sys
 import textwrap
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -236,6 +237,12 @@ def test_blocking_client_has_runs_jobs_functions_and_the_store(cluster):
         granted = {"jobs": jobs, "store": client.store.narrowed("a/")}
         name = client.functions.start("async def f(): return await jobs.add(['c'])", capabilities=granted)
         assert client.functions.result(name, wait=3000).value == 1
+        with wetware.Sandbox(capabilities=granted) as box:
+            for run in box.run, partial(wetware.run, capabilities=granted, call_in="caller"):
+                assert run("await jobs.add(['c'])", timeout=300).value == 0
+                assert "AttributeError" in run("await jobs.use('1')", timeout=300).stderr
+        with pytest.raises(LocalError, match="cannot grant a BlockingJobs"):
+            wetware.exported(jobs)
         assert client.functions.wait(client.functions.start("def f(n): return n + 1", 1)).value == 2
     with pytest.raises(ClosedError):
         client.store.get("a/1")

@@ -50,7 +50,7 @@ class ConnectOptions(TypedDict, total=False):
 class BlockingStore(Blocking[Store]):
     """The blocking form of the reads and writes of `Store`."""
 
-    _is_grantable = True
+    _is_blocking_handle = True
     get = blocking(Store.get)
     items = blocking_iterator(Store.items)
     put = blocking(Store.put)
@@ -72,7 +72,7 @@ class BlockingStore(Blocking[Store]):
 class BlockingJobs(Blocking[Jobs]):
     """The blocking form of `Jobs`."""
 
-    _is_grantable = True
+    _is_blocking_handle = True
     use = blocking(Jobs.use)
     _add = blocking(Jobs.add)
     result = blocking(Jobs.result)
@@ -111,7 +111,7 @@ class BlockingJobs(Blocking[Jobs]):
 class BlockingFunctions(Blocking[Functions]):
     """The blocking form of `Functions`."""
 
-    _is_grantable = True
+    _is_blocking_handle = True
     start = blocking(Functions.start)
     start_registered = blocking(Functions.start_registered)
     register = blocking(Functions.register)

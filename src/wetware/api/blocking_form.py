@@ -10,9 +10,9 @@ from __future__ import annotations
 
 import threading
 from functools import partial, wraps
-from typing import TYPE_CHECKING, ClassVar, Concatenate, Final, Generic, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Concatenate, Final, Generic, ParamSpec, TypeVar
 
-from wetware.blocking import run_in_background
+from wetware.blocking import run_in_background, with_async_grants
 from wetware.sandbox.call_places import WAITER, BlockedThread
 
 if TYPE_CHECKING:
@@ -31,8 +31,6 @@ _CALLBACKS: Final = ("on_output", "on_wait")
 
 class Blocking(Generic[_A_co]):
     """The blocking form of the object that `target` returns."""
-
-    _is_grantable: ClassVar[bool] = False
 
     def __init__(self, target: Callable[[], Awaitable[_A_co]]) -> None:
         self._target = target
@@ -77,11 +75,7 @@ def blocking_as(
     @wraps(method, assigned=("__name__", "__doc__"))
     def call(self: Blocking[_A], /, *args: _P.args, **kwargs: _P.kwargs) -> _B:
         async def use(target: _A) -> _R:
-            if isinstance(granted := kwargs.get("capabilities"), dict):  # such as a queue, for a job
-                kwargs["capabilities"] = {
-                    name: await each._target() if isinstance(each, Blocking) and each._is_grantable else each  # noqa: SLF001 - of this module
-                    for name, each in granted.items()
-                }
+            kwargs.update(await with_async_grants(kwargs))
             return await _bound(method, target, *args, **kwargs)
 
         return convert(self._wait(use))

@@ -8,6 +8,7 @@ from wetware.api.async_sandbox import AsyncSandbox
 from wetware.api.blocking_form import Blocking, blocking, blocking_as, blocking_iterator, ready
 from wetware.api.handles import AsyncCommand, AsyncCommands
 from wetware.api.placement import is_async_client
+from wetware.blocking import run_in_background, with_async_grants
 from wetware.errors import LocalError
 from wetware.sandbox.files import Files
 
@@ -85,7 +86,7 @@ class Sandbox(Blocking[AsyncSandbox]):
             raise LocalError(
                 "this `cluster` belongs to an event loop: use `AsyncSandbox`, or pass a `BlockingClient`"
             )
-        box = AsyncSandbox(**options)
+        box = AsyncSandbox(**run_in_background(lambda: with_async_grants(options)))
         Blocking(ready(box))._wait(AsyncSandbox.__aenter__)  # noqa: SLF001 - of the base class
         self._wrap(box)
 

@@ -65,6 +65,7 @@ __all__ = [
     "exported",
     "exported_method_names",
     "idempotency_key",
+    "is_blocking_handle",
     "run_in_context",
     "unlimited_functions",
 ]
@@ -129,6 +130,11 @@ def exported(
             class requires constructor arguments.
     """
     target = _instantiate_without_arguments(what) if inspect.isclass(what) else what
+    if is_blocking_handle(target):  # as a plain object, it would offer its owner's methods, such as `use`
+        raise LocalError(
+            f"cannot grant a {type(target).__name__} here: pass it directly to wetware.run, a Sandbox or a "
+            "BlockingClient, or use its async form from wetware.connect"
+        )
     methods: dict[str, Callable[..., Any]] = {}
     allowances = [] if max_calls is None else [UsageLimiter(max_calls, "calls")]
     if isinstance(own := capability_of(target), _ExportedObject):
@@ -155,6 +161,11 @@ def exported(
             "that could be called; to give a program plain data, use the `values` of a run, or arguments"
         )
     return _ExportedObject(methods, allowances)
+
+
+def is_blocking_handle(given: object) -> bool:
+    """Return whether a value is a blocking client's queue, functions or store."""
+    return hasattr(type(given), "_is_blocking_handle")
 
 
 def _instantiate_without_arguments(kind: type) -> object:
