@@ -4,6 +4,7 @@ import dataclasses
 import enum
 import re
 import sqlite3
+import subprocess
 import sys
 from collections.abc import Awaitable
 from contextlib import closing
@@ -351,6 +352,17 @@ async def test_constraints_of_parameters_are_enforced(options):
     assert await reply_of(take, [1], None, **options) == [[1], None]
     assert "greater than 0" in await reply_of(take, [-5], "a", **options)
     assert "at most 2" in await reply_of(take, [1], "long", **options)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("start", "message"), [("", "greater than 0"), ("sys.modules['pydantic'] = None", "are not enforced")]
+)
+def test_constraint_is_not_ignored_in_a_program_that_has_not_imported_pydantic(start, message):
+    program = f"""import sys, typing, annotated_types, wetware.spawn.typed as typed; {start}
+typed.convert_value(0, typing.Annotated[int, annotated_types.Gt(0)], "n")"""
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert message in done.stderr
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ import contextlib
 import dataclasses
 import enum
 import inspect
+import logging
 import re
 import sys
 import types
@@ -332,10 +333,21 @@ def _is_listed(kind: type, pattern: str = _PYDANTIC_SCALARS) -> bool:
     return re.fullmatch(pattern, f"{kind.__module__}.{kind.__name__}") is not None
 
 
+@lru_cache(1)
+def _has_pydantic() -> bool:
+    with contextlib.suppress(ImportError):
+        if hasattr(__import__("pydantic"), "TypeAdapter"):
+            return True
+    logging.getLogger(__name__).warning("constraints in `Annotated` are not enforced: install pydantic 2")
+    return False
+
+
 def _constraints_of(hint: object) -> list[object]:
-    """Return the metadata of an `Annotated` hint that conversion leaves to pydantic, if that is loaded."""
-    notes = getattr(hint, "__metadata__", ()) if hasattr(sys.modules.get("pydantic"), "TypeAdapter") else ()
+    """Return the metadata of an `Annotated` hint that conversion leaves to pydantic, if that is installed."""
+    notes = getattr(hint, "__metadata__", ())
     known = [each for each in notes if _is_listed(each.__class__, r"(pydantic|annotated_types)\..+")]
+    if not (known and _has_pydantic()):
+        return []
     flat = [note for each in known for note in getattr(each, "metadata", [each])]
     return [each for each in flat if type(each).__name__ not in {"Discriminator", "FailFast", "InstanceOf"}]
 
