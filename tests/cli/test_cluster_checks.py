@@ -15,7 +15,10 @@ from wetware.admin.health import ClusterHealth
 from wetware.admin.kv_status import Status
 from wetware.admin.nodes import NodeRow
 from wetware.capnp.wire.framing import frame
+from wetware.cli.checks import Finding
 from wetware.cli.cluster.checks import CLUSTER_CHECKS, ClusterCheckRunner
+from wetware.cli.doctor import Health
+from wetware.cli.results import Text
 from wetware.cluster.core.heartbeat import Reach
 from wetware.cluster.core.versions import VERSION_META_ENTRY
 from wetware.cluster.net.dialer import UnreachableError
@@ -91,6 +94,12 @@ def test_only_the_selected_namespace_is_checked(ns, monkeypatch):
     monkeypatch.setattr(ClusterCheckRunner, "_check", check)
     absent = "missing", "no node of the namespace 'typo' runs here", "use --ns staging or --ns ww"
     assert ClusterCheckRunner({"ns": ns}).outcomes["work"] == (absent if ns == "typo" else ("wrong", ns, ""))
+
+
+def test_checks_that_lack_a_cluster_share_one_line():
+    findings = [Finding(what, "missing", "no node", "") for what in ("store", "work", "clocks")]
+    [text] = Health([*findings, Finding("keys", "missing", "no key", "")]).output_blocks()
+    assert text == Text("missing  store and 2 more  no node\nmissing  keys              no key")
 
 
 def test_cluster_that_was_named_or_has_local_nodes_must_be_reachable(monkeypatch):

@@ -92,6 +92,13 @@ def test_policy_is_read_in_any_text_encoding(save, tmp_path):
     assert grant.limits.memory == 64 << 20
 
 
+@pytest.mark.parametrize("login", ["", '[login]\npolicy = "only"\n'])
+def test_policy_that_lists_accounts_but_admits_none_causes_a_warning(login, tmp_path, caplog):
+    (path := tmp_path / "policy.toml").write_text(f'{login}[accounts."{NodeKey(bytes(32)).peer}"]\n')
+    PolicyFile(path).load()
+    assert ("denies every account" in caplog.text) == (not login)
+
+
 @pytest.mark.parametrize(
     ("text", "cause"),
     [

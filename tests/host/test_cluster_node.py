@@ -94,6 +94,13 @@ async def test_node_accepts_its_runtime_key_and_the_cluster_key(place, monkeypat
                 pass
 
 
+async def test_connect_names_the_other_namespaces_that_are_running(place):
+    await place.start(ns="gateway")
+    with pytest.raises(UnreachableError, match=r"WW_NS to one of \['gateway'\]"):
+        async with client(place):
+            pass
+
+
 async def test_connect_without_any_node_suggests_ww_start(place):
     with pytest.raises(
         UnreachableError, match=r"no node of the namespace 'ww' is running on this machine .*ww start"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import asdict, dataclass
+from itertools import groupby
 from typing import TYPE_CHECKING, Any, Literal
 
 import click
@@ -49,13 +50,25 @@ class Health:
 
 
 def _condensed(findings: Sequence[Finding]) -> list[Finding]:
-    """Replace the findings of absent extras by one for the sandbox's and one for the host's."""
+    """Replace the findings of absent extras by one for the sandbox's and one for the host's.
+
+    The checks that could not be made for the same reason share a line too.
+    """
     from wetware.base.extras import ALL_EXTRAS, extra_command, is_prebuilt
     from wetware.cli.checks import Finding
 
     missing = {each.what for each in findings if each.state == "missing"}
     absent = {f"extra {name}": name for name in ALL_EXTRAS if f"extra {name}" in missing}
-    shown = [each for each in findings if each.what not in absent]
+    shown: list[Finding] = []
+    for (state, found, todo), group in groupby(
+        (each for each in findings if each.what not in absent),
+        lambda each: (each.state, each.found, each.todo),
+    ):
+        same = list(group)
+        is_merged = state == "missing" and len(same) > 2
+        shown += (
+            [Finding(f"{same[0].what} and {len(same) - 1} more", state, found, todo)] if is_merged else same
+        )
     if names := [name for name in absent.values() if not ALL_EXTRAS[name].requirements]:
         offered = [*filter(is_prebuilt, names)]
         found = ", ".join(names) + ("" if offered else "; in a checkout of wetware")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 from typing import TYPE_CHECKING, Final
 
 from wetware.admin.command_error import CommandError
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 __all__ = ["PolicyFile"]
 
 POLL_INTERVAL_SECONDS: Final = 1.0
+_log = logging.getLogger(__name__)
 
 
 class PolicyFile:
@@ -86,4 +88,6 @@ class PolicyFile:
             check(policy)
         except LocalError as error:
             raise CommandError(f"the policy {self._path}: {error}") from None
+        if policy.rule == "deny":  # also the default, which a list of accounts does not change
+            _log.warning('the policy %s denies every account: set policy = "only" in [login]', self._path)
         return policy

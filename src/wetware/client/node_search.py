@@ -167,9 +167,11 @@ class NodeSearch:
                     "accepted by a trusted node: start a trusted node, or specify one with --peer"
                 )
             if not tries:
+                others = sorted({entry.ns for entry in self._directory.entries()} - {self._ns})
+                hint = f"; to use the running nodes, pass --ns or set WW_NS to one of {others}" * bool(others)
                 raise UnreachableError(
                     f"no node of the namespace {self._ns!r} is running on this machine (searched "
-                    f"{self._directory.path}): start one with `ww start`, or specify one with --peer"
+                    f"{self._directory.path}): start one with `ww start`, or specify one with --peer{hint}"
                 )
             for address, _, _ in tries:
                 self._attempt_errors.setdefault(str(address), f"{address} has not answered yet")
