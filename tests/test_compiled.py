@@ -159,10 +159,11 @@ def test_weak_references_are_cleared_with_their_objects(package):
 
 
 @pytest.mark.nightly
-def test_existing_test_suites_also_pass_with_the_compiled_modules(package):
-    """One parallel run: the cases of this file would run one after the other, and leave a core idle."""
+@pytest.mark.parametrize("part", ["--quick", "--integration"])
+def test_existing_test_suites_also_pass_with_the_compiled_modules(package, part):
+    """Each case runs in parallel: the cases of this file run one after the other."""
     paths = os.pathsep.join([str(package), str(ROOT / "tests" / "support")])
-    options = ["-o", f"pythonpath={package} tests/support", "-m", "not slow and not interpreted", "-q"]
+    options = ["-o", f"pythonpath={package} tests/support", "-m", "not slow and not interpreted", "-q", part]
     options += runpy.run_path(str(ROOT / "make.py"))["side_by_side"](os.cpu_count() or 1)
     done = subprocess.run(
         [sys.executable, "-m", "pytest", *options, *(f"tests/{suite}" for suite in SUITES)],

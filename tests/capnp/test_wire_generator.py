@@ -182,7 +182,7 @@ print("fine")
 """
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_mutual_imports_and_colliding_names_generate_working_modules(tmp_path):
     write(tmp_path, "nested.capnp", NESTED)
     write(tmp_path, "other.capnp", OTHER)

@@ -576,7 +576,7 @@ async def test_keys_of_the_python_api_and_of_the_commands_mean_the_same(client, 
         await apply(start + "cpu = 1\nlimits = { cpu = 2 }")
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_component_is_updated_and_rolled_back_like_any_service(client, apply, tmp_path):
     text = SERVICE.replace("web.py", "web.wat") + "health_path = '/'\nhealth_interval = '0.1s'\n"
     web = await client.service("web")

@@ -74,9 +74,9 @@ def run(fleet, program, cap=WAIT_SECONDS):
     return done.stdout.splitlines()
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(2400)
-@pytest.mark.parametrize(("count", "pause"), [(20, 2), pytest.param(200, 15, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize(("count", "pause"), [(20, 2), (200, 15)])
 def test_no_function_is_lost_when_nodes_are_killed(fleet, count, pause):
     """Each of three nodes is killed and restarted. The client knows only the first node."""
     places = [str(fleet.folder / f"node{number}") for number in range(3)]

@@ -21,6 +21,7 @@ def nodes_of(fleet, name):
     return {copy["process"].partition("@")[2] for copy in service(fleet, name)["copies"]}
 
 
+@pytest.mark.nightly
 def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
     program = tmp_path / "wait.py"
     program.write_text("import os, time\nprint(os.environ['WW_COPY'], flush=True)\ntime.sleep(9999)\n")

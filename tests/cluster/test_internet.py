@@ -186,6 +186,7 @@ async def test_supervision_tree_spans_the_homes_restarts_a_branch_and_leaves_no_
     await children_when(lambda branches, leaves: not branches and not leaves)
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("name", HOMES)
 @pytest.mark.parametrize("changed", ["laptop", "router"])
 async def test_calls_work_again_after_a_change_of_address(cluster, name, changed):

@@ -144,6 +144,7 @@ def test_process_links_and_pubsub_topics_work_between_old_and_new_nodes(trees, c
     ]
 
 
+@pytest.mark.nightly
 def test_store_survives_restarting_nodes_with_the_other_version(tmp_path):
     trees = {"before": checkout_or_skip(PREVIOUS_RELEASE), "today": ROOT}
     env = {name: environment(tree, tmp_path) for name, tree in trees.items()}

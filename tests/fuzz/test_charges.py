@@ -233,8 +233,8 @@ def test_removed_charge_is_noticed(child, name):
     assert is_uncharged(hold(child, name, without_charges=True))
 
 
+@pytest.mark.nightly
 @needs_heap
-@pytest.mark.slow
 def test_fuzzer_notices_a_removed_charge(child):
     process, port = child
     # Each new host function changes what a seed generates, so the test takes the first seed that hoards.

@@ -82,7 +82,7 @@ def is_running(pid):
         return False
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_processes_act_as_one_gateway_through_kills_and_a_restart(fleet):
     sizes = "--blob-space", "40GiB", "--max-memory", "4GiB"
     with gateway_process(fleet.env, "--processes", 2, "--metrics", "127.0.0.1:0", *sizes) as gateway:

@@ -86,6 +86,7 @@ async def test_no_saved_state_is_lost_when_a_node_is_killed_under_load_or_stoppe
         assert ((await box.run(STEP)).value, box.notice) == (2, "")
 
 
+@pytest.mark.nightly
 async def test_stop_saves_while_all_nodes_stop_and_names_what_it_cannot_save(fleet):
     login = {"runtime": RuntimeDirectory(fleet.folder / "run"), "key": ephemeral_key(), "reconnect": False}
 

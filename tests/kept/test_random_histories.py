@@ -402,8 +402,9 @@ async def play(fleet, count, seed, steps):
     assert not any(b"Traceback" in node.errors for node in fleet.nodes)
 
 
+@pytest.mark.nightly
 @pytest.mark.seeds(range(10))
-@pytest.mark.parametrize("rounds", [2, pytest.param(4, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize("rounds", [2, 4])
 async def test_random_use_loses_no_files(fleet, seed, rounds):
     await play(fleet, 1, seed, [CHANGES, LIFECYCLE] * rounds + [RARE] * 2)
 

@@ -168,6 +168,7 @@ async def adding_jobs(machines):
         await asyncio.wait([adding])
 
 
+@pytest.mark.nightly
 async def test_all_work_continues_after_every_node_is_replaced_under_load(machines):
     options = *machines.etcd, *BUCKET
     for name in "ab":

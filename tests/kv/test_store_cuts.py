@@ -58,7 +58,8 @@ def keys(fleet, host):
     return [item["key"] for item in json.loads(done.stdout)["items"]]
 
 
-@pytest.mark.parametrize("pause", [0.02, pytest.param(0, marks=pytest.mark.nightly)])
+@pytest.mark.nightly
+@pytest.mark.parametrize("pause", [0.02, 0])
 def test_partitions_lose_no_acknowledged_write(fleet, network, pause):
     fleet.ww("cluster", "key", "create", code=0)
     hosts = network.add(3)

@@ -83,10 +83,9 @@ async def test_startup_failure_is_raised_with_its_output(tmp_path):
         assert node.ps() == []
 
 
-@pytest.mark.one_case
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("fresh", [False, True])
-@pytest.mark.parametrize("restarts", [3, pytest.param(8, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize("restarts", [3, 8])
 async def test_a_rolling_restart_loses_no_request(tmp_path, fresh, restarts):
     """Two nodes restart in turn, each at a new address, under continuous requests."""
     words, answers, over = ["--serve", "127.0.0.1:*"], [], asyncio.Event()

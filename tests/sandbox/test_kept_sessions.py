@@ -114,7 +114,7 @@ asyncio.run(main())
 """
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_kill_during_save_leaves_the_old_or_new_state(tmp_path):
     """The kill happens at random moments, and the surviving state is always complete."""
     last = 0
