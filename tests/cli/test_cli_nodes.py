@@ -303,3 +303,8 @@ def test_unlabelled_output_is_passed_through_unchanged(tmp_path):
         one.close()
     assert path.read_bytes() == b"\x1b[1mno newline"
     assert sys.stdout is not None
+
+
+def test_list_marks_a_node_that_declines_work():
+    row = NodeRow("a", 1, "host", meta=("name=a",), own=("ww.load=0", "ww.work=no"))
+    assert "name=a ww.work=no" in Nodes([row], {"a": "a"}).output_blocks()[0].rows[0]

@@ -67,7 +67,7 @@ async def test_kill_propagates_over_a_cross_node_link(world):
         await one.link(two)
         await two.kill()
         assert await one.monitor() == Linked(two.address, two.address)
-        assert str(await one.monitor()) == f"ended with linked process {two.address}"
+        assert str(await one.monitor()) == f"ended with linked process {two.address} (killed)"
         assert await one.wait() == KILLED
     assert world.links() == [0, 0, 0]
 
@@ -104,7 +104,7 @@ async def test_locally_spawned_process_can_be_linked_remotely(world):
     far = await world.at[1].spawn(SLEEP)
     await far.link(world.nodes[0].guests.capability(mine))
     await far.kill()
-    assert str(await mine.monitor()) == f"ended with linked process {far.address}"
+    assert str(await mine.monitor()) == f"ended with linked process {far.address} (killed)"
 
 
 async def test_killing_one_process_ends_all_processes_in_a_ring_of_links(world):

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from wetware import leash
 from wetware.capnp.rpc.exceptions import DisconnectedError, FailedError
 from wetware.capnp.rpc.membrane import Membrane, methods, only
 from wetware.capnp.rpc.vat import Vat, local
@@ -402,3 +403,23 @@ async def test_slow_watcher_eventually_gets_the_latest_state(place, monkeypatch)
         entry = await anext(watching)
         known.remove(entry.name) if entry.state == "deleted" else known.add(entry.name)
     assert known == {"e", "f"}
+
+
+async def test_plain_objects_and_functions_need_no_schema():
+    class Shop:
+        def price(self, item):
+            return {"tea": 3}[item]
+
+    store = Store(NodeCapStore().local_client())
+    await store.set("shop", Shop())
+    await store.compare_and_set("double", lambda n: 2 * n)
+    shop, double = await store.get("shop"), await store.get("double")
+    assert await double(await shop.price("tea")) == 6
+    with pytest.raises(KeyError):
+        await shop.price("coffee")
+    await store.set("leashed", leash(Shop()))
+    with pytest.raises((AttributeError, PermissionError)):  # the leash's own methods are not exported
+        await (await store.get("leashed")).revoke()
+    await store.set("typed", Thing())
+    with pytest.raises(RemoteError, match="pass its class"):
+        await (await store.get("typed")).has(cid=b"")

@@ -586,3 +586,9 @@ class Original(Recver_Server):
 async def test_channel_of_the_go_implementation_is_readable():
     assert Recver
     assert await all_of(Channel(Original(), str)) == ["a", "b"]
+
+
+@pytest.mark.parametrize("kind", [dict, object, str])
+async def test_refusal_of_plain_data_names_a_remedy(kind):
+    with pytest.raises(LocalError, match=r"type dict.*json\.dumps"):
+        await Channel.make(kind, 1).send({"a": 1})

@@ -34,7 +34,7 @@ DOCUMENTED = {
     FunctionSpec: COMMON | SOURCE,
     ServiceSpec: COMMON
     | PROCESS
-    | {"args": ["a"], "executor": "cluster", "serve": {"address": "127.0.0.1:0"}},
+    | {"args": ["a"], "executor": "cluster", "cap_store": True, "serve": {"address": "127.0.0.1:0"}},
 }
 
 

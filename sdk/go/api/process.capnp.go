@@ -6390,12 +6390,12 @@ func (w ExitReason_Which) String() string {
 const ExitReason_TypeID = 0x8822180def448314
 
 func NewExitReason(s *capnp.Segment) (ExitReason, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 24, PointerCount: 3})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 24, PointerCount: 4})
 	return ExitReason(st), err
 }
 
 func NewRootExitReason(s *capnp.Segment) (ExitReason, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 24, PointerCount: 3})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 24, PointerCount: 4})
 	return ExitReason(st), err
 }
 
@@ -6523,6 +6523,24 @@ func (s ExitReason_linked) Lost() bool {
 
 func (s ExitReason_linked) SetLost(v bool) {
 	capnp.Struct(s).SetBit(0, v)
+}
+
+func (s ExitReason_linked) Cause() (string, error) {
+	p, err := capnp.Struct(s).Ptr(3)
+	return p.Text(), err
+}
+
+func (s ExitReason_linked) HasCause() bool {
+	return capnp.Struct(s).HasPtr(3)
+}
+
+func (s ExitReason_linked) CauseBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(3)
+	return p.TextBytes(), err
+}
+
+func (s ExitReason_linked) SetCause(v string) error {
+	return capnp.Struct(s).SetText(3, v)
 }
 
 func (s ExitReason) Limit() ExitReason_limit { return ExitReason_limit(s) }
@@ -6673,7 +6691,7 @@ type ExitReason_List = capnp.StructList[ExitReason]
 
 // NewExitReason creates a new list of ExitReason.
 func NewExitReason_List(s *capnp.Segment, sz int32) (ExitReason_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 24, PointerCount: 3}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 24, PointerCount: 4}, sz)
 	return capnp.StructList[ExitReason](l), err
 }
 

@@ -15,6 +15,7 @@ from wetware.cli.app import json_option
 from wetware.cli.connection_options import client_options, cluster_query, where_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import AbbreviatedCell, Block, Table
+from wetware.cluster.core.load import NO_WORK_META_ENTRY
 from wetware.errors import RemoteError, WetwareError
 
 if TYPE_CHECKING:
@@ -47,7 +48,7 @@ class Nodes:
                 f"{row.server:016x}",
                 row.host,
                 " ".join(row.addresses),
-                " ".join(row.meta),
+                " ".join([*row.meta, *(entry for entry in row.own if entry == NO_WORK_META_ENTRY)]),
                 row.version or "older",
                 row.path,
             )

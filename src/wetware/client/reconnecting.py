@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from wetware.client.connections import FailoverClient
     from wetware.client.remote import RemoteNode, RemoteProcess
     from wetware.process.reasons import ExitReason
+    from wetware.spawn.exports import PlainClient
 
 __all__ = ["GoneError", "ProcessNodeLostError", "ReconnectingProcess", "find_process"]
 
@@ -137,7 +138,7 @@ class ReconnectingProcess:
             await self._call_with_retry(lambda process: process.unlink(other))
 
     @overload
-    async def capability(self) -> Client: ...
+    async def capability(self) -> PlainClient: ...
     @overload
     async def capability(self, kind: type[C]) -> C: ...
     async def capability(self, kind: type[C] | None = None) -> Client | C:

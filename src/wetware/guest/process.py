@@ -75,7 +75,9 @@ class Ended:
             case "exited":
                 return f"exited with code {self.code}"
             case "linked":
-                return f"ended with process {reason.linked.via}, which it was linked with"
+                linked = reason.linked
+                cause = linked.cause and f" (process {linked.origin}: {linked.cause})"
+                return f"ended with process {linked.via}, which it was linked with{cause}"
             case "limit":
                 return f"ended at its limit on {reason.limit.which_}"
             case "trapped":

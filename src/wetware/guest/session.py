@@ -46,11 +46,10 @@ from wetware.services.capstore.store import Store
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.spec import VOLUME_PREFIX, SpawnSpec
 from wetware.spawn.tree_status import REPORT_SENDERS, TreeStatus
-from wetware.spawn.wire import new_spawn_request
+from wetware.spawn.wire import new_spawn_request, offered_capability
 
 if TYPE_CHECKING:
     from wetware.capnp.client import Client
-    from wetware.capnp.runtime import Server
     from wetware.guest.cluster import GuestCluster
 
 __all__ = ["ChildSpec", "Host", "NotGrantedError", "connect", "granted"]
@@ -228,13 +227,13 @@ class Host:
         return self._program
 
     # --- what this program offers ---
-    async def provide(self, capability: Client | Server | None) -> None:
+    async def provide(self, capability: object) -> None:
         """Offer a capability to other processes, which obtain it through `Process.capability`.
 
-        Pass None to withdraw the capability.
+        A Python function or object is exported. Pass None to withdraw the capability.
         """
         self._offers = True
-        await self._init.provide(capability=capability)
+        await self._init.provide(capability=offered_capability(await resolve_granted_object(capability)))
 
     async def handle_events(self, *, pause: Handler, resume: Handler) -> None:
         """Register handlers for pausing and resuming this program.

@@ -24,6 +24,7 @@ from wetware.process.stimuli import (
     Unlink,
     Wait,
 )
+from wetware.spawn.exports import PlainClient
 from wetware.spawn.usage import Usage
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES
@@ -340,15 +341,15 @@ class Process:
                 self.executor.apply(CancelMonitor(self.entry, answer))
 
     @overload
-    async def capability(self) -> Client: ...
+    async def capability(self) -> PlainClient: ...
     @overload
     async def capability(self, kind: type[C]) -> C: ...
     async def capability(self, kind: type[C] | None = None) -> Client | C:
         """Wait until the program exports a capability to its callers, and return that capability.
 
         Args:
-            kind: the generated class of the capability's interface. Without it, the client has no methods,
-                or is the `Exports` of a component.
+            kind: the generated class of the capability's interface. Without it, the client calls a Python
+                object, or is the `Exports` of a component.
 
         Raises:
             NothingOfferedError: the process has ended, before or during the wait; see its `reason`.
@@ -356,7 +357,9 @@ class Process:
             LimitError: too many callers are waiting for this process.
         """
         offered = await self.offer.wait_for_capability(self)
-        return offered if kind is None else offered._as(kind)  # noqa: SLF001 - a client has no public names
+        if kind is None and isinstance(offered, PlainClient):
+            return offered
+        return offered._as(PlainClient if kind is None else kind)  # noqa: SLF001 - a client has no public names
 
     async def log(
         self, *, stderr: bool = False, offset: int = 0, wait: bool = False, limit: int = CAPTURE_BUFFER_BYTES

@@ -8,13 +8,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from wetware.process.instructions import Instruction, Stop
-from wetware.process.reasons import ExitReason, Linked
+from wetware.process.reasons import Exited, ExitReason, Limit, Linked, NodeLost
 from wetware.process.states import ENDING
 
 if TYPE_CHECKING:
     from wetware.process.entry import Entry
 
-__all__ = ["enter_ending_state", "linked_exit_reason", "start_ending_process"]
+__all__ = ["enter_ending_state", "link_cause", "linked_exit_reason", "start_ending_process"]
 
 
 def start_ending_process(entry: Entry, cause: ExitReason, out: list[Instruction]) -> None:
@@ -58,5 +58,16 @@ def linked_exit_reason(ended: Entry) -> Linked:
     """Return the exit reason for the processes that are linked to `ended`."""
     reason = ended.reason
     if isinstance(reason, Linked):
-        return Linked(reason.origin, via=ended.pid, lost=reason.lost)
-    return Linked(ended.pid, via=ended.pid)
+        return Linked(reason.origin, via=ended.pid, lost=reason.lost, cause=reason.cause)
+    return Linked(ended.pid, via=ended.pid, cause=link_cause(reason))
+
+
+def link_cause(reason: ExitReason | None) -> str:
+    """Summarize a reason without any text of the program, since a chain of links may reach other accounts."""
+    if reason is None or isinstance(reason, NodeLost):
+        return ""
+    if isinstance(reason, Linked):
+        return reason.cause
+    if isinstance(reason, Limit):
+        return str(Limit(reason.which))
+    return str(reason) if isinstance(reason, Exited) else reason.kind

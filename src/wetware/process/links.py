@@ -17,7 +17,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError
-from wetware.process.ending import linked_exit_reason, start_ending_process
+from wetware.process.ending import link_cause, linked_exit_reason, start_ending_process
 from wetware.process.entry import is_live_requester
 from wetware.process.errors import limit_reached_error, not_allowed_on_init_error
 from wetware.process.instructions import Instruction, NotifyForeignLink
@@ -126,7 +126,7 @@ class Links:
         if isinstance(reason, Linked) and not isinstance(reason.origin, int):
             origin = reason.origin
         lost = isinstance(reason, NodeLost) or (isinstance(reason, Linked) and reason.lost)
-        signal = Linked(origin, via=peer, lost=lost)
+        signal = Linked(origin, via=peer, lost=lost, cause=link_cause(reason))
         out: list[Instruction] = []
         for entry in self.peers.pop(peer, ()):
             if entry.foreign is not None:

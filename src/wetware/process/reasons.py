@@ -187,26 +187,38 @@ class Linked(_Reason):
         via: the directly linked process that exited; the same as `origin` if the chain has one link.
         lost: whether the node of the `origin` process was lost, in which case that process may still be
             running.
+        cause: how the `origin` process ended, as text; empty if unknown. Comparisons ignore it.
     """
 
     origin: Hashable
     via: Hashable
     lost: bool = False
+    cause: str = ""
     kind: ClassVar[Literal["linked"]] = "linked"
     _wait_code: ClassVar[int] = 0xFFFF_FFFF
     _exit_status: ClassVar[int] = 137
 
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Linked):
+            return NotImplemented
+        return (self.origin, self.via, self.lost) == (other.origin, other.via, other.lost)
+
+    def __hash__(self) -> int:
+        return hash((self.origin, self.via, self.lost))
+
     def __str__(self) -> str:
-        ended = f"ended with linked process {self.via}"
+        ended, cause = f"ended with linked process {self.via}", self.cause and f" ({self.cause})"
         if self.origin == self.via:
-            return f"{ended}, whose node was lost" if self.lost else ended
-        return f"{ended}, which ended because process {self.origin} " + ("was lost" if self.lost else "did")
+            return f"{ended}, whose node was lost" if self.lost else ended + cause
+        how = "was lost" if self.lost else f"did{cause}"
+        return f"{ended}, which ended because process {self.origin} {how}"
 
     def _fields(self) -> dict[str, object]:
         return {
             "origin": self.origin if isinstance(self.origin, int) else str(self.origin),
             "via": self.via if isinstance(self.via, int) else str(self.via),
             "lost": self.lost,
+            **({"cause": self.cause} if self.cause else {}),
         }
 
 

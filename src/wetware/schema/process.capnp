@@ -196,6 +196,8 @@ struct ExitReason {
       # A pid, or `pid@peer id` for a process that is not on the responding node.
       lost @11 :Bool;
       # True if the origin's node was lost, so that the process itself is not known to have ended.
+      cause @13 :Text;
+      # How the origin ended, for display. Empty if unknown.
     }
     limit :group {
       which @5 :Text;

@@ -695,15 +695,16 @@ class Usage(_rt.StructReader, size=(5, 0), id=0xcf89bbaec3905986):
 class Usage_Builder(Usage, _rt.StructBuilder): __slots__ = ()
 class Usage_Promise(_rt.PendingCall[Usage]): __slots__ = ()
 
-class ExitReason_Linked(_rt.StructReader, size=(3, 3), id=0xe639f2584b68cefb):
+class ExitReason_Linked(_rt.StructReader, size=(3, 4), id=0xe639f2584b68cefb):
     __slots__ = ()
     Builder: _rt.TypeAlias = "ExitReason_Linked_Builder"
     origin: _rt.Text = _rt.at(0)
     via: _rt.Text = _rt.at(1, doc="""A pid, or `pid@peer id` for a process that is not on the responding node.""")
     lost: _rt.Bool = _rt.at(0, doc="""True if the origin's node was lost, so that the process itself is not known to have ended.""")
+    cause: _rt.Text = _rt.at(3, doc="""How the origin ended, for display. Empty if unknown.""")
 class ExitReason_Linked_Builder(ExitReason_Linked, _rt.StructBuilder): __slots__ = ()
 
-class ExitReason_Limit(_rt.StructReader, size=(3, 3), id=0xb580a771a6cc7bad):
+class ExitReason_Limit(_rt.StructReader, size=(3, 4), id=0xb580a771a6cc7bad):
     __slots__ = ()
     Builder: _rt.TypeAlias = "ExitReason_Limit_Builder"
     which_: _rt.Text = _rt.at(0)
@@ -712,7 +713,7 @@ class ExitReason_Limit(_rt.StructReader, size=(3, 3), id=0xb580a771a6cc7bad):
     then: _rt.Text = _rt.at(1)
 class ExitReason_Limit_Builder(ExitReason_Limit, _rt.StructBuilder): __slots__ = ()
 
-class ExitReason(_rt.StructReader, size=(3, 3), id=0x8822180def448314):
+class ExitReason(_rt.StructReader, size=(3, 4), id=0x8822180def448314):
     __slots__ = ()
     Linked: _rt.TypeAlias = "ExitReason_Linked"
     Limit: _rt.TypeAlias = "ExitReason_Limit"
@@ -862,7 +863,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "cpu": "float", "memory": "int", "calls": "int", "requests": "int", "bytes": "int",
     }, total=False)
     ExitReason_Linked_Fields = _rt.TypedDict("ExitReason_Linked_Fields", {
-        "origin": "str", "via": "str", "lost": "bool",
+        "origin": "str", "via": "str", "lost": "bool", "cause": "str",
     }, total=False)
     ExitReason_Limit_Fields = _rt.TypedDict("ExitReason_Limit_Fields", {
         "which_": "str", "used": "float", "allowed": "float", "then": "str",

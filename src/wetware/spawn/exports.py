@@ -1,4 +1,4 @@
-"""The client through which Python code calls a component's exported functions."""
+"""The clients through which Python code calls a component's exported functions, or a Python object."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Final
 from wetware.base import plain_data
 from wetware.base.plain_steps import decoding
 from wetware.base.steps import in_steps
-from wetware.capnp.client import hook_of, resolved
+from wetware.capnp.client import Client, hook_of, resolved
 from wetware.capnp.rpc.core.local import LocalCap
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import RemoteError
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 
@@ -23,12 +24,29 @@ if TYPE_CHECKING:
         def __call__(self, *args: object, **named: object) -> Awaitable[object]: ...
 
 
-__all__ = ["Exports", "LocalExports"]
+__all__ = ["Exports", "LocalExports", "PlainClient"]
 
-_ERRORS: Final = {kind.__name__: kind for kind in (AttributeError, PermissionError, TypeError, ValueError)}
+_ERRORS: Final = {
+    kind.__name__: kind
+    for kind in (AttributeError, IndexError, KeyError, LookupError, PermissionError, TypeError, ValueError)
+}
 
 
-class Exports(HostObject):
+class PlainClient(Client):
+    """A capability of unknown interface. Calls treat it as a Python function or object."""
+
+    __slots__ = ()
+
+    def __getattr__(self, name: str) -> Function:
+        if name.startswith("_"):
+            raise AttributeError(f"a capability has no attribute {name!r}")
+        return partial(_call, self, name)
+
+    async def __call__(self, /, *args: object, **named: object) -> object:
+        return await _call(self, "", *args, **named)
+
+
+class Exports(HostObject, PlainClient):
     """A capability whose methods are the functions that a component exports: `await cart.add(40, 2)`.
 
     `process.capability()` returns it. It can be granted, leashed and stored like any other capability.
@@ -43,11 +61,6 @@ class Exports(HostObject):
     """
 
     __slots__ = ()
-
-    def __getattr__(self, name: str) -> Function:
-        if name.startswith("_"):
-            raise AttributeError(f"a capability has no attribute {name!r}")
-        return partial(_call, self, name)
 
     @property
     def call(self) -> Function:  # type: ignore[override]  # the schema's method would hide this export
@@ -69,13 +82,18 @@ class LocalExports(HostObject_Server):
         raise NotImplementedError
 
 
-async def _call(target: Exports, method: str, /, *args: object, **named: object) -> object:
+async def _call(target: Client, method: str, /, *args: object, **named: object) -> object:
     arguments = plain_data.encode_converted([args, named])
     end = resolved(hook_of(target))  # `local` would also see through the membranes that only revoke
     if type(end) is LocalCap and isinstance(end.server, LocalExports):
         fields = await end.server.call_here(method, arguments)
     else:
-        reply = await HostObject(hook_of(target)).call(method=method, arguments=arguments)
+        try:
+            reply = await HostObject(hook_of(target)).call(method=method, arguments=arguments)
+        except UnimplementedError as error:
+            raise UnimplementedError(
+                f"{error}; if the capability has a schema, pass its class to `get` or `capability`"
+            ) from None
         fields = {"result": reply.result, "raised": reply.raised, "message": reply.message}
     if raised := fields.get("raised"):
         raise _ERRORS.get(raised, RemoteError)(fields.get("message"))

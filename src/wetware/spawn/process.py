@@ -22,7 +22,7 @@ from wetware.capnp.rpc.stream import drained
 from wetware.errors import BrokenError
 from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.schema.process_capnp import Process_Server
-from wetware.spawn.exports import Exports
+from wetware.spawn.exports import Exports, PlainClient
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -61,15 +61,15 @@ class ProcessCapability(ProcessClient):
         return made
 
     @overload
-    async def __call__(self) -> Client: ...
+    async def __call__(self) -> PlainClient: ...
     @overload
     async def __call__(self, kind: type[C]) -> C: ...
     async def __call__(self, kind: type[C] | None = None) -> Client | C:
         """Wait for the capability that the program offers (`Host.provide`), and return it.
 
         Args:
-            kind: The generated class of the capability's interface. Without it, the client has no methods,
-                or is the `Exports` of a component.
+            kind: The generated class of the capability's interface. Without it, the client calls a Python
+                object, or is the `Exports` of a component.
 
         Raises:
             BrokenError: The process has ended (the message says why), or offers nothing in time.
@@ -78,7 +78,7 @@ class ProcessCapability(ProcessClient):
         offered: Client = response.capability
         if kind is None and response.is_exports:
             return offered._as(Exports)  # noqa: SLF001 - as above
-        return offered if kind is None else offered._as(kind)  # noqa: SLF001 - as above
+        return offered._as(PlainClient if kind is None else kind)  # noqa: SLF001 - as above
 
 
 class Input:
@@ -214,7 +214,7 @@ class ProcessHandle:
         return response.offset, bytes(response.content), response.ended
 
     @overload
-    async def bootstrap(self) -> Client: ...
+    async def bootstrap(self) -> PlainClient: ...
     @overload
     async def bootstrap(self, kind: type[C]) -> C: ...
     async def bootstrap(self, kind: type[C] | None = None) -> Client | C:

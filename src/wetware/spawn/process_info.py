@@ -96,8 +96,8 @@ def exit_reason_fields(reason: ExitReason) -> ExitReason_Fields:
             return {"killed": by or 0}
         case Shutdown():
             return {"shutdown": True}
-        case Linked(origin, via, lost):
-            return {"linked": {"origin": str(origin), "via": str(via), "lost": lost}}
+        case Linked(origin, via, lost, cause):
+            return {"linked": {"origin": str(origin), "via": str(via), "lost": lost, "cause": cause}}
         case Limit(which, used, allowed, then):
             allowed = 0.0 if allowed is None else allowed or -0.0  # a positive zero means "unknown"
             return {"limit": {"which_": which, "used": used or 0.0, "allowed": allowed, "then": then}}
@@ -121,7 +121,10 @@ def reason_of(wire: WireReason, node: str) -> ExitReason:
         case "linked":
             linked = wire.linked
             return Linked(
-                _qualified_name(linked.origin, node), _qualified_name(linked.via, node), linked.lost
+                _qualified_name(linked.origin, node),
+                _qualified_name(linked.via, node),
+                linked.lost,
+                _sanitize_text(linked.cause),
             )
         case "limit":
             limit = wire.limit

@@ -26,6 +26,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from pathlib import Path
 
+    from wetware.capnp.client import Client
+    from wetware.capnp.runtime import Server
     from wetware.schema.core_capnp import (
         Executor,
         Limits_Fields,
@@ -41,6 +43,7 @@ __all__ = [
     "ProgramForFiles",
     "decode_spawn_arguments",
     "new_spawn_request",
+    "offered_capability",
     "session_arguments",
 ]
 
@@ -93,6 +96,11 @@ class Spawner(Protocol):
 
 
 # --- writing ---
+def offered_capability(given: object) -> Client | Server | None:
+    """Like `as_capability`, but None stands for the null capability."""
+    return None if given is None else as_capability(given)
+
+
 def new_spawn_request(
     spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: bool
 ) -> SpawnRequest_Builder:

@@ -105,9 +105,11 @@ class ServiceSpec(CommonWorkSpec, total=False):
         secrets: further environment variables, each with the name of the secret that provides its value.
         serve: the address, `HOST:PORT`, at which each replica serves HTTP on its node; or a `Serve`.
         executor: True lets each replica spawn children on its node, and "cluster" on any node.
+        cap_store: whether to pass on the capability store, with the rights that the node grants this account.
     """
 
     executor: bool | Literal["cluster"]
+    cap_store: bool
     args: Sequence[str]
     secrets: Mapping[str, str]
     serve: str | Serve

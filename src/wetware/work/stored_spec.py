@@ -98,7 +98,7 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
     for name in ("http", "tcp", "executor", "cap_store", "on_output"):
         if name in spec and name not in declared.__annotations__:
             raise LocalError(
-                f"jobs, services and durable functions cannot take `{name}` as an argument, since they may "
+                f"this kind of work cannot take `{name}` as an argument, since it may "
                 "run after this program has exited: use `network=True` or `capabilities` instead"
             )
     spec = rename_former_keys(spec, _FORMER_NAMES)
@@ -109,6 +109,8 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
         stored["values"] = {name: to_sendable(value) for name, value in stored["values"].items()}
     split_grants(stored)
     _check_storable(stored)
+    if not stored.get("cap_store"):
+        stored.pop("cap_store", None)  # 0.2.0 refuses the name, whatever its value
     if "patience" in stored:
         stored["patience"] = (
             math.inf if stored["patience"] is None else to_seconds("call_timeout", stored["patience"])
@@ -191,13 +193,16 @@ def _check_storable(stored: Mapping[str, Any]) -> None:
             raise LocalError(f"invalid {name} {given!r:.60}: use a list of strings")
     if stored.get("executor") == "all":
         raise LocalError("invalid executor 'all': use True or 'cluster'")
+    if not isinstance(stored.get("cap_store"), bool | None):
+        raise LocalError("a service cannot hold this program's capability store: use `cap_store=True`")
     _check_secrets(stored)
     for variable, name in (stored.get("capabilities") or {}).items():
         if not isinstance(name, str):
             raise LocalError(
                 f"cannot store the capability {variable!r}, since it may no longer exist when the job, "
                 "service or function runs: register it under a name with "
-                f"`cap_store.set('cluster/{variable}', wetware.exported(...))`, and pass that name instead"
+                f"`cap_store.set('cluster/{variable}', ...)`, and pass that name instead, or give a "
+                "service `cap_store=True`"
             )
 
 

@@ -126,6 +126,7 @@ _PROGRAM_OPTIONS = (
         type=click.Choice(["executor", "cluster"]),
         help="Let each replica spawn children: on its own node, or on any node of the cluster.",
     ),
+    click.option("--cap-store", is_flag=True, help="Let each replica register and look up names."),
     limit_options,
     no_fetch_option,
     click.option("--detach", "-d", is_flag=True, help="Do not wait until the replicas are ready."),
@@ -238,6 +239,8 @@ async def build_service_spec(client: ClusterClient, file: str, given: dict[str, 
     spec.setdefault("isolation", "shared")  # or a deployed service would count as changed
     if granted := given.pop("granted"):
         spec["executor"] = granted == "executor" or granted
+    if given.pop("cap_store"):
+        spec["cap_store"] = True
     if (serve := pop_serving_options(given)) is not None:
         spec["serve"] = serve
     return {**spec, "limits": limit_arguments_from_options(given)}

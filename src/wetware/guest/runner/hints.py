@@ -155,7 +155,7 @@ _GRANT_HINTS_BY_CAPABILITY: dict[str, _HintByAudience] = {
         "shell": "--cap-store gives it one",
         **dict.fromkeys(
             ("cluster", "durable"),
-            "--cap-store gives it one; jobs and services can only call a name: --capability VARIABLE=NAME",
+            "--cap-store gives it one; jobs and functions can only call a name: --capability VARIABLE=NAME",
         ),
         **dict.fromkeys(("python", "snippet"), "cap_store=True gives it one"),
     },

@@ -15,11 +15,12 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar, overload
 from wetware.capnp.client import Client, hook_of
 from wetware.errors import LocalError
 from wetware.schema.capstore_capnp import VersionedStore, VersionedStore_State
+from wetware.spawn.exports import PlainClient
+from wetware.spawn.wire import offered_capability
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-    from wetware.capnp.runtime import Server
     from wetware.schema.capstore_capnp import CapStore, VersionedStore_Entry
     from wetware.schema.core_capnp import Session
 
@@ -65,16 +66,18 @@ class Store:
         self.capability = VersionedStore(hook_of(capability))
 
     # --- entries ---
-    async def set(self, name: str, capability: Client | Server) -> int:
+    async def set(self, name: str, capability: object) -> int:
         """Store a capability under a name, replacing any earlier one. Return the entry's version.
+
+        A Python function or object is exported, as in the `capabilities` of a spawn.
 
         Raises:
             LimitError: the account's quota is full.
         """
-        return (await self.capability.set(id=name, cap=capability)).version
+        return (await self.capability.set(id=name, cap=offered_capability(capability))).version
 
     @overload
-    async def get(self, name: str) -> Client: ...
+    async def get(self, name: str) -> PlainClient: ...
     @overload
     async def get(self, name: str, kind: type[C]) -> C: ...
     async def get(self, name: str, kind: type[C] | None = None) -> Client | C:
@@ -82,14 +85,14 @@ class Store:
 
         Args:
             name: the name of the entry.
-            kind: the generated class of the interface. Without it, the client has no methods.
+            kind: the generated class of the interface. Without it, the client calls a Python object.
 
         Raises:
             RemoteError: there is no such entry.
             BrokenError: the provider of the capability is gone.
         """
         found = (await self.capability.get(id=name)).cap
-        return found if kind is None else found._as(kind)  # noqa: SLF001 - clients are cast with `_as`
+        return found._as(PlainClient if kind is None else kind)  # noqa: SLF001 - clients are cast with `_as`
 
     async def delete(self, name: str, version: int = 0) -> bool:
         """Delete an entry if it has this version, and return whether it was deleted.
@@ -98,12 +101,14 @@ class Store:
         """
         return (await self.capability.delete(id=name, version=version)).deleted
 
-    async def compare_and_set(self, name: str, capability: Client | Server, version: int = 0) -> int | None:
+    async def compare_and_set(self, name: str, capability: object, version: int = 0) -> int | None:
         """Set an entry only if its current version is `version`. Version 0 matches a missing or lost entry.
 
         Returns the new version, or None if the version did not match and nothing changed.
         """
-        answer = await self.capability.compare_and_set(id=name, cap=capability, version=version)
+        answer = await self.capability.compare_and_set(
+            id=name, cap=offered_capability(capability), version=version
+        )
         return answer.version if answer.done else None
 
     # --- listing and watching ---

@@ -239,6 +239,11 @@ class Channel(Generic[T]):
         kind: Any = self.kind
         if issubclass(kind, Client):
             return value  # anything but a capability is rejected during serialization
+        if isinstance(value, (dict, list, tuple, set, int, float)):
+            raise LocalError(
+                f"a channel cannot carry a value of type {type(value).__name__}, only str, bytes, generated "
+                "structs and capabilities: send `json.dumps(value)` on a channel of `str`"
+            )
         if kind is not object and not isinstance(value, kind):
             raise LocalError(f"this channel carries {kind.__name__}, not {type(value).__name__}")
         return value

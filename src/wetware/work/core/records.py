@@ -158,7 +158,7 @@ class Record:
 
 def version_for_spec(spec: Mapping[str, object]) -> Version | None:
     """Return the version that the stored options of a spawn need; None if 0.2.0 has them all."""
-    return Version(0, 3) if spec.get("isolation") == "auto" else None
+    return Version(0, 3) if spec.get("isolation") == "auto" or spec.get("cap_store") else None
 
 
 def needed_version(content: bytes) -> Version:

@@ -122,6 +122,8 @@ class AdmissionControl:
             check_kernel_provides(grant.isolation)
             if spec.get("network"):
                 session.network  # noqa: B018 - as above
+            if spec.get("cap_store"):
+                session.cap_store  # noqa: B018 - as above
             for directory in (spec.get("dirs") or {}).values():
                 if isinstance(directory, str):
                     session.volume(directory)

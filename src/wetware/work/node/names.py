@@ -50,7 +50,15 @@ if TYPE_CHECKING:
 
 __all__ = ["AccountSession", "Accounts", "probe_capacity", "read_single_file_blob", "resolve_spec"]
 
-_STORED_GRANTS: Final = ("capabilities", "grants", "network", "secrets", "secret_headers", "executor")
+_STORED_GRANTS: Final = (
+    "capabilities",
+    "grants",
+    "network",
+    "secrets",
+    "secret_headers",
+    "executor",
+    "cap_store",
+)
 _EMPTY_PROGRAM: Final = b'(module (memory (export "memory") 1) (func (export "_start")))'
 
 
