@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
 
 from wetware.agents.async_session import StepInput, with_notice
 from wetware.api.backends import Backend, KeptBackend, SessionBackend
-from wetware.api.handles import AsyncCommands, SandboxFiles, streaming
+from wetware.api.handles import AsyncCommands, SandboxFiles
 from wetware.api.placement import Cluster, Placement
 from wetware.api.shared_client import close_soon, wait_for_dropped
 from wetware.base.keyword_arguments import check_names
@@ -23,6 +23,7 @@ from wetware.errors import ClosedError, LocalError, RemoteError, WetwareError
 from wetware.kept.records import NoSandboxError, SandboxBusyError, check_key
 from wetware.sandbox.core.losses import notice_of
 from wetware.sandbox.interpreter_spec import InterpreterSpec, check_session_arguments
+from wetware.sandbox.running import streaming
 from wetware.sandbox.snapshots.saved import NameInUseError
 
 if TYPE_CHECKING:

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import inspect
 import os
 import posixpath
 from collections import deque
@@ -15,6 +13,7 @@ from wetware.errors import LocalError, WetwareError
 from wetware.sandbox.commands import Output
 from wetware.sandbox.files import Files
 from wetware.sandbox.run import DEFAULT_OUTPUT_BYTES
+from wetware.sandbox.running import streaming
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence
@@ -25,7 +24,7 @@ if TYPE_CHECKING:
     from wetware.schema.sandbox_capnp import Sandbox_FileResults
     from wetware.wasm.sandbox_access import FileOperation
 
-__all__ = ["AsyncCommand", "AsyncCommands", "SandboxFiles", "streaming"]
+__all__ = ["AsyncCommand", "AsyncCommands", "SandboxFiles"]
 
 _T = TypeVar("_T")
 
@@ -37,31 +36,6 @@ class Use(Protocol):
     """Calls `work` with a sandbox's backend, on its event loop. It keeps the sandbox from being collected."""
 
     async def __call__(self, work: Callable[[Backend], Awaitable[_T]], /) -> _T: ...
-
-
-async def streaming(
-    run: Callable[[Callable[[str], object] | None], Coroutine[object, None, _T]],
-    on_output: Callable[[str], object] | None,
-) -> _T:
-    """Await `run`, and pass its text to a sync or async function in this task. An error cancels `run`."""
-    if on_output is None:
-        return await run(None)
-    loop, texts = asyncio.get_running_loop(), asyncio.Queue[str | None]()
-
-    def put(text: str | None) -> None:
-        with contextlib.suppress(RuntimeError):  # the caller has left, and closed its event loop
-            loop.call_soon_threadsafe(texts.put_nowait, text)
-
-    running = asyncio.create_task(run(put))
-    running.add_done_callback(lambda _: put(None))
-    try:
-        while (text := await texts.get()) is not None:
-            if inspect.isawaitable(passing := on_output(text)):
-                await passing
-        return running.result()
-    finally:
-        if not running.cancel() and not running.cancelled():
-            running.exception()  # the callback's own error is raised
 
 
 def _inside(backend: Backend, path: str | os.PathLike[str] | None) -> str | os.PathLike[str]:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import inspect
 import math
 import time
 from collections.abc import Sequence
@@ -27,7 +28,7 @@ from wetware.process.reasons import NODE_CPU, Exited, Limit
 from wetware.sandbox.connection import SandboxEndedError, encoded, os_error
 from wetware.sandbox.result import Result
 from wetware.sandbox.run import apply_output_limit, as_bytes
-from wetware.sandbox.running import STOP_GRACE_SECONDS, OutputForwarder
+from wetware.sandbox.running import STOP_GRACE_SECONDS, OutputForwarder, streaming
 from wetware.sandbox.step_limits import CpuWatch, expire
 from wetware.spawn.process_info import reason_of
 from wetware.spawn.waiting import timeout_excluding_approval_waits
@@ -254,6 +255,9 @@ class Commands:
         if "background" in given:
             raise TypeError("commands.run() has no option 'background': use commands.start()")
         check_names(given, CommandInput, "commands.run")
+        if inspect.iscoroutinefunction(callback := given.get("on_output")):
+            run = partial(self.run, command, **given)
+            return await streaming(lambda put: run(on_output=put), callback)
         stdin, timeout = as_bytes(given.get("stdin", b"")), given.get("timeout")
         seconds = None if timeout is None else to_seconds("timeout", timeout, maximum=math.inf)
         began, has_ended = time.monotonic(), False

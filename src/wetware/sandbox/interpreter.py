@@ -17,13 +17,14 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import inspect
 import logging
 import math
 import time
 from collections.abc import Collection
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Self, cast
 
 from wetware.base.installation import INSTALLER_NAME
@@ -61,7 +62,7 @@ from wetware.sandbox.run import (
     initial_request,
     snippet_runner_for,
 )
-from wetware.sandbox.running import wait_for_delivery
+from wetware.sandbox.running import streaming, wait_for_delivery
 from wetware.sandbox.session_streams import SessionStreams
 from wetware.sandbox.snapshots.saved import SessionLimits
 from wetware.sandbox.step_limits import (
@@ -425,6 +426,11 @@ class Interpreter(StepRunner):
             ClosedError: The interpreter has ended; the message says why.
             LocalError: An argument is invalid.
         """
+        if on_output and inspect.iscoroutinefunction(on_output):
+            run = partial(
+                Interpreter.run, self, source, stdin=stdin, values=values, files=files, timeout=timeout
+            )
+            return await streaming(lambda put: run(on_output=put), on_output)
         seconds = self._step_seconds if timeout is None else to_seconds("timeout", timeout, maximum=math.inf)
         request: Request = {"source": source}
         if isinstance(source, Snippet):

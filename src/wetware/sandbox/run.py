@@ -9,6 +9,7 @@ Invariants:
 
 from __future__ import annotations
 
+import inspect
 import time
 from dataclasses import replace
 from functools import lru_cache
@@ -40,7 +41,7 @@ from wetware.sandbox.replies import (
     with_length_prefix,
 )
 from wetware.sandbox.result import Result
-from wetware.sandbox.running import ActiveRun, wait_for_delivery
+from wetware.sandbox.running import ActiveRun, streaming, wait_for_delivery
 from wetware.sandbox.source_text import reject_file_name
 from wetware.sandbox.spawner import Spawner
 from wetware.sandbox.timeout_note import is_timeout, timeout_note
@@ -49,6 +50,7 @@ from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.services.host_spec import HostSpec
 from wetware.services.reuse_labels import label_with_grants
 from wetware.spawn.arguments import check_arguments
+from wetware.spawn.exports import PlainClient
 from wetware.spawn.host_objects import as_capability
 from wetware.spawn.spec import CommonSpec
 from wetware.wasm.limits import Limits
@@ -139,6 +141,10 @@ async def run(
     **spec: Unpack[RunSpec],
 ) -> Result:
     """Run Python source or a program to completion. See `Node.run` for arguments and errors."""
+    if (callback := spec.get("on_output")) and inspect.iscoroutinefunction(callback):
+        return await streaming(
+            lambda put: run_observed(node, source, {**spec, "on_output": put}, None), callback
+        )
     return await run_observed(node, source, spec, None)
 
 
@@ -433,7 +439,9 @@ def export_capabilities(given: Mapping[str, object] | None) -> tuple[list[str], 
     capabilities: dict[str, Client | Server] = {}
     for name, what in (given or {}).items():
         capabilities[name] = held = as_capability(what)
-        if isinstance(held, HostObject | HostObject_Server):
+        if isinstance(held, HostObject | HostObject_Server) or (
+            type(held) is PlainClient and name.isidentifier()
+        ):
             if not name.isidentifier():
                 raise LocalError(f"invalid capability name {name!r}: it must be a Python identifier")
             names.append(name)

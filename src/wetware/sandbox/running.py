@@ -16,22 +16,32 @@ import codecs
 import contextlib
 import inspect
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 from wetware.base.steps import POLL_INTERVAL_SECONDS, Place, UnfinishedError, briefly
-from wetware.errors import BrokenError
+from wetware.errors import BrokenError, LocalError
 from wetware.host.process import Process
 from wetware.process.reasons import NodeLost
 from wetware.sandbox.replies import extracting_reply
 from wetware.wasm.streams.outputs import Capture
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Coroutine
 
     from wetware.process.reasons import ExitReason
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["ActiveRun", "EndedRun", "OutputForwarder", "end_of_output", "read_until_eof", "wait_for_delivery"]
+__all__ = [
+    "ActiveRun",
+    "EndedRun",
+    "OutputForwarder",
+    "end_of_output",
+    "read_until_eof",
+    "streaming",
+    "wait_for_delivery",
+]
+
+_T = TypeVar("_T")
 
 READ_CHUNK_BYTES: Final = 1 << 18
 STOP_GRACE_SECONDS: Final = 2.0
@@ -244,8 +254,34 @@ class OutputForwarder:
     def _forward(self, stream: bytearray, end: int, *, final: bool) -> None:
         text = self._decoder.decode(bytes(stream[self._position : end]), final)
         self._position = max(end, self._position)
-        if text:
-            self._callback(text)
+        if text and inspect.iscoroutine(unawaited := self._callback(text)):
+            unawaited.close()
+            raise LocalError("`on_output` has returned a coroutine: pass an `async def` function itself")
+
+
+async def streaming(
+    run: Callable[[Callable[[str], object] | None], Coroutine[object, None, _T]],
+    on_output: Callable[[str], object] | None,
+) -> _T:
+    """Await `run`, and pass its text to a sync or async function in this task. An error cancels `run`."""
+    if on_output is None:
+        return await run(None)
+    loop, texts = asyncio.get_running_loop(), asyncio.Queue[str | None]()
+
+    def put(text: str | None) -> None:
+        with contextlib.suppress(RuntimeError):  # the caller has left, and closed its event loop
+            loop.call_soon_threadsafe(texts.put_nowait, text)
+
+    running = asyncio.create_task(run(put))
+    running.add_done_callback(lambda _: put(None))
+    try:
+        while (text := await texts.get()) is not None:
+            if inspect.isawaitable(passing := on_output(text)):
+                await passing
+        return running.result()
+    finally:
+        if not running.cancel() and not running.cancelled():
+            running.exception()  # the callback's own error is raised
 
 
 def end_of_output(stream: bytearray, token: bytes, start: int) -> int:
