@@ -15,11 +15,15 @@ import builtins
 import contextlib
 import inspect
 import io
+import logging
 import tokenize
+from functools import lru_cache
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.plain_values import conversion_of, hints_of, mentions
 from wetware.errors import LocalError
+from wetware.spawn.typed import is_sent_converted
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -95,7 +99,23 @@ def source_of(function: Callable[..., Any], given: Collection[str] = ()) -> str:
             "sent to the sandbox: import or define it in the function, or pass it in `values` or "
             "`capabilities`"
         )
+    _warn_of_converted_parameters(function)
     return source
+
+
+@lru_cache(256)  # once for each function
+def _warn_of_converted_parameters(function: Callable[..., object]) -> None:
+    for name, hint in hints_of(function).items():
+        if name != "return" and (
+            is_sent_converted(hint) or mentions(hint, lambda each: bool(conversion_of(each)))
+        ):
+            logging.getLogger("wetware").warning(
+                "the parameter %s of %s gets plain data, such as a string or a dict, instead of %s: "
+                "convert it in the function",
+                name,
+                function.__name__,
+                inspect.formatannotation(hint),
+            )
 
 
 class CheckedSource(str):

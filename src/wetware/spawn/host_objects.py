@@ -32,7 +32,7 @@ from contextvars import Context, ContextVar, copy_context
 from functools import lru_cache, partial
 from time import monotonic
 from types import FunctionType, coroutine
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeVar
 
 from wetware.base import plain_data
 from wetware.base.allowance import UsageLimiter
@@ -114,7 +114,11 @@ call_number = idempotency_key
 
 @renamed_keywords(most="max_calls")
 def exported(
-    what: object, *, only: Collection[str] | None = None, max_calls: int | Mapping[str, int] | None = None
+    what: object,
+    *,
+    only: Collection[str] | None = None,
+    max_calls: int | Mapping[str, int] | None = None,
+    call_in: Literal["thread"] | None = None,
 ) -> _ExportedObject:
     """Turn a function, an object, or a new instance of a class into a capability.
 
@@ -124,6 +128,8 @@ def exported(
         only: The names of the methods that can be called; by default all public methods.
         max_calls: The maximum number of calls, in total or per method: `{"email": 5}`. Further calls raise
             `PermissionError` in the guest.
+        call_in: With "thread", synchronous methods run in threads, several at a time, unless a run has its
+            own `call_in`. A worker needs that for blocking code, such as Django's ORM.
 
     Raises:
         LocalError: The object has no public method, or lacks one that `only` or `max_calls` names, or the
@@ -136,10 +142,14 @@ def exported(
             "BlockingClient, or use its async form from wetware.connect"
         )
     methods: dict[str, Callable[..., Any]] = {}
+    if call_in not in (None, "thread"):
+        raise LocalError(f'invalid call_in {call_in!r:.60}: use "thread", or pass it to the run')
+    threads = _ThreadCaller() if call_in else None
     allowances = [] if max_calls is None else [UsageLimiter(max_calls, "calls")]
     if isinstance(own := capability_of(target), _ExportedObject):
         methods = dict(own.functions)  # a queue, for example, exposes only its guest-safe methods
         allowances += own.allowances  # or narrowing an object would remove its limits
+        threads = threads or own.threads
     elif inspect.isroutine(target):
         methods[""] = target
     elif type(target).__module__ != "builtins":  # builtins have methods, too, but are data
@@ -160,7 +170,33 @@ def exported(
             f"cannot grant a value of type {type(target).__name__} as a capability, because it has no method "
             "that could be called; to give a program plain data, use the `values` of a run, or arguments"
         )
-    return _ExportedObject(methods, allowances)
+    return _ExportedObject(methods, allowances, threads=threads)
+
+
+class _ThreadCaller:
+    """Calls one object's plain functions in threads. The node needs the loop's own few threads."""
+
+    call_in = "thread"
+
+    def __init__(self) -> None:
+        from concurrent.futures import ThreadPoolExecutor
+
+        self._pool = ThreadPoolExecutor(MAX_CONCURRENT_CALLS, "wetware-exported")
+
+    async def call(self, function: Callable[[], object]) -> object:
+        result = (
+            function()
+            if inspect.iscoroutinefunction(function)
+            else await asyncio.wrap_future(self._pool.submit(copy_context().run, _without_stop, function))
+        )
+        return await result if inspect.isawaitable(result) else result
+
+
+def _without_stop(function: Callable[[], object]) -> object:
+    try:
+        return function()
+    except StopIteration as error:  # a future cannot hold it, so the call would never end
+        raise RuntimeError("the function has raised StopIteration") from error
 
 
 def is_blocking_handle(given: object) -> bool:
@@ -217,7 +253,7 @@ def unlimited_functions(held: object) -> dict[str, object] | None:
 class _ExportedObject(HostObject_Server):
     """The RPC server for an exported object or function. A function is served as a method named ""."""
 
-    __slots__ = ("_caller", "_context", "_decoded", "_methods", "_semaphore", "allowances")
+    __slots__ = ("_caller", "_context", "_decoded", "_methods", "_semaphore", "allowances", "threads")
 
     HANDOFF = True
 
@@ -226,8 +262,9 @@ class _ExportedObject(HostObject_Server):
         methods: dict[str, Callable[..., Any]],
         allowances: Collection[UsageLimiter],
         caller: Callable[[], Caller] | None = None,
+        threads: _ThreadCaller | None = None,
     ) -> None:
-        self._caller = caller
+        self._caller, self.threads = caller, threads
         self._methods = methods
         self.allowances = allowances
         self._context = copy_context()
@@ -264,7 +301,7 @@ class _ExportedObject(HostObject_Server):
         if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)):
             return _error_reply(ValueError(f"the arguments are larger than {limit} bytes"))
         sender: Sender | None = getattr(call, "sender", None)
-        caller, has_started, has_run = None if self._caller is None else self._caller(), False, False
+        caller, has_started, has_run = self.threads if self._caller is None else self._caller(), False, False
         if QUEUES:  # the calls that hold the semaphore may only be waiting behind a large one
             with postponing_cancellation(call):
                 await self._semaphore.acquire()
@@ -338,7 +375,7 @@ class _ExportedObject(HostObject_Server):
 def _warn_of_blocking(name: str) -> None:
     _log.warning(
         "the host function %s has blocked the node's event loop, and so all other runs: pass "
-        'call_in="caller" to the run or session, or make the function async',
+        'call_in="caller" to the run or session, or call_in="thread" to `exported`, or make it async',
         name,
     )
 
@@ -357,6 +394,7 @@ def _error_for_guest(error: Exception, call_in: object, *, has_started: bool, ha
                 hint = " (validators and serializers always run on the node's event loop)"
             elif call_in != "caller":
                 hint = """ (if it needs its owner's thread or event loop, pass call_in="caller")"""
+                hint += "" if call_in else '; a worker passes call_in="thread" to `exported`'
     _log.error("a host function called by a guest %s%s", problem, hint, exc_info=error)
     return RuntimeError(f"the host's function {problem}; see the host's log for the cause{hint}")
 
