@@ -55,6 +55,22 @@ async def test_value_passed_into_a_snippet_is_returned_unchanged(node, value):
     assert (await node.run("x", values={"x": value})).value == value
 
 
+async def test_items_of_a_value_are_converted(node):
+    result = await node.run("import datetime\n[{'tags': {2, 1}, 'age': datetime.timedelta(minutes=1)}]")
+    assert result.value == [{"tags": [1, 2], "age": 60}]
+
+
+async def test_async_output_callback_is_awaited(node):
+    texts = asyncio.Queue()
+    await node.run("print(end='a')", on_output=texts.put)
+    async with node.interpreter() as python:
+        await python.run("print(end='b')", on_output=texts.put)
+        await python.commands.run(["python", "-c", "print(end='c')"], on_output=texts.put)
+    assert [texts.get_nowait() for _ in range(texts.qsize())] == ["a", "b", "c"]
+    with pytest.raises(LocalError, match="pass an `async def`"):
+        await node.run("print()", on_output=lambda text: texts.put(text.upper()))
+
+
 async def test_non_plain_value_is_returned_as_repr(node):
     result = await node.run("{1, 2}")
     assert (result.value, result.value_repr) == (None, "{1, 2}")

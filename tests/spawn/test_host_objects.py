@@ -3,7 +3,9 @@
 import asyncio
 import enum
 import logging
+import threading
 from dataclasses import dataclass
+from functools import partial
 from typing import Literal
 
 import pytest
@@ -11,7 +13,7 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.errors import LocalError
-from wetware.spawn.host_objects import exported
+from wetware.spawn.host_objects import exported, idempotency_key
 from wetware.spawn.typed import bind
 
 
@@ -149,3 +151,44 @@ seen
             result = await python.run("await notes.get('a')")
             assert result.exit_code == 1
             assert "revoked" in result.stderr
+
+    async def test_field_of_a_granted_object_does_not_pass_for_a_value(self, node):
+        async with node.interpreter(capabilities={"notes": Notes}) as python:
+            for source in "1 if notes.paid else 0", "notes.total == 5", "notes.a != 5", "notes.users.get(1)":
+                assert "has only methods" in (await python.run(source)).error.message
+            assert "has only methods" in (await python.run("paid = notes.paid\nnot paid")).stderr
+            source = """import copy
+def use(callback): return callback and callback('a', b'')
+if getattr(notes, 'put', None): await use(copy.copy(notes.put))"""
+            result = await python.run(source)
+            assert (result.ok, result.stderr) == (True, "")
+
+    async def test_each_snippet_that_forgets_await_is_warned(self, node):
+        async with node.interpreter(capabilities={"price": price}) as python:
+            for source in "price('tea'); 1", "price('tea'); 1", "price('tea')":
+                assert "never awaited" in (await python.run(source)).stderr
+
+    async def test_object_from_the_capability_store_becomes_a_variable(self, node):
+        await node.cap_store.set("price", price)
+        granted = {"price": await node.cap_store.get("price")}
+        assert (await node.run("await price('tea')", capabilities=granted)).value == 2.5
+
+
+async def test_worker_runs_blocking_methods_side_by_side_with_their_keys():
+    class Worker:
+        together = threading.Barrier(10, timeout=60)
+
+        def meet(self):
+            self.together.wait()
+            return idempotency_key()
+
+        def first(self):
+            return next(iter(()))
+
+    worker = exported(exported(Worker, call_in="thread"), max_calls=11)
+    call = partial(worker.call, arguments=b"[[],{}]", context=None)
+    replies = await asyncio.gather(*(call(method="meet", number=str(n)) for n in range(10)))
+    assert [each["result"] for each in replies] == [b'"%d"' % n for n in range(10)]
+    assert (await call(method="first", number=""))["raised"] == "RuntimeError"
+    with pytest.raises(LocalError, match="invalid call_in"):
+        exported(Worker, call_in="caller")

@@ -83,7 +83,7 @@ def _to_json_value(value: object) -> object:
         return {"$bytes": binascii.b2a_base64(value, newline=False).decode()}
     raise LocalError(
         f"a value of type {type(value).__name__} is not plain data; use strings, numbers, bytes, lists or "
-        "mappings"
+        "mappings" + (", such as the result of its `to_dict`" if hasattr(type(value), "to_dict") else "")
     )
 
 

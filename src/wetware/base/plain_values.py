@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     _Place = tuple[object, ...]
     """A type hint, and the keys that lead from there to a value. It is only followed for a record."""
 
-__all__ = ["MAX_ARRAY_ITEMS", "pack_image", "to_plain", "to_sendable", "unpack_images"]
+__all__ = ["MAX_ARRAY_ITEMS", "no_images", "pack_image", "to_plain", "to_sendable", "unpack_images"]
 __all__ += ["conversion_of", "hints_of", "mentions", "result_hint", "sent_fields", "unaliased"]
 
 MAX_ARRAY_ITEMS: Final = 1 << 19
@@ -258,6 +258,10 @@ def _is_instance_of(value: object, module: str, *names: str) -> bool:
     return isinstance(value, tuple(kind for name in names if (kind := getattr(found, name, None))))
 
 
+def no_images(*_image: object) -> None:
+    """As the `image` of `to_plain`, convert everything but images and figures, which are slow to render."""
+
+
 def to_plain(value: Any, max_items: int, image: _ImageConverter | None = None, place: _Place = ()) -> Any:
     """Recursively convert values to plain data where possible, and leave other values unchanged.
 
@@ -290,7 +294,7 @@ def to_plain(value: Any, max_items: int, image: _ImageConverter | None = None, p
         return value if type(plain) is type(value) else to_plain(plain, max_items, image)
     if _is_instance_of(value, "datetime", "date", "time"):
         return value.isoformat()
-    if image is not None and (pixels := _pixels_of(value)) is not None:
+    if image is not None and image is not no_images and (pixels := _pixels_of(value)) is not None:
         return image(*pixels)
     if _is_instance_of(value, "decimal", "Decimal"):
         return str(value)

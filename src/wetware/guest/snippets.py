@@ -34,7 +34,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base import plain_data, snippet_request
 from wetware.base.call_log import CallLog
-from wetware.base.plain_values import to_plain, to_sendable
+from wetware.base.plain_values import no_images, to_plain, to_sendable
 from wetware.base.process_calls import Operation
 from wetware.errors import LocalError
 from wetware.guest import background_work, display, host, job, outcome, snapshot_resources, threads, unstarted
@@ -203,8 +203,8 @@ class SnippetRunner:
         except LocalError:
             unstarted.note_result(value)
             # The stored value of durable work is for a program. A figure is not rendered twice.
-            with_records = not display.queue_display(value) and hints.IS_DURABLE[0]
-            fields = self._plain_value_field(value, with_records=with_records)
+            is_stored = not display.queue_display(value) and hints.IS_DURABLE[0]
+            fields = self._plain_value_field(value, is_stored=is_stored)
             describe = outcome.plain_repr if fields and self._inline_figures else outcome.safe_repr
             return {**fields, "repr": describe(value)}
         if size > self._max_value:
@@ -226,11 +226,13 @@ class SnippetRunner:
         _print_calls()
         return {"error": outcome.error_fields(error, text, self._max_value)}
 
-    def _plain_value_field(self, value: object, *, with_records: bool) -> dict[str, Any]:
+    def _plain_value_field(self, value: object, *, is_stored: bool) -> dict[str, Any]:
         """Return a reply field with the value as plain data, or {} if that is impossible or too large."""
         with contextlib.suppress(Exception):  # the snippet has succeeded, and its value still has a `repr`
-            plain = to_plain(value, self._max_value // _BYTES_PER_ARRAY_ELEMENT)
-            if with_records:
+            # One UUID must not cost a whole table. By itself, it is as useful in `value_repr`.
+            image = no_images if isinstance(value, dict | list | tuple) else None
+            plain = to_plain(value, self._max_value // _BYTES_PER_ARRAY_ELEMENT, image)
+            if is_stored:
                 plain = to_sendable(plain)
             if len(plain_data.encode(plain, large_numbers=self._large_numbers)) <= self._max_value:
                 return {"value": plain}

@@ -97,6 +97,9 @@ def _on_dropped_call(call: CoroutineType[object, object, object]) -> None:
     if origin is not None:
         lines = traceback.format_list([(*each, None) for each in reversed(origin)])
         message += f"\nCoroutine created at (most recent call last)\n{''.join(lines)}"
+    if frame is not None and call.cr_code in _watch.host_calls:
+        # All snippets share this record of shown warnings, which has lines but no file names.
+        frame.f_globals.get("__warningregistry__", {}).pop((message, RuntimeWarning, frame.f_lineno), None)
     warnings.warn(message.rstrip("\n"), RuntimeWarning, stacklevel=2, source=call)
 
 
@@ -274,6 +277,11 @@ def _check_gather(
 def note_result(value: object) -> None:
     """Record a problem if the program's result is a generator whose body has not run."""
     if not _watch.is_active:
+        # A session keeps its value in `_`, so Python's own warning would come with a later snippet.
+        if type(value) is CoroutineType and value.cr_code in _watch.host_calls and value.cr_frame is not None:
+            sys.stderr.write(
+                "warning: the last line's call was never awaited, so it has not run: add `await`\n"
+            )
         return
     if isinstance(value, GeneratorType) and inspect.getgeneratorstate(value) == inspect.GEN_CREATED:
         _note_generator(value.gi_code)
