@@ -21,6 +21,8 @@ _MIN_SIMILARITY: Final = 0.65
 """The minimum similarity, from 0 to 1, for a word to be suggested."""
 _SYNONYMS: Final = {
     "exec": "run",
+    "serve": "run --serve",
+    "up": "run --serve",
     "init": "new",
     "compile": "build",
     "list": "ls",

@@ -180,10 +180,10 @@ def _missing_import_advice(wanted: Import) -> str:
         case module if ":" in module:  # an interface, as Spin's SDK imports them under wasm32-wasip1
             return "make it a component: build it for wasm32-wasip2, or use `wasm-tools component new`"
         case _:
-            return "build it without this import"
+            return "build it without this import, or as a component to call the host (docs/guides/plugins.md)"
 
 
-_EXPORTS_ADVICE = "; to call its exports instead, build a component"
+_EXPORTS_ADVICE = "; to call its exports instead, build a component (docs/guides/plugins.md)"
 _THREADS_ADVICE = "it was built with threads, but a guest has only one: build it without -pthread"
 _WASM_BINDGEN_ADVICE = "it was built for a browser: build it for wasm32-wasip1 without wasm-bindgen"
 _EMSCRIPTEN_IMPORT_PATTERN = re.compile(
