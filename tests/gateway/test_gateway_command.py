@@ -34,12 +34,15 @@ def metrics_of(gateway):
 
 
 def test_gateway_without_options_prints_working_variables_and_replaces_its_token(fleet):
-    with gateway_process(fleet.env, "--metrics", "127.0.0.1:0") as first:
+    with gateway_process(fleet.env, "--metrics", "127.0.0.1:0", "--installable", "a") as first:
         assert run_code(first.environment["SANDBOX_FUSION_ENDPOINT"]).json()["status"] == "Success"
         metrics = metrics_of(first)
         assert 'wetware_gateway_requests_total{outcome="ok"} 1.0' in metrics
         assert "wetware_blob_space_used_bytes" in metrics
-        fleet.ww("template", "set", "default", "-", stdin=b'accounts = "all"\nenv = { A = "b" }', code=0)
+        stored = fleet.ww(
+            "template", "set", "default", "-", stdin=b'accounts = "all"\nenv = { A = "b" }', code=0
+        )
+        assert "pip can no longer install" in str(stored.stderr)
         assert ask(fleet, "template", "ls")["templates"]["default"]["env"] == {"A": "b"}
     assert first.process.returncode == 0
 
@@ -55,7 +58,8 @@ def test_gateway_without_options_prints_working_variables_and_replaces_its_token
     with gateway_process(fleet.env) as third:
         assert run_code(third.url, token).status_code == 401
         [listed] = ask(fleet, "token", "ls")["tokens"]
-        assert ask(fleet, "token", "revoke", "startup")["revoked"] == [listed["id"]]
+        assert f"--account {listed['account']}" in str(fleet.ww("token", "create", "startup", code=0).stderr)
+        assert listed["id"] in ask(fleet, "token", "revoke", "startup")["revoked"]
         assert run_code(third.url, third.environment["E2B_API_KEY"]).status_code == 401
         assert "Traceback" not in third.log()
 

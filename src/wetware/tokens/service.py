@@ -278,7 +278,7 @@ class TokenService:
         except LocalError:
             raise LocalError(
                 f"the account {account!r:.80} is neither a peer id nor a name in this node's policy: "
-                "correct it, or choose another node with --ns or --peer"
+                "copy it from `ww token ls`, or choose another node with --ns or --peer"
             ) from None
         if self._policy.grant_of(peer) is None:
             raise LocalError(f"the policy does not admit the account {peer}: choose one with --account")

@@ -87,8 +87,13 @@ def set_(*, name: str, file: BinaryIO, **options: Unpack[ClientOptions]) -> Sile
     table = parse_toml(decode_text(file.read(), "the template"))
 
     async def send(admin: TokenAdmin) -> None:
+        before = (await admin.templates()).get(name, {})
         async with _naming_sandboxes(admin):
             await admin.set_template(name, table)
+        if "installable" in before and "installable" not in table:
+            note(
+                f"pip can no longer install in {name}, even with --installable: add `installable` to the file"
+            )
 
     administer(options, send)
     return SilentResult()

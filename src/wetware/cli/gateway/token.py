@@ -17,7 +17,7 @@ from wetware.cli.results import Table, Text
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from wetware.tokens.client import TokenAdmin
+    from wetware.tokens.client import NewToken, TokenAdmin
 
 __all__ = ["create", "ls", "revoke", "token"]
 
@@ -46,7 +46,16 @@ def token() -> None:
 @json_option
 def create(*, name: str, account: str | None, **options: Unpack[ClientOptions]) -> Report:
     """Create a token with the label NAME, and print it. Only its hash is stored."""
-    made = administer(options, lambda admin: admin.create_token(name, account or ""))
+
+    async def send(admin: TokenAdmin) -> NewToken:
+        if not account and (others := [each.account for each in await admin.tokens() if each.name == name]):
+            note(
+                f"this token will not see the sandboxes of the other token named {name}: to replace that "
+                f"one, pass --account {others[0]}"
+            )
+        return await admin.create_token(name, account or "")
+
+    made = administer(options, send)
     note(f"the token {made.id} acts as the account {made.account}, and cannot be shown again")
     fields: dict[str, object] = {"id": made.id, "name": name, "account": made.account, "token": made.secret}
     return Report(Text(made.secret), fields)
