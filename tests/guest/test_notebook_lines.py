@@ -137,7 +137,7 @@ def test_hint_in_a_command_recommends_pip(guest, monkeypatch):
     [
         (ModuleNotFoundError(name="duckdb"), "use sqlite3"),
         (ModuleNotFoundError(name="cv2"), "use pillow"),
-        (ModuleNotFoundError(name="pdfplumber"), "use pypdf"),
+        (ModuleNotFoundError(name="fitz"), "use pypdf"),
         (
             ImportError("Unable to find a usable engine; tried using: 'pyarrow', 'fastparquet'."),
             "arro3-io",

@@ -34,6 +34,11 @@ book.active["A1"] = 7
 book.save("a.xlsx")
 openpyxl.load_workbook("a.xlsx").active["A1"].value == 7""",
     "pandas": "import pandas as pd; pd.DataFrame({'a': [1, 1], 'b': [2, 3]}).groupby('a').b.sum()[1] == 5",
+    "pdfplumber": """
+import pdfplumber
+from PIL import Image
+Image.new("L", (2, 3)).save("a.pdf")
+pdfplumber.open("a.pdf").pages[0].images[0]["srcsize"] == (2, 3)""",
     "plotly": "import plotly.graph_objects as go; 'plotly' in go.Figure(go.Bar(y=[1]))._repr_html_()",
     "pytest": """
 import pytest

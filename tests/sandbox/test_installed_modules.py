@@ -66,6 +66,8 @@ async def test_module_works_within_the_command_that_installs_it_and_after_a_rest
         await session.run("x = 1; open('/kept', 'w').write('text')")
         assert (await python(session, script)).splitlines()[-1] == "42"  # after a warning of pip
         assert "Run the snippet `%restart`" in (await session.run(USE)).stderr
+        reworded = "try: import shapes._area\nexcept ImportError: raise ImportError('reinstall it')"
+        assert (await session.run(reworded)).stderr.endswith("run the snippet `%restart`\n")
         assert (await session.run("%restart")).ok
         result = await session.run(f"{USE}\n'x' in globals(), open('/kept').read()", timeout=900)
         assert (result.stdout, result.value) == ("42\n", [False, "text"]), result.stderr

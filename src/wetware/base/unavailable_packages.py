@@ -16,7 +16,7 @@ _GROUPS: Final = {
     "xgboost lightgbm catboost": "sklearn.ensemble",
     "tensorflow torch": "sklearn.neural_network or numpy",
     "numba": "numpy",
-    "pymupdf pdfplumber pypdfium2": "pypdf (to read PDF) or reportlab (to write it)",
+    "pymupdf pypdfium2": "pypdf or pdfplumber (to read PDF) or reportlab (to write it)",
     "opencv-python opencv-python-headless scikit-image": "pillow or scipy.ndimage",
     "wordcloud": "collections.Counter and a bar chart",
     "gensim spacy": "nltk or sklearn.feature_extraction.text",
@@ -38,6 +38,8 @@ ALTERNATIVES: Final = {
 DISPENSABLE: Final = {
     "fastapi": ("fastar",),
     "fastapi-cli": ("fastapi-cloud-cli",),
+    "pdfminer-six": ("cryptography",),
+    "pdfplumber": ("pypdfium2",),
     "uvicorn": ("httptools", "uvloop", "watchfiles"),
 }
 """The dependencies that pip leaves out: they need native code, and their package works without them."""

@@ -162,7 +162,12 @@ class _HostIndex:
         requested = [_name_of(each.req) for each in roots if each.req and not each.constraint]
         for name in dict.fromkeys([*requested, *chosen.requirements]):
             for note in self._notes.pop(name, ()):
-                logging.getLogger("pip").warning("%s", note["message"])
+                is_routine = note["kind"] == "precompiled" and not (
+                    note["required_by"] or self.options.get("upgrade")
+                )
+                logging.getLogger("pip").log(
+                    logging.INFO if is_routine else logging.WARNING, "%s", note["message"]
+                )
         is_installing = not self._resolutions and "target_dir" in self.options
         if is_installing and SNIPPET_VARIABLE in os.environ:
             _warn_of_replaced(resolver.factory, chosen)

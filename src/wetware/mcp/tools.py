@@ -50,11 +50,12 @@ named in `resources`.
 """
 _SHELL_DESCRIPTION: Final = """Run a bash command. Returns its output and its exit code.
 
-It has bash, GNU's file and text tools, git, make, jq, sqlite3 and `python`. There is no compiler.
+It has bash, GNU's file and text tools, git, make, jq, sqlite3 and `python`. There is no compiler or rg.
 
 Args:
     command: the command. Each call starts a new shell, so `cd` and variables do not persist.
-    session: files persist between calls with the same name, and `run_python` sees them under that name.
+    session: files persist between calls with the same name, and `run_python` sees them if it is given that
+        name, which is "default" unless you choose one.
     stdin: the command's standard input.
     cwd: its working directory.
 """

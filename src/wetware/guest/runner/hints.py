@@ -224,12 +224,11 @@ _HINTS_BY_MODULE = {
 }
 """The hints for modules that a snippet should not try to install."""
 _NATIVE_DEPENDENCIES = {
-    **dict.fromkeys(("bokeh", "imageio"), "pillow"),
+    **dict.fromkeys(("bokeh", "imageio", "pdfplumber"), "pillow"),
     **dict.fromkeys(("nltk", "textblob"), "regex"),
     **dict.fromkeys(("python-docx", "python-pptx"), "lxml"),
     "geopandas": "shapely",
     "librosa": "numba",
-    "pdfplumber": "cryptography",
     "seaborn": "matplotlib",
     "xarray": "pandas",
 }
@@ -621,7 +620,16 @@ def _missing_await_hint(error: BaseException, _files: Collection[str]) -> str | 
     return None
 
 
+def _restart_hint(error: BaseException, _files: Collection[str]) -> str | None:
+    """Repeat the remedy at the end, because libraries such as pandas bury it under their own advice."""
+    cause = error.__cause__ or error.__context__
+    if isinstance(error, ImportError) and getattr(cause, "needs_restart", False):
+        return "a native module was installed after this interpreter started: run the snippet `%restart`"
+    return None
+
+
 _HINT_FUNCTIONS: tuple[Callable[[BaseException, Collection[str]], str | None], ...] = (
+    _restart_hint,
     _chart_hint,
     _parquet_hint,
     _missing_module_hint,

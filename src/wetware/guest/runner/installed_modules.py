@@ -69,4 +69,6 @@ def _create_module(loader: ExtensionFileLoader, spec: ModuleSpec) -> ModuleType:
         else:
             module.__file__ = path  # replace the name that was given to `dlopen`
             return module
-    raise ImportError(f"cannot load the native module {spec.name}: {problem}", name=spec.name, path=path)
+    failure = ImportError(f"cannot load the native module {spec.name}: {problem}", name=spec.name, path=path)
+    vars(failure)["needs_restart"] = problem is _IN_SNIPPET  # for `hints.py`
+    raise failure

@@ -9,8 +9,9 @@ import os
 import sys
 from importlib import import_module
 from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
 from wetware.base.wrapping import wrap_method
 from wetware.guest import display
@@ -35,13 +36,13 @@ __all__ = [
 
 def has_patch(name: str) -> bool:
     """Return whether a module must be executed within `patching`."""
-    return name in MODULE_PATCHES or name in trio_support.IMPORT_CONTEXTS
+    return name in MODULE_PATCHES or name in _IMPORT_CONTEXTS
 
 
 @contextlib.contextmanager
 def patching(name: str, module: ModuleType) -> Iterator[None]:
     """Apply a module's patches before and after the block, which executes it."""
-    with trio_support.IMPORT_CONTEXTS.get(name, contextlib.nullcontext)():
+    with _IMPORT_CONTEXTS.get(name, contextlib.nullcontext)():
         yield
     if name in MODULE_PATCHES:
         MODULE_PATCHES[name](module)
@@ -220,6 +221,36 @@ def _add_scripts_to_venv(module: ModuleType) -> None:
 
     module.EnvBuilder.setup_scripts = setup_scripts
 
+
+class _NoCipher:
+    """Stands for any part of `cryptography`, and refuses to be called."""
+
+    def __getattr__(self, name: str) -> _NoCipher:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        return self
+
+    def __call__(self, *_args: object, **_named: object) -> NoReturn:
+        raise NotImplementedError("this PDF is encrypted with AES, which the sandbox lacks: decrypt it first")
+
+
+@contextlib.contextmanager
+def _without_cryptography() -> Iterator[None]:
+    """Let pdfminer import the ciphers that it needs only for encrypted files."""
+    names = "cryptography.hazmat.backends", "cryptography.hazmat.primitives.ciphers"
+    stand_ins = {} if find_spec("cryptography") else dict.fromkeys(names, cast("ModuleType", _NoCipher()))
+    sys.modules.update(stand_ins)
+    try:
+        yield
+    finally:
+        for name in stand_ins:
+            del sys.modules[name]
+
+
+_IMPORT_CONTEXTS: Final[dict[str, Callable[[], contextlib.AbstractContextManager[object]]]] = {
+    **trio_support.IMPORT_CONTEXTS,
+    "pdfminer.pdfdocument": _without_cryptography,
+}
 
 STANDARD_LIBRARY_PATCHES: Final = {
     "venv": _add_scripts_to_venv,
