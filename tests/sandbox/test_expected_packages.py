@@ -86,7 +86,7 @@ def listed():
 
 
 def test_table_lists_every_package():
-    assert len(listed()) == len(dict(listed())) == 39
+    assert len(listed()) == len(dict(listed())) == 40
     assert {package for package, says in listed() if not says.startswith("not supported")} == WORK.keys()
 
 

@@ -588,7 +588,13 @@ async def test_channel_of_the_go_implementation_is_readable():
     assert await all_of(Channel(Original(), str)) == ["a", "b"]
 
 
-@pytest.mark.parametrize("kind", [dict, object, str])
-async def test_refusal_of_plain_data_names_a_remedy(kind):
-    with pytest.raises(LocalError, match=r"type dict.*json\.dumps"):
-        await Channel.make(kind, 1).send({"a": 1})
+@pytest.mark.parametrize(("kind", "value"), [(dict[str, bytes], {"a": b"1"}), (tuple, (1, "a")), (float, 0)])
+async def test_channel_carries_plain_data(kind, value):
+    channel = Channel.make(kind, 1)
+    await channel.send(value)
+    assert await channel.receive() == value
+    await Channel(channel.capability, bytes).send(b'"other"')
+    with pytest.raises(RemoteError, match="both ends the same type"):
+        await channel.receive()
+    with pytest.raises(LocalError, match="make one of dict"):
+        await Channel.make(object, 1).send(value)

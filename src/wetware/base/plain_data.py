@@ -64,6 +64,13 @@ def encode_converted(value: object) -> bytes:
     return encode(to_sendable(value))
 
 
+_ADVICE: Final = {
+    "ndarray": "; a large array is not converted, so send its `tobytes()`",
+    **dict.fromkeys(("DataFrame", "Series"), ", such as the result of its `to_dict`"),
+    **dict.fromkeys(("PlainClient", "ObjectClient"), "; send the capability's name in the `cap_store`"),
+}
+
+
 def _to_json_value(value: object) -> object:
     if isinstance(value, _SCALAR_TYPES):
         return value
@@ -83,7 +90,7 @@ def _to_json_value(value: object) -> object:
         return {"$bytes": binascii.b2a_base64(value, newline=False).decode()}
     raise LocalError(
         f"a value of type {type(value).__name__} is not plain data; use strings, numbers, bytes, lists or "
-        "mappings" + (", such as the result of its `to_dict`" if hasattr(type(value), "to_dict") else "")
+        f"mappings{_ADVICE.get(type(value).__name__, '')}"
     )
 
 

@@ -299,7 +299,7 @@ class _ExportedObject(HostObject_Server):
             known = ", ".join(sorted(filter(None, self._methods))) or "none"
             return _error_reply(AttributeError(f"there is no method {method[:80]!r}; there are: {known}"))
         if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)):
-            return _error_reply(ValueError(f"the arguments are larger than {limit} bytes"))
+            return _error_reply(ValueError(f"the arguments are larger than {limit} bytes as JSON"))
         sender: Sender | None = getattr(call, "sender", None)
         caller, has_started, has_run = self.threads if self._caller is None else self._caller(), False, False
         if QUEUES:  # the calls that hold the semaphore may only be waiting behind a large one
@@ -396,6 +396,8 @@ def _error_for_guest(error: Exception, call_in: object, *, has_started: bool, ha
                 hint = """ (if it needs its owner's thread or event loop, pass call_in="caller")"""
                 hint += "" if call_in else '; a worker passes call_in="thread" to `exported`'
     _log.error("a host function called by a guest %s%s", problem, hint, exc_info=error)
+    if _IS_GUEST:
+        return RuntimeError(f"the function {problem}; the stderr of its process has the cause (`ww logs`)")
     return RuntimeError(f"the host's function {problem}; see the host's log for the cause{hint}")
 
 

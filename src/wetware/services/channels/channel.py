@@ -23,10 +23,11 @@ import contextlib
 import random
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar, cast
 
+from wetware.base import plain_data
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.capnp.wire.reader import StructReader
-from wetware.errors import ClosedError, LocalError, WetwareError
+from wetware.errors import ClosedError, LocalError, RemoteError, WetwareError
 from wetware.schema.channel_capnp import Chan, Channels, Selectable
 from wetware.services.channels.receiving import Receiver
 from wetware.services.channels.server import CHANNELS_GRANT, CLOSED_MESSAGE, new_channel
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
 __all__ = ["Channel", "ChannelClosedError", "Selected", "select"]
 
 T = TypeVar("T")
+_PLAIN_KINDS = (dict, list, tuple, int, float, bool)
 
 
 class ChannelClosedError(ClosedError):
@@ -53,7 +55,7 @@ class Channel(Generic[T]):
     Args:
         capability: a `Chan`, `Sender`, `Recver`, `SendCloser` or `Closer`.
         kind: the type of the values: `bytes`, `str`, a generated struct or client class, or `object` for an
-            AnyPointer.
+            AnyPointer. Numbers, `dict`, `list` and `tuple` travel as plain data.
 
     Attributes:
         capability: the underlying capability, which can be passed to others.
@@ -63,7 +65,7 @@ class Channel(Generic[T]):
 
     def __init__(self, capability: Client | Server, kind: type[T]) -> None:
         self.capability = Chan(hook_of(capability))
-        self.kind = kind
+        self.kind: type[T] = getattr(kind, "__origin__", kind)  # as of `list[int]`
         self._uses_basic_receive = False
         self._receiver: Receiver | None = None
 
@@ -239,13 +241,16 @@ class Channel(Generic[T]):
         kind: Any = self.kind
         if issubclass(kind, Client):
             return value  # anything but a capability is rejected during serialization
-        if isinstance(value, (dict, list, tuple, set, int, float)):
-            raise LocalError(
-                f"a channel cannot carry a value of type {type(value).__name__}, only str, bytes, generated "
-                "structs and capabilities: send `json.dumps(value)` on a channel of `str`"
-            )
-        if kind is not object and not isinstance(value, kind):
+        if kind is float and type(value) is int:
+            value = float(value)
+        if not isinstance(value, kind):
             raise LocalError(f"this channel carries {kind.__name__}, not {type(value).__name__}")
+        if kind in _PLAIN_KINDS:
+            return plain_data.encode_converted(value)
+        if isinstance(value, _PLAIN_KINDS):
+            raise LocalError(
+                f"a channel of {kind.__name__} cannot carry plain data: make one of dict, list or int"
+            )
         return value
 
     def _read(self, value: AnyPointerReader) -> T:
@@ -254,6 +259,12 @@ class Channel(Generic[T]):
             return cast("T", value.as_text())
         if kind is bytes:
             return cast("T", bytes(value.as_data()))
+        if kind in _PLAIN_KINDS:
+            with contextlib.suppress(ValueError):
+                found = plain_data.decode(bytes(value.as_data()))
+                if isinstance(found, list if kind is tuple else kind):
+                    return cast("T", tuple(found) if kind is tuple else found)
+            raise RemoteError(f"the channel's value is not a {kind.__name__}: give both ends the same type")
         if issubclass(kind, Client):
             return cast("T", value.as_client(kind))
         if issubclass(kind, StructReader):
