@@ -250,7 +250,7 @@ def test_function_that_blocks_the_node_by_default_gets_one_warning(monkeypatch, 
     host_objects._warn_of_blocking.cache_clear()
     for call_in, count in ("node", 0), (None, 1), (None, 1):
         assert wetware.run("await where()", capabilities={"where": where}, call_in=call_in).ok
-        assert caplog.text.count("where has blocked") == caplog.text.count("call_in=") == count
+        assert caplog.text.count("where has blocked") == caplog.text.count('call_in="caller"') == count
 
 
 def test_snippet_can_catch_a_decoding_error_of_a_function():

@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -417,6 +418,11 @@ async def test_plain_objects_and_functions_need_no_schema():
     assert await double(await shop.price("tea")) == 6
     with pytest.raises(KeyError):
         await shop.price("coffee")
+    with pytest.raises(TypeError, match="only methods"):
+        bool(shop.is_open)
+    for mistake in Path(), NodeCapStore():
+        with pytest.raises(LocalError, match="is not a capability"):
+            await store.set("mistake", mistake)
     await store.set("leashed", leash(Shop()))
     with pytest.raises((AttributeError, PermissionError)):  # the leash's own methods are not exported
         await (await store.get("leashed")).revoke()

@@ -598,3 +598,12 @@ async def test_channel_carries_plain_data(kind, value):
         await channel.receive()
     with pytest.raises(LocalError, match="make one of dict"):
         await Channel.make(object, 1).send(value)
+
+
+async def test_large_plain_data_is_neither_sent_nor_decoded():
+    channel, text = Channel.make(list, 1), "x" * (1 << 20)
+    with pytest.raises(LocalError, match="over 1 MiB"):
+        await channel.send([text])
+    await Channel(channel.capability, bytes).send(f'["{text}"]'.encode())
+    with pytest.raises(RemoteError):
+        await channel.receive()

@@ -84,6 +84,7 @@ class ToolSignature:
                 self._hints = typing.get_type_hints(function, include_extras=True)
         inner = inspect.unwrap(tool)
         documentation = getattr(inner, "description", None) or getattr(inner, "func", inner).__doc__ or ""
+        documentation = "" if callable(documentation) else documentation  # a proxy has any attribute
         summary = " ".join(str(documentation).strip().partition("\n\n")[0].split())
         if is_sent_converted(self._hints.get("return")):
             summary += " (Dates and decimals are returned as str, arrays as list.)"

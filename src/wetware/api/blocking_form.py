@@ -8,11 +8,13 @@ The async object lives on the background node's event loop. Any thread may call 
 
 from __future__ import annotations
 
+import inspect
 import threading
 from functools import partial, wraps
 from typing import TYPE_CHECKING, Concatenate, Final, Generic, ParamSpec, TypeVar
 
 from wetware.blocking import run_in_background, with_async_grants
+from wetware.errors import LocalError
 from wetware.sandbox.call_places import WAITER, BlockedThread
 
 if TYPE_CHECKING:
@@ -56,6 +58,8 @@ def _bound(method: Callable[Concatenate[_A, _P], _R], target: _A, *args: _P.args
     if isinstance(waiter := WAITER.get(), BlockedThread):
         for name in _CALLBACKS:
             if callable(callback := kwargs.get(name)):
+                if inspect.iscoroutinefunction(callback):
+                    raise LocalError(f"a blocking call cannot await `{name}`: pass a plain function")
                 kwargs[name] = partial(_submit, waiter, callback)
     bound: Callable[_P, _R] = getattr(target, method.__name__)
     return bound(*args, **kwargs)

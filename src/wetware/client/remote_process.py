@@ -16,6 +16,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from wetware.capnp.client import Client
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.client.reconnecting import ReconnectingProcess
 from wetware.errors import ClosedError, LocalError
@@ -26,7 +27,6 @@ from wetware.spawn.usage import RemoteUsage
 from wetware.wasm.loading.cid import Cid
 
 if TYPE_CHECKING:
-    from wetware.capnp.client import Client
     from wetware.client.remote import RemoteNode
     from wetware.client.remote_site import RemoteSite
     from wetware.process.reasons import ExitReason
@@ -166,4 +166,4 @@ async def _as_capability(process: Any) -> Any:
     if isinstance(process, ReconnectingProcess):
         return (await process.resolve()).client
     # Not `isinstance`: importing `Process` would load the engine into every client.
-    return process.client if hasattr(process, "fiber") else process
+    return process.client if not isinstance(process, Client) and hasattr(process, "fiber") else process

@@ -13,11 +13,8 @@ from __future__ import annotations
 import asyncio
 import builtins
 import contextlib
-import opcode
-import sys
-import warnings
-from functools import lru_cache, partial
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
 from wetware.capnp.client import Client
@@ -27,10 +24,11 @@ from wetware.guest import direct_calls, threads
 from wetware.guest.loop import GuestLoop
 from wetware.guest.relay import ACTIVE_RELAYS, is_relayed
 from wetware.schema.host_object_capnp import HostObject
+from wetware.spawn.exports import PLAIN_CALLS
+from wetware.spawn.proxy_method import method_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
-    from types import CodeType
 
     from wetware.base.call_log import CallLog
 
@@ -44,55 +42,9 @@ MAX_CALLS_ON_CONNECTION: Final = 960
 CALL_LOGS: Final[list[CallLog]] = []
 """In an agent's session, has the log of the current step."""
 
-_NOT_A_FIELD: Final = (
-    "cannot read {!r}, because an object of the host has only methods: call and await one, or have the host "
-    "pass the data in `values`"
-)
 _NOT_LOGGED: Final = contextlib.nullcontext()
 _calls_on_connection: Final[list[None]] = []
 """Has an entry for each call that is on the RPC connection, or is waiting for its turn or the login."""
-
-
-class HostMethod(partial[object]):
-    """A method of a proxy. Any name gives one, so a field such as `order.paid` must not pass for a value."""
-
-    _read_at: tuple[CodeType | None, int] = None, 0
-
-    def _refuse_as_value(self) -> None:
-        """Raise in the line that has read it. Elsewhere it may be a callback, which a program may test."""
-        (code, offset), frame = self._read_at, sys._getframe(2)  # noqa: SLF001 - as `inspect` does
-        if code is None or code.co_code[offset] != opcode.opmap["LOAD_ATTR"]:
-            return
-        # By name, because a snippet's last line is compiled separately.
-        if (frame.f_code.co_filename, frame.f_code.co_name) == (code.co_filename, code.co_name):
-            if any(start <= offset < end and line == frame.f_lineno for start, end, line in code.co_lines()):
-                raise TypeError(_NOT_A_FIELD.format(self.args[1]))
-            warnings.warn(_NOT_A_FIELD.format(self.args[1]), RuntimeWarning, stacklevel=3)
-
-    def __bool__(self) -> bool:
-        self._refuse_as_value()
-        return True
-
-    def __eq__(self, other: object) -> bool:
-        self._refuse_as_value()
-        return self is other
-
-    __hash__ = object.__hash__
-
-    def __getattr__(self, name: str) -> NoReturn:
-        raise AttributeError(name if name.startswith("_") else _NOT_A_FIELD.format(self.args[1]))
-
-    def __reduce__(self) -> tuple[object, ...]:
-        return getattr, self.args
-
-    def __repr__(self) -> str:
-        return f"<method {self.args[1]} of the host, which must be called>"
-
-
-def _method_of(proxy: ObjectClient | GrantedObject, name: str) -> HostMethod:
-    method, reader = HostMethod(_call_host_object, proxy, name), sys._getframe(2)  # noqa: SLF001 - as above
-    method._read_at = reader.f_code, reader.f_lasti  # noqa: SLF001 - of this file
-    return method
 
 
 class ObjectClient(Client):
@@ -103,7 +55,7 @@ class ObjectClient(Client):
     def __getattr__(self, method: str) -> Any:
         if method.startswith("_"):
             raise AttributeError(f"a capability has no attribute {method!r}")
-        return _method_of(self, method)
+        return method_of(_call_host_object, self, method)
 
     async def __call__(self, /, *args: object, **named: object) -> Any:
         return await _call_host_object(self, "", *args, **named)
@@ -126,7 +78,7 @@ class GrantedObject:
     def __getattr__(self, method: str) -> Any:
         if method.startswith("_"):
             raise AttributeError(f"{self._name} has no method {method!r}")
-        return _method_of(self, method)
+        return method_of(_call_host_object, self, method)
 
     async def __call__(self, /, *args: object, **named: object) -> Any:
         return await _call_host_object(self, "", *args, **named)
@@ -167,7 +119,7 @@ async def _call_host_object(
 
 
 CALL_CODES: Final = tuple(
-    f.__code__ for f in (ObjectClient.__call__, GrantedObject.__call__, _call_host_object)
+    f.__code__ for f in (ObjectClient.__call__, GrantedObject.__call__, _call_host_object, *PLAIN_CALLS)
 )
 """The code of each coroutine that a proxy returns."""
 

@@ -494,6 +494,6 @@ class _RemoteHandle(Protocol):
 
 
 def _require_handle(other: ProcessHandle) -> _RemoteHandle:
-    if not hasattr(other, "link"):
+    if isinstance(other, PlainClient) or not hasattr(other, "link"):
         raise LocalError(f"{other!r} is not a process: pass the result of `spawn` or `find`")
     return cast("_RemoteHandle", other)

@@ -9,6 +9,7 @@ Invariants:
 
 from __future__ import annotations
 
+import builtins
 import inspect
 import time
 from dataclasses import replace
@@ -440,7 +441,7 @@ def export_capabilities(given: Mapping[str, object] | None) -> tuple[list[str], 
     for name, what in (given or {}).items():
         capabilities[name] = held = as_capability(what)
         if isinstance(held, HostObject | HostObject_Server) or (
-            type(held) is PlainClient and name.isidentifier()
+            type(held) is PlainClient and name.isidentifier() and not hasattr(builtins, name)
         ):
             if not name.isidentifier():
                 raise LocalError(f"invalid capability name {name!r}: it must be a Python identifier")

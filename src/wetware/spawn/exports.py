@@ -13,6 +13,7 @@ from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import RemoteError
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
+from wetware.spawn.proxy_method import method_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Collection
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
         def __call__(self, *args: object, **named: object) -> Awaitable[object]: ...
 
 
-__all__ = ["Exports", "LocalExports", "PlainClient"]
+__all__ = ["PLAIN_CALLS", "Exports", "LocalExports", "PlainClient"]
 
 _ERRORS: Final = {
     kind.__name__: kind
@@ -40,7 +41,7 @@ class PlainClient(Client):
     def __getattr__(self, name: str) -> Function:
         if name.startswith("_"):
             raise AttributeError(f"a capability has no attribute {name!r}")
-        return partial(_call, self, name)
+        return method_of(_call, self, name)
 
     async def __call__(self, /, *args: object, **named: object) -> object:
         return await _call(self, "", *args, **named)
@@ -101,3 +102,7 @@ async def _call(target: Client, method: str, /, *args: object, **named: object) 
         return await in_steps(decoding(bytes(fields["result"])), len(fields["result"]))
     except ValueError as error:  # it must not pass for the function's own error
         raise RemoteError(f"the result of {method} is invalid: {error!s:.200}") from None
+
+
+PLAIN_CALLS: Final = (PlainClient.__call__, _call)
+"""The functions whose coroutines a `PlainClient` returns."""

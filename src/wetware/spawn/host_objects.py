@@ -45,6 +45,7 @@ from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
 from wetware.schema.host_object_capnp import HostObject_Server
 from wetware.spawn.decoded_arguments import DecodedArguments, measuring
+from wetware.spawn.exports import PlainClient
 from wetware.spawn.spec import capability_of
 from wetware.spawn.typed import are_exact_arguments, converting_arguments, with_built_size
 
@@ -141,6 +142,8 @@ def exported(
             f"cannot grant a {type(target).__name__} here: pass it directly to wetware.run, a Sandbox or a "
             "BlockingClient, or use its async form from wetware.connect"
         )
+    if type(target) is PlainClient:  # only its `__call__` would be found
+        raise LocalError("cannot export a capability again: grant it as it is, or restrict it with `leash`")
     methods: dict[str, Callable[..., Any]] = {}
     if call_in not in (None, "thread"):
         raise LocalError(f'invalid call_in {call_in!r:.60}: use "thread", or pass it to the run')
@@ -182,21 +185,27 @@ class _ThreadCaller:
         from concurrent.futures import ThreadPoolExecutor
 
         self._pool = ThreadPoolExecutor(MAX_CONCURRENT_CALLS, "wetware-exported")
+        self._slots = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
 
     async def call(self, function: Callable[[], object]) -> object:
-        result = (
-            function()
-            if inspect.iscoroutinefunction(function)
-            else await asyncio.wrap_future(self._pool.submit(copy_context().run, _without_stop, function))
-        )
+        result = function() if inspect.iscoroutinefunction(function) else await self._in_thread(function)
         return await result if inspect.isawaitable(result) else result
 
+    async def _in_thread(self, function: Callable[[], object]) -> object:
+        def work() -> tuple[object, Exception | None]:
+            try:
+                return function(), None
+            except Exception as error:  # noqa: BLE001 - a future cannot hold `StopIteration`
+                return None, error
 
-def _without_stop(function: Callable[[], object]) -> object:
-    try:
-        return function()
-    except StopIteration as error:  # a future cannot hold it, so the call would never end
-        raise RuntimeError("the function has raised StopIteration") from error
+        # A cancelled call keeps its slot. Otherwise a caller could fill the pool's queue with arguments.
+        await self._slots.acquire()
+        running = asyncio.wrap_future(self._pool.submit(copy_context().run, work))
+        running.add_done_callback(lambda _: self._slots.release())
+        result, error = await asyncio.shield(running)
+        if error is not None:
+            raise error
+        return result
 
 
 def is_blocking_handle(given: object) -> bool:

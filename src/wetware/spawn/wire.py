@@ -10,11 +10,15 @@ Invariants:
 
 from __future__ import annotations
 
+import sys
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast
 
 from wetware.base.limit_table import LimitFields, non_default, parse_limits
+from wetware.capnp.client import Client
+from wetware.capnp.hooks import Hook
 from wetware.capnp.members import non_null_fields
+from wetware.capnp.runtime import Server
 from wetware.errors import LocalError
 from wetware.schema.core_capnp import SpawnRequest
 from wetware.spawn.host_objects import as_capability
@@ -26,8 +30,6 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from pathlib import Path
 
-    from wetware.capnp.client import Client
-    from wetware.capnp.runtime import Server
     from wetware.schema.core_capnp import (
         Executor,
         Limits_Fields,
@@ -97,8 +99,15 @@ class Spawner(Protocol):
 
 # --- writing ---
 def offered_capability(given: object) -> Client | Server | None:
-    """Like `as_capability`, but None stands for the null capability."""
-    return None if given is None else as_capability(given)
+    """Like `as_capability`, for a name, which many can reach. None stands for the null capability."""
+    if given is None or isinstance(given := capability_of(given), Client | Server | Hook):
+        return cast("Client | Server | None", given)
+    package = type(given).__module__.partition(".")[0]
+    if not callable(given) and (package == "wetware" or package in sys.stdlib_module_names):
+        raise LocalError(  # such as a node or a path
+            f"a {type(given).__name__} is not a capability: offer a function, or an object of your own class"
+        )
+    return as_capability(given)
 
 
 def new_spawn_request(

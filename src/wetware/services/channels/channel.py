@@ -43,6 +43,8 @@ __all__ = ["Channel", "ChannelClosedError", "Selected", "select"]
 
 T = TypeVar("T")
 _PLAIN_KINDS = (dict, list, tuple, int, float, bool)
+_MAX_PLAIN_BYTES = 1 << 20
+"""Plain data is decoded in one step, which blocks the receiver and can multiply its size."""
 
 
 class ChannelClosedError(ClosedError):
@@ -246,7 +248,11 @@ class Channel(Generic[T]):
         if not isinstance(value, kind):
             raise LocalError(f"this channel carries {kind.__name__}, not {type(value).__name__}")
         if kind in _PLAIN_KINDS:
-            return plain_data.encode_converted(value)
+            if len(content := plain_data.encode_converted(value)) > _MAX_PLAIN_BYTES:
+                raise LocalError(
+                    f"the value has {len(content)} bytes as JSON, over 1 MiB: use a channel of bytes"
+                )
+            return content
         if isinstance(value, _PLAIN_KINDS):
             raise LocalError(
                 f"a channel of {kind.__name__} cannot carry plain data: make one of dict, list or int"
@@ -261,7 +267,8 @@ class Channel(Generic[T]):
             return cast("T", bytes(value.as_data()))
         if kind in _PLAIN_KINDS:
             with contextlib.suppress(ValueError):
-                found = plain_data.decode(bytes(value.as_data()))
+                content = value.as_data()
+                found = plain_data.decode(bytes(content)) if len(content) <= _MAX_PLAIN_BYTES else None
                 if isinstance(found, list if kind is tuple else kind):
                     return cast("T", tuple(found) if kind is tuple else found)
             raise RemoteError(f"the channel's value is not a {kind.__name__}: give both ends the same type")

@@ -14,9 +14,7 @@ import weakref
 from collections.abc import Callable
 from typing import Any, Final, Self
 
-_UNSUPPORTED_MESSAGE = (
-    "a guest has no TLS of its own: the host provides it only for https: (otherwise use a host function)"
-)
+_UNSUPPORTED_MESSAGE = "a guest has no TLS of its own: the host provides it only for https:"
 _UPGRADE_REQUEST: Final = (
     b"OPTIONS * HTTP/1.1\r\nHost: tls\r\nConnection: Upgrade\r\nUpgrade: TLS/1.3\r\n\r\n"
 )
