@@ -122,7 +122,7 @@ class Cluster:
             one. Port 0 selects a free port.
         ring: the cluster keys; by default the key of this user's runtime directory, which works only on this
             machine.
-        key: the node's identity; by default a new key.
+        key: the node's identity; by default the key in the node's `data` directory, or without one a new key.
         peers: addresses of nodes to join, in addition to those that are discovered.
         meta: metadata to publish, as `key=value` strings.
         ns: the namespace. Nodes in different namespaces ignore each other. The default is `WW_NS`, or `ww`.
@@ -193,7 +193,7 @@ class Cluster:
             raise LocalError(f"invalid namespace {ns[:80]!r}: use 1 to 64 printable characters")
         self.node = node
         self.ns = ns
-        self.key = key or ephemeral_key()
+        self.key: NodeKey = key or getattr(node, "_stored_key", None) or ephemeral_key()
         self.me = self.key.peer
         # a copy, since `use_policy` mutates it
         self.policy = copy.copy(policy) if policy else Policy.allow_all()

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import math
 import os
 from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property
 from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Final, Self, Unpack, cast
@@ -40,6 +42,7 @@ from wetware.wasm.wasi.setup import Directory as Dir
 from wetware.work_methods import WorkMethods
 
 if TYPE_CHECKING:
+    from wetware.cluster.keys.identity import NodeKey
     from wetware.features import Features
     from wetware.host.executor_capability import ProcessFacade
     from wetware.host.extension import Extension
@@ -540,6 +543,26 @@ class Node(WorkMethods):
         from wetware.services.capstore.store import Store
 
         return Store(self.guests.cap_store.local_client())
+
+    @cached_property
+    def _stored_key(self) -> NodeKey | None:
+        """For `Cluster`. The key is the account of the node's own work, which a new key would not find."""
+        from wetware.cluster.keys.key_file import locked_node_key
+
+        if self._data is None:
+            return None
+        problem: object = f"another node is using {self._data}"
+        try:
+            if key := self._private_paths.enter_context(locked_node_key(self._data)):
+                return key
+        except (LocalError, OSError) as error:
+            problem = error
+        logging.getLogger("wetware").warning(
+            "this node's next start will not find its jobs, functions and secrets, because it "
+            "cannot keep its key: %s",
+            problem,
+        )
+        return None
 
     @property
     def store(self) -> KeyValueStore:

@@ -87,3 +87,13 @@ async def test_only_a_functions_call_goes_to_the_next_worker_with_its_key(node, 
     await node.cap_store.set("cluster/pay", wetware.exported(wetware.idempotency_key))
     done = await work.result("a", wait=PATIENCE)
     assert (done.ok, done.value) == ((True, key) if kind == "function" else (False, None)), done.stderr
+
+
+async def test_embedded_node_finds_its_work_after_a_restart(tmp_path, caplog):
+    where = {"runtime": RuntimeDirectory(tmp_path / "run"), "multicast": False}
+    for new_jobs in 1, 0:
+        async with wetware.Node(data=tmp_path / "data") as node, wetware.Cluster(node, **where) as cluster:
+            assert await (await node.jobs("mail")).add(["ada"]) == new_jobs
+            async with wetware.Node(data=tmp_path / "data") as twin:
+                assert wetware.Cluster(twin, **where).me != cluster.me
+    assert "another node is using" in caplog.text

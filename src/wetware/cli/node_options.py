@@ -154,15 +154,13 @@ class NodeOptions:
 @contextlib.contextmanager
 def node_key(data: Path | None) -> Iterator[NodeKey]:
     """Lock the data directory and yield the node's key. Without a directory, yield an ephemeral key."""
-    from wetware.base.locks import lock
-    from wetware.cluster.keys.key_file import ephemeral_key, load_or_create_key
+    from wetware.cluster.keys.key_file import ephemeral_key, locked_node_key
 
     if data is None:
         yield ephemeral_key()
         return
-    key: NodeKey = load_or_create_key(data / "node.key")
-    with (data / "node.lock").open("ab") as file:
-        if not lock(file):
+    with locked_node_key(data) as key:
+        if key is None:
             raise CommandError(
                 f"another running node already uses the data directory {data} and its node key",
                 hint="give each node its own --data directory",

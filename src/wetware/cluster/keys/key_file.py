@@ -14,8 +14,10 @@ The named tests are in `tests/cluster/test_identity.py`.
 from __future__ import annotations
 
 import secrets
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.locks import lock
 from wetware.base.private_directory import private_directory
 from wetware.base.secret_files import read_file_head, write_private
 from wetware.base.text import normalize_pem
@@ -23,9 +25,10 @@ from wetware.cluster.keys.identity import KEY_BYTES, NodeKey
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from pathlib import Path
 
-__all__ = ["ephemeral_key", "load_key", "load_or_create_key", "private_directory"]
+__all__ = ["ephemeral_key", "load_key", "load_or_create_key", "locked_node_key", "private_directory"]
 
 _MAX_KEY_FILE_BYTES: Final = 4096
 
@@ -68,6 +71,14 @@ def load_or_create_key(path: Path) -> NodeKey:
     if not path.exists():
         _write(path, ephemeral_key())
     return load_key(path)
+
+
+@contextmanager
+def locked_node_key(data: Path) -> Iterator[NodeKey | None]:
+    """Lock a node's data directory and yield its key, or None if another node has the lock."""
+    key = load_or_create_key(data / "node.key")
+    with (data / "node.lock").open("ab") as file:
+        yield key if lock(file) else None
 
 
 def _write(path: Path, key: NodeKey) -> None:
