@@ -154,7 +154,13 @@ seen
 
     async def test_field_of_a_granted_object_does_not_pass_for_a_value(self, node):
         async with node.interpreter(capabilities={"notes": Notes}) as python:
-            for source in "1 if notes.paid else 0", "notes.total == 5", "notes.a != 5", "notes.users.get(1)":
+            for source in (
+                "1 if notes.paid else 0",
+                "notes.total == 5",
+                "notes.a > 5",
+                "f'{notes.a}'",
+                "notes.users.get(1)",
+            ):
                 assert "has only methods" in (await python.run(source)).error.message
             assert "has only methods" in (await python.run("paid = notes.paid\nnot paid")).stderr
             source = """import copy

@@ -44,6 +44,14 @@ class ProxyMethod(partial[Awaitable[object]]):
             self._refuse_as_value()
         return self is other
 
+    def __format__(self, _spec: str) -> str:
+        self._refuse_as_value()
+        return repr(self)
+
+    def _refuse(self, _other: object) -> NoReturn:
+        raise TypeError(_NOT_A_FIELD.format(self.args[1]))
+
+    __lt__ = __le__ = __gt__ = __ge__ = _refuse
     __hash__ = object.__hash__
 
     def __getattr__(self, name: str) -> NoReturn:

@@ -478,6 +478,10 @@ class Functions:
                 there is no such function.
         """
         store = partial(store_answer, address=str(address), content=await self._encode(*self._plain(answer)))
+        if "/" not in str(address):
+            raise LocalError(
+                f"no function expects an answer at {address!r}: use an address, as in `state(name).asks`"
+            )
         if not await self._with_function_records(store):
             raise LocalError(
                 f"no function expects an answer at {address!r}: an answer was already sent, the function "
