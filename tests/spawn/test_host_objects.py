@@ -169,6 +169,22 @@ if getattr(notes, 'put', None): await use(copy.copy(notes.put))"""
             result = await python.run(source)
             assert (result.ok, result.stderr) == (True, "")
 
+    @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
+    async def test_idle_guest_sends_replies_of_any_size(self, node, tmp_path, isolation):
+        (program := tmp_path / "actor.py").write_text("""
+import asyncio
+from wetware.guest import connect
+async def main():
+    async with connect() as host:
+        await host.provide(lambda size: bytes(size))
+        await asyncio.Event().wait()
+asyncio.run(main())""")
+        async with await node.spawn(program, isolation=isolation) as process:
+            zeros = await process.capability()
+            sizes = [1, 60_000, 60_000, 2_000_000, 1]
+            assert [len(await zeros(size)) for size in sizes] == sizes
+            assert [*map(len, await asyncio.gather(*map(zeros, sizes)))] == sizes
+
     async def test_each_snippet_that_forgets_await_is_warned(self, node):
         async with node.interpreter(capabilities={"price": price}) as python:
             for source in "price('tea'); 1", "price('tea'); 1", "price('tea')":

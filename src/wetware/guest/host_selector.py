@@ -118,6 +118,8 @@ class HostSelector(selectors.BaseSelector):
             ready = host.wait(self.interest, timeout)
         else:
             out = link.take_outgoing()
+            if self.link is None:  # a large write has found it closed, and has woken its waiters
+                return []
             ready, content = host.write_wait_and_read(out, self.interest, timeout)
             if ready & host.WRITE_REFUSED:
                 link.write(out)
@@ -141,7 +143,7 @@ class HostSelector(selectors.BaseSelector):
         ):
             link.write(out)
         content = requests.take_outgoing()
-        if requests.out:
+        if requests.out or self.link is not link:
             timeout = 0
         ready, received = host.serve(content, self.interest | requests.interest, timeout)
         if ready & host.WRITE_REFUSED:

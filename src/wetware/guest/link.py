@@ -73,7 +73,7 @@ class GuestLink(Link):
         if not encoder.pieces:
             return b""
         if self._unsent or encoder.size > MAX_PIGGYBACK_BYTES:
-            self.flush()
+            super().flush()  # `self.flush` would leave it to this very poll, and so never send it
             return b""
         pieces: list[Any] = encoder.take()
         return pieces[0] if len(pieces) == 1 else b"".join(pieces)
