@@ -65,7 +65,7 @@ def encode_converted(value: object) -> bytes:
 
 
 _ADVICE: Final = {
-    "ndarray": "; a large array is not converted, so send its `tobytes()`",
+    "ndarray": "; a large array is not converted, so send a blob, or up to 3 MiB as `tobytes()`",
     **dict.fromkeys(("DataFrame", "Series"), ", such as the result of its `to_dict`"),
     **dict.fromkeys(("PlainClient", "ObjectClient"), "; send the capability's name in the `cap_store`"),
 }
