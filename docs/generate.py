@@ -31,7 +31,7 @@ MEANINGS: Final = {
     "args": "The program's arguments, as a list.",
     "call_timeout": "How long a call waits for its provider, as a duration.",
     "capabilities": "The capabilities to grant, as a table of variables and the values of `--capability`.",
-    "dirs": "The volumes and blobs to mount, as a table by guest path.",
+    "dirs": "The volumes and blobs to mount, by guest path. A volume is writable unless given as `NAME:ro`.",
     "env": "Environment variables, as a table of strings.",
     "executor": 'Lets the program spawn processes: `true` or `"cluster"`. The same as `grant`.',
     "fetch_packages": "`false` is the same as `no_fetch = true`.",

@@ -11,6 +11,7 @@ from guests_fixtures import PYTHON_GUESTS
 import wetware
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError
+from wetware.work.core.records import version_for_spec
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
@@ -97,3 +98,16 @@ async def test_embedded_node_finds_its_work_after_a_restart(tmp_path, caplog):
             async with wetware.Node(data=tmp_path / "data") as twin:
                 assert wetware.Cluster(twin, **where).me != cluster.me
     assert "another node is using" in caplog.text
+
+
+def test_volume_of_a_job_is_writable_unless_it_says_ro(fleet, tmp_path):
+    (volume := tmp_path / "volume").mkdir()
+    (program := tmp_path / "write.py").write_text("open('/d/' + item, 'w').close()")
+    fleet.start("--data", str(tmp_path / "node"), "--volume", f"v={volume}")
+    for name, mode in ("default", ""), ("ro", ":ro"):
+        fleet.ww("job", "use", name, str(program), "--volume", f"v:/d{mode}", code=0)
+        fleet.ww("job", "add", name, name, code=0)
+        logs = fleet.ww("job", "logs", name, name, "--follow")
+    assert b"Error" in logs.stdout + logs.stderr
+    assert [each.name for each in volume.iterdir()] == ["default"]
+    assert version_for_spec({"dirs": {"/d": "v:ro"}})

@@ -27,6 +27,7 @@ __all__ = [
     "PROGRAM_TYPE",
     "SIZE_TYPE",
     "VOLUME_TYPE",
+    "WRITABLE_VOLUME_TYPE",
     "Grant",
     "IsolationArguments",
     "TextParamType",
@@ -96,24 +97,24 @@ class VolumeGrant:
     writable: bool
 
 
-def parse_volume(text: str) -> VolumeGrant:
-    """Parse `VOLUME[/DIRECTORY…][:GUEST][:ro|:rw]`. The defaults are read-only and `/VOLUME…`.
+def parse_volume(text: str, mode: str = "ro") -> VolumeGrant:
+    """Parse `VOLUME[/DIRECTORY…][:GUEST][:ro|:rw]`. The defaults are `mode` and `/VOLUME…`.
 
     Raises:
         ValueError: the text is malformed.
     """
-    given, guest, writable = _split_mount(text, "VOLUME")
+    given, guest, writable = _split_mount(text, "VOLUME", mode)
     volume, *inside = given.split("/")
     if not all((volume, *inside)):
         raise ValueError(f"{given!r} is not VOLUME or VOLUME/DIRECTORY")
     return VolumeGrant(volume, tuple(inside), guest or f"/{given}", writable)
 
 
-def _split_mount(text: str, what: str) -> tuple[str, str, bool]:
+def _split_mount(text: str, what: str, mode: str = "ro") -> tuple[str, str, bool]:
     parts = [part.replace("\\:", ":") for part in re.split(r"(?<!\\):", text)]
     if len(parts) > 2 and not parts[1] and parts[2].startswith(("/", ".")):  # wasmtime's HOST::GUEST
         del parts[1]
-    mode = parts.pop().lower() if len(parts) > 1 and parts[-1].lower() in {"ro", "rw"} else "ro"
+    mode = parts.pop().lower() if len(parts) > 1 and parts[-1].lower() in {"ro", "rw"} else mode
     if len(parts) > 2 or not all(parts):
         raise ValueError(
             f"{text!r} is not {what}, {what}:GUEST or {what}:GUEST:rw, where GUEST is the path that the "
@@ -239,9 +240,12 @@ class _GrantParamType(TextParamType):
 class _VolumeParamType(TextParamType):
     name = "volume[:guest][:rw]"
 
+    def __init__(self, default_mode: str = "ro") -> None:
+        self._default_mode = default_mode
+
     def read(self, text: str) -> VolumeGrant:
         """Parse a volume grant."""
-        return parse_volume(text)
+        return parse_volume(text, self._default_mode)
 
 
 class _EnvironmentParamType(TextParamType):
@@ -275,6 +279,7 @@ SIZE_TYPE = _SizeParamType()
 DURATION_TYPE = _DurationParamType()
 GRANT_TYPE = _GrantParamType()
 VOLUME_TYPE = _VolumeParamType()
+WRITABLE_VOLUME_TYPE = _VolumeParamType("rw")
 ENVIRONMENT_TYPE = _EnvironmentParamType()
 PROGRAM_TYPE = (
     click.Path()

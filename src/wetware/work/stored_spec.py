@@ -46,6 +46,7 @@ class CommonWorkSpec(TypedDict, total=False):
             such processes.
         isolation_label: only work with the same label shares such a process. It implies at least "account".
         dirs: directories by their paths in the program: the name of a volume, or the CID of a blob.
+            A volume is writable, unless its name is followed by `:ro`.
         network: whether to pass on the HTTP and TCP access that the node grants to this account.
         capabilities: the functions and objects that the program may call, by variable. Each is a name in the
             cluster's capability store, such as `cluster/shop`; or a queue, a service, `functions` or a store

@@ -15,7 +15,7 @@ from wetware.cli.exit_codes import ExitCode
 from wetware.cli.network import headers_by_host
 from wetware.cli.options import (
     GRANT_TYPE,
-    VOLUME_TYPE,
+    WRITABLE_VOLUME_TYPE,
     environment_options,
     isolation_options,
     limit_arguments_from_options,
@@ -73,10 +73,10 @@ _RESOURCE_OPTIONS = (
     click.option(
         "--volume",
         "volumes",
-        type=VOLUME_TYPE,
-        metavar="VOLUME[:GUEST]",
+        type=WRITABLE_VOLUME_TYPE,
+        metavar="VOLUME[:GUEST][:ro]",
         multiple=True,
-        help="Mount a volume of the node. Repeatable.",
+        help="Mount a volume of the node, writable unless :ro is given. Repeatable.",
     ),
     click.option("--network", is_flag=True, help="Allow the HTTP and TCP access that the node grants you."),
     click.option(
@@ -133,14 +133,13 @@ async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> 
     """
     from wetware.services.blobs.client import Blobs
     from wetware.work.access import ClientAccess
+    from wetware.work.core.records import READ_ONLY_SUFFIX
 
     access, dirs = ClientAccess(client), dict[str, Any]()
     for volume in given.pop("volumes"):
-        if volume.inside or volume.writable:
-            raise click.UsageError(
-                "--volume cannot have a subdirectory or :rw here: use --volume VOLUME[:GUEST]"
-            )
-        dirs[volume.guest] = volume.volume
+        if volume.inside:
+            raise click.UsageError("--volume cannot have a subdirectory here: use --volume VOLUME[:GUEST]")
+        dirs[volume.guest] = volume.volume + ("" if volume.writable else READ_ONLY_SUFFIX)
     for grant in given.pop("directories"):
         if grant.writable:
             raise click.UsageError(

@@ -60,6 +60,7 @@ __all__ = [
     "PROGRAM_KEY",
     "QUEUE_CLAIM_KEY",
     "QUEUE_CONFIG_KEY",
+    "READ_ONLY_SUFFIX",
     "RECORD_FORMAT",
     "WORK_PREFIX",
 ]
@@ -76,6 +77,8 @@ __all__ += [
 
 JOBS_GRANT: Final = "jobs"
 """The name of the grant and of the session capability that give access to an account's work records."""
+READ_ONLY_SUFFIX: Final = ":ro"
+"""Follows the name of a volume in `dirs`. Without it, the volume is writable."""
 RECORD_FORMAT: Final = 1
 WORK_PREFIX: Final = "work/"
 LEASE_HOLDER_PREFIX: Final = "holder/"
@@ -158,7 +161,9 @@ class Record:
 
 def version_for_spec(spec: Mapping[str, object]) -> Version | None:
     """Return the version that the stored options of a spawn need; None if 0.2.0 has them all."""
-    return Version(0, 3) if spec.get("isolation") == "auto" or spec.get("cap_store") else None
+    mounts = dirs.values() if isinstance(dirs := spec.get("dirs"), dict) else ()
+    is_read_only = any(isinstance(each, str) and each.endswith(READ_ONLY_SUFFIX) for each in mounts)
+    return Version(0, 3) if spec.get("isolation") == "auto" or spec.get("cap_store") or is_read_only else None
 
 
 def needed_version(content: bytes) -> Version:

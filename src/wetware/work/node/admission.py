@@ -14,6 +14,7 @@ from wetware.serving.core.addresses import command_that_grants
 from wetware.serving.settings import Serve
 from wetware.spawn.spec import SERVE_GRANT
 from wetware.wasm.limits import Limits
+from wetware.work.core.records import READ_ONLY_SUFFIX
 from wetware.work.core.waiting import RefusedError
 from wetware.work.node.grants import capability_for_grant
 from wetware.work.node.secret_store import SECRETS_GRANT
@@ -126,7 +127,7 @@ class AdmissionControl:
                 session.cap_store  # noqa: B018 - as above
             for directory in (spec.get("dirs") or {}).values():
                 if isinstance(directory, str):
-                    session.volume(directory)
+                    session.volume(directory.removesuffix(READ_ONLY_SUFFIX))
             for held in (spec.get("grants") or {}).values():
                 capability_for_grant(session, held)
             asked = Limits.of(spec.get("limits"))
@@ -158,7 +159,9 @@ class AdmissionControl:
             for names in (spec.get("secrets") or {}, *(spec.get("secret_headers") or {}).values()):
                 for name in names.values():
                     if not await self._accounts.has_secret(account, name):
-                        return f"there is no secret {name!r}: set it with `ww secret set {name}`"
+                        return (
+                            f"there is no secret {name!r}: set it with `ww secret set {name}` as this account"
+                        )
         except (RefusedError, LocalError) as error:
             return str(error)
         except (AttributeError, LookupError, TypeError, ValueError) as error:  # the account wrote the spec

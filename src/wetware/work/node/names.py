@@ -22,6 +22,7 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.outbound.grants import HTTP_GRANT
 from wetware.services.reuse_labels import label_with_grants
 from wetware.wasm.loading.module import DEFAULT_MAX_MODULE_BYTES
+from wetware.work.core.records import READ_ONLY_SUFFIX
 from wetware.work.node.named_objects import DEFAULT_CALL_TIMEOUT_SECONDS, NamedObject
 from wetware.work.sessions import NodeSession
 from wetware.work.stored_spec import read_stored_spec
@@ -190,7 +191,8 @@ async def _secret_values(node: AccountSession, names: Mapping[str, str]) -> dict
 
 async def _resolve_volume(node: AccountSession, given: Any) -> Any:
     if not isinstance(given, dict):
-        return node.volume(str(given))
+        volume = node.volume(name := str(given).removesuffix(READ_ONLY_SUFFIX))
+        return volume if name == given else (await volume.read_only()).volume
     return await blobs_of(node.session).directory(BlobCid.parse(given["blob"]))
 
 

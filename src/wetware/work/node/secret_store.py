@@ -211,7 +211,7 @@ class SecretStore:
                 tried, found = found, await records.get(name)
                 if found == tried:  # otherwise the secret was replaced meanwhile, and its blob deleted
                     raise
-        raise RemoteError(f"there is no secret {name!r}: set it with `ww secret set {name}`")
+        raise RemoteError(f"there is no secret {name!r}: set it with `ww secret set {name}` as this account")
 
     def _blobs_of(self, account: str) -> Blobs:
         # `shared`, because nodes of earlier versions do not report who holds a blob
