@@ -462,3 +462,18 @@ async def test_refused_websocket_gets_403(url):
         refused = await socket.next()
         assert isinstance(refused, RejectConnection)
         assert refused.status_code == 403
+
+
+async def test_application_with_a_busy_task_still_gets_requests(node, tmp_path):
+    (program := tmp_path / "app.py").write_text("""
+import asyncio
+async def spin():
+    while True: await asyncio.sleep(0)
+async def app(scope, receive, send):
+    if scope["type"] == "http":
+        asyncio.create_task(spin())
+        await send({"type": "http.response.start", "status": 200})
+        await send({"type": "http.response.body"})""")
+    async with await node.spawn(program, serve="127.0.0.1:0") as process:
+        assert await process.site.ready()
+        assert [(await get(process.site.address)).status for _ in range(3)] == [200] * 3

@@ -92,7 +92,10 @@ class HostSelector(selectors.BaseSelector):
             if (
                 (link is None or not link.peer.encoder.pieces)
                 and (self.requests is None or not self.requests.out)
-                and (self._iterations_since_poll < MAX_ITERATIONS_WITHOUT_POLL or not self.interest)
+                and (
+                    self._iterations_since_poll < MAX_ITERATIONS_WITHOUT_POLL
+                    or not (self.interest or self.requests)
+                )
             ):
                 return []
         elif self.on_idle is not None and self.on_idle():
@@ -143,7 +146,7 @@ class HostSelector(selectors.BaseSelector):
         ):
             link.write(out)
         content = requests.take_outgoing()
-        if requests.out or self.link is not link:
+        if (requests.out and not requests.interest & host.REQUESTS_WRITABLE) or self.link is not link:
             timeout = 0
         ready, received = host.serve(content, self.interest | requests.interest, timeout)
         if ready & host.WRITE_REFUSED:

@@ -172,13 +172,9 @@ class GuestLink(Link):
     async def wait_until_sent(self) -> None:
         """Wait up to `linger` seconds until the host has accepted all sent data."""
         self.flush()
-        if self._unsent and self._flushed is None:
-            self._flushed = self._loop.create_future()
-            try:
-                async with asyncio.timeout(self.options.linger):
-                    await self._flushed
-            except TimeoutError:
-                self._flushed = None
+        if self._unsent and not self._is_shut_down:
+            self._flushed = self._flushed or self._loop.create_future()
+            await asyncio.wait([self._flushed], timeout=self.options.linger)  # which never cancels it
 
     async def close(self) -> None:
         """Close the connection, after delivering sent data if the host accepts it in time."""

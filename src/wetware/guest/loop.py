@@ -289,8 +289,10 @@ class GuestLoop(asyncio.SelectorEventLoop):
             events = self._host.select(0)
         else:
             self._blocked = True
-            events = self._host.select(timeout)
-            self._blocked = False
+            try:
+                events = self._host.select(timeout)
+            finally:  # after an interruption, output would be left to a poll that does not come
+                self._blocked = False
         if events:
             self._process_events(events)  # type: ignore[attr-defined]  # private to asyncio
         for _ in range(len(ready)):
