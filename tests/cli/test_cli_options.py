@@ -11,7 +11,9 @@ from wetware.cli.options import (
     parse_directory_grant,
     parse_volume,
     read_environment_file,
+    warn_of_hidden_mounts,
 )
+from wetware.cli.work.job_items import read_items
 
 
 @pytest.fixture
@@ -128,3 +130,11 @@ def test_unreadable_env_file_is_reported(tmp_path):
     (tmp_path / "vars").write_bytes("A=Grüße".encode("latin-1"))
     with pytest.raises(ValueError, match="line 1 has the byte 0xfc"):
         read_environment_file(str(tmp_path / "vars"))
+
+
+def test_options_that_have_no_effect_are_reported(capsys):
+    warn_of_hidden_mounts(*map(parse_volume, ("a:/d", "b:/d:rw", "c")))
+    read_items(b"id,name\n1,ada", "stdin", None, "id")
+    mounts, key = capsys.readouterr().err.splitlines()
+    assert "mounts at /d" in mounts
+    assert "--format csv" in key

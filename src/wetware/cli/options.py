@@ -45,6 +45,7 @@ __all__ = [
     "python_options",
     "read_environment_file",
     "stdin_option",
+    "warn_of_hidden_mounts",
 ]
 
 F = TypeVar("F", bound="Callable[..., Any]")
@@ -108,6 +109,15 @@ def parse_volume(text: str, mode: str = "ro") -> VolumeGrant:
     if not all((volume, *inside)):
         raise ValueError(f"{given!r} is not VOLUME or VOLUME/DIRECTORY")
     return VolumeGrant(volume, tuple(inside), guest or f"/{given}", writable)
+
+
+def warn_of_hidden_mounts(*mounts: Grant | VolumeGrant) -> None:
+    """Warn if volumes or directories share a guest path. Earlier versions have accepted that."""
+    from wetware.cli.render import note
+
+    paths = [each.guest for each in mounts]
+    for path in sorted({each for each in paths if paths.count(each) > 1}):
+        note(f"only one of the mounts at {path} is used: give each its own guest path")
 
 
 def _split_mount(text: str, what: str, mode: str = "ro") -> tuple[str, str, bool]:

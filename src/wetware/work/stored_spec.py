@@ -133,7 +133,12 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
             )
     if dirs := stored.get("dirs"):
         stored["dirs"] = {
-            path: {"blob": str(what)} if _is_blob(what) else what for path, what in dirs.items()
+            path: {"blob": str(what)}
+            if _is_blob(what)
+            else what.removesuffix(":rw")
+            if isinstance(what, str)
+            else what
+            for path, what in dirs.items()
         }
         if not all(isinstance(what, str | dict) for what in stored["dirs"].values()):
             raise LocalError(

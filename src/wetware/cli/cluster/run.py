@@ -44,6 +44,7 @@ from wetware.cli.options import (
     pop_isolation_options,
     python_options,
     stdin_option,
+    warn_of_hidden_mounts,
 )
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.serving import pop_serving_options, serving_options
@@ -191,7 +192,8 @@ class _RunOptions:
         self.arguments: tuple[str, ...] = given.pop("arguments")
         self.environment: dict[str, str] = pop_environment_options(given)
         self.volumes: tuple[VolumeGrant, ...] = given.pop("volumes")
-        self.directories = UploadedDirectories(given.pop("directories"))
+        self.directories = UploadedDirectories(directories := given.pop("directories"))
+        warn_of_hidden_mounts(*self.volumes, *directories)
         self.original: bool = given.pop("original")
         self.granted: Literal["executor", "cluster", "all"] | None = given.pop("granted") or (
             "all" if self.original else None

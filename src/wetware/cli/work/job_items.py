@@ -11,6 +11,7 @@ from itertools import zip_longest
 from typing import Any, Final
 
 from wetware.base.text import decode_text
+from wetware.cli.render import note
 from wetware.errors import LocalError
 
 __all__ = ["FORMATS", "read_items"]
@@ -38,6 +39,8 @@ def read_items(content: bytes, name: str, form: str | None, key: str | None) -> 
     if form == "json":
         rows = _parse_json(text, name)
         if isinstance(rows, dict):
+            if key:
+                note(f"--key is not used, because {name} maps keys to items")
             return rows
         if not isinstance(rows, list):
             raise LocalError(
@@ -48,6 +51,8 @@ def read_items(content: bytes, name: str, form: str | None, key: str | None) -> 
     elif form == "csv" and lines:
         rows = _parse_csv(text, name)
     numbered = [(number, row) for number, row in enumerate(rows, 1) if not _is_blank_row(row)]
+    if key and numbered and not any(isinstance(row, dict) for _, row in numbered):
+        note(f"--key is not used, because the items of {name} have no fields: for a table, pass --format csv")
     key = key or _common_first_field(numbered, name)
     items: dict[str, Any] = {}
     for number, row in numbered:

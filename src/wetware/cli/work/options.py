@@ -22,6 +22,7 @@ from wetware.cli.options import (
     limit_options,
     pop_environment_options,
     pop_isolation_options,
+    warn_of_hidden_mounts,
 )
 from wetware.cli.work.durable_capabilities import capability_option, parse_capability_options
 
@@ -136,6 +137,7 @@ async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> 
     from wetware.work.core.records import READ_ONLY_SUFFIX
 
     access, dirs = ClientAccess(client), dict[str, Any]()
+    warn_of_hidden_mounts(*given["volumes"], *given["directories"])
     for volume in given.pop("volumes"):
         if volume.inside:
             raise click.UsageError("--volume cannot have a subdirectory here: use --volume VOLUME[:GUEST]")
