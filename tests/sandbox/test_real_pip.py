@@ -163,3 +163,10 @@ async def test_coverage_reports_only_the_projects_files(node, index):  # noqa: F
         )
         report = await sh(session, "cd /w && python -m coverage run a.py && python -m coverage report")
     assert re.findall(r"(?m)^(\S+\.py) ", report) == ["a.py", "b.py"]
+
+
+async def test_dependency_that_is_left_out_is_no_error(node, index):  # noqa: F811 - a fixture
+    make_wheel(index, "pdfplumber", files={}, requires=["pypdfium2"])
+    async with node.interpreter(installable=["pdfplumber"]) as session:
+        said = await sh(session, "pip install pdfplumber")
+    assert ("left out" in said, "ERROR" in said) == (True, False)

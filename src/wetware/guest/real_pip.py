@@ -25,6 +25,7 @@ import subprocess
 import sys
 import tempfile
 import zipfile
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar
 
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
 
     from pip._internal.index.package_finder import BestCandidateResult, PackageFinder
     from pip._internal.models.candidate import InstallationCandidate
+    from pip._internal.operations.check import CheckResult
     from pip._internal.req.req_install import InstallRequirement
     from pip._internal.req.req_set import RequirementSet
     from pip._internal.resolution.resolvelib.base import Candidate
@@ -399,12 +401,14 @@ def _patch_for(command: str, index: _HostIndex) -> None:
     elif command in _RESOLVING_COMMANDS:
         from pip._internal.index.package_finder import PackageFinder
         from pip._internal.models.search_scope import SearchScope
+        from pip._internal.operations import check
         from pip._internal.req.req_install import InstallRequirement
         from pip._internal.resolution.resolvelib.factory import Factory
         from pip._internal.resolution.resolvelib.provider import PipProvider
         from pip._internal.resolution.resolvelib.resolver import Resolver
         from pip._internal.utils.hashes import Hashes
 
+        check.check_package_set = partial(_without_dispensable, check.check_package_set)
         wrap_method(Hashes, "check_against_path", index.check_hashes)
         wrap_method(Resolver, "resolve", index.resolve)
         wrap_method(Factory, "collect_root_requirements", index.note_roots)
@@ -415,6 +419,17 @@ def _patch_for(command: str, index: _HostIndex) -> None:
         wrap_method(InstallRequirement, "install", _link_shipped_back_end)
         wrap_method(InstallRequirement, "install", _refuse_foreign_wheel)
         wrap_method(PipProvider, "get_dependencies", index.dependencies)
+
+
+def _without_dispensable(
+    original: Callable[..., CheckResult], *given: object, **named: object
+) -> CheckResult:
+    """Keep pip from reporting the dependencies that were left out as an error."""
+    missing, conflicts = original(*given, **named)
+    missing = {
+        name: [each for each in missing[name] if each[0] not in DISPENSABLE.get(name, ())] for name in missing
+    }
+    return {name: needs for name, needs in missing.items() if needs}, conflicts
 
 
 def _other_indexes(original: Callable[[str], list[str]], _scope: object, name: str) -> list[str]:

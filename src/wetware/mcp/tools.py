@@ -50,7 +50,7 @@ named in `resources`.
 """
 _SHELL_DESCRIPTION: Final = """Run a bash command. Returns its output and its exit code.
 
-It has bash, GNU's file and text tools, git, make, jq, sqlite3 and `python`. There is no compiler or rg.
+It has bash, GNU's file and text tools, git, make, jq, sqlite3 and `python`. It has no compiler, node or rg.
 
 Args:
     command: the command. Each call starts a new shell, so `cd` and variables do not persist.
