@@ -274,6 +274,7 @@ class Node(WorkMethods):
         finally:
             self._guests = None
             self._private_paths.close()
+            vars(self).pop("_stored_key", None)  # its lock has ended
             await loader.close()
             await self._module_compilers.close()
             engine.close()

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 
 from wetware import Cluster, Node
+from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.kv.core.group import ETCD_STORE_ID
 
@@ -21,7 +22,7 @@ class Nodes:
         for name in names:
             stack, folder = contextlib.AsyncExitStack(), self.folder / name
             node = await stack.enter_async_context(Node(data=folder if data else None, store=etcd))
-            cluster = Cluster(node, ns=ns, runtime=self.runtime, key=key, policy=policy)
+            cluster = Cluster(node, ns=ns, runtime=self.runtime, key=key or ephemeral_key(), policy=policy)
             await stack.enter_async_context(cluster)
             self.running[name], self._exits[name] = (node, cluster), stack
         for _, cluster in self.running.values():

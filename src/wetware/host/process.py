@@ -24,7 +24,6 @@ from wetware.process.stimuli import (
     Unlink,
     Wait,
 )
-from wetware.spawn.exports import PlainClient
 from wetware.spawn.usage import Usage
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES
@@ -45,6 +44,7 @@ if TYPE_CHECKING:
     from wetware.host.web_applications import RunningSite
     from wetware.process.handle import ProcessHandle
     from wetware.services.tcp.guest_network import GuestNetwork
+    from wetware.spawn.exports import PlainClient
     from wetware.spawn.process_info import ProcessInfo
     from wetware.wasm.isolation.guest import IsolatedGuest
     from wetware.wasm.streams.channel import Channel
@@ -356,6 +356,8 @@ class Process:
             LocalError: the process has no connection, so it cannot offer anything.
             LimitError: too many callers are waiting for this process.
         """
+        from wetware.spawn.exports import PlainClient  # `ww run` starts without Cap'n Proto
+
         offered = await self.offer.wait_for_capability(self)
         if kind is None and isinstance(offered, PlainClient):
             return offered
@@ -494,6 +496,6 @@ class _RemoteHandle(Protocol):
 
 
 def _require_handle(other: ProcessHandle) -> _RemoteHandle:
-    if isinstance(other, PlainClient) or not hasattr(other, "link"):
+    if not hasattr(other, "link"):
         raise LocalError(f"{other!r} is not a process: pass the result of `spawn` or `find`")
     return cast("_RemoteHandle", other)
