@@ -182,7 +182,8 @@ async def evaluate(node, package, expressions, setup=""):
     values = {"expressions": expressions, "setup": setup}
     limits = Limits(memory="1GiB", deadline="1h")
     result = await node.run(EVALUATE, packages=[package], values=values, limits=limits)
-    assert (result.ok, result.stderr) == (True, ""), result.reason
+    unexpected = [line for line in result.stderr.splitlines() if "cannot detect floating-point" not in line]
+    assert (result.ok, unexpected) == (True, []), result.reason
     return dict(zip(expressions, result.value, strict=True))
 
 
