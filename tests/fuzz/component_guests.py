@@ -347,7 +347,9 @@ class ComponentGuest:
             return f'(canon lift (core func $main "{name}") {options})'
 
         if not self.interpreter:
-            return f"""(func $run (result {rarely("(result)", "u32", "bool")}) {lift("main")})
+            if (returned := rarely("(result)", "u32", "bool")) != "(result)":
+                self.may_be_refused = True
+            return f"""(func $run (result {returned}) {lift("main")})
               (instance $cli (export "{rarely("run", "other")}" (func $run)))
               (export "wasi:cli/run@0.2.0" (instance $cli))
               (func $handle (param "a" (own $incoming-request)) (param "b" (own $response-outparam))
