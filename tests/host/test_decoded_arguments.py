@@ -1,6 +1,7 @@
 """The arguments that the host decodes for a guest are charged to it, and take bounded time."""
 
 import asyncio
+import threading
 from unittest.mock import Mock
 
 import pytest
@@ -46,14 +47,30 @@ async def test_process_is_ended_if_its_decoded_arguments_exceed_its_limit(count)
 
     source = (
         f"import asyncio\ncalls, value = [], [[]] * {count}\nfor _ in range({1_300_000 // count}):\n"
-        "    calls.append(asyncio.ensure_future(hold(value)))\n    await asyncio.sleep(0.01)\nawait calls[0]"
+        "    calls.append(asyncio.ensure_future(hold(value)))\n    await asyncio.sleep(0.01)\n"
+        "await asyncio.gather(*calls)"
     )
+    limits = Limits(memory=64 << 20, deadline=100)
     async with Node() as node:
-        result = await node.run(
-            source, capabilities={"hold": hold}, limits=Limits(memory=64 << 20, deadline=100)
-        )
-    assert result.reason.which == "memory"
-    assert "MemoryError" not in str(result.stderr)
+        # Either the host's charge or the guest's next allocation crosses the limit. The guest alone fits.
+        assert (await node.run(source, capabilities={"hold": lambda _value: None}, limits=limits)).ok
+        assert (await node.run(source, capabilities={"hold": hold}, limits=limits)).reason.which == "memory"
+
+
+async def test_cancelled_call_is_charged_until_its_thread_ends():
+    started, gate, charges = threading.Event(), threading.Event(), []
+    server = exported(lambda _value: started.set() or gate.wait(), call_in="thread")
+    context = Mock(sender=Mock(charge=charges.append))
+    call = asyncio.create_task(server.invoke("", plain_data.encode([[[[]] * 5000], {}]), "", context))
+    try:
+        await asyncio.to_thread(started.wait, 60)
+        call.cancel()
+        await asyncio.wait([call])
+        assert 300_000 < sum(charges) < 450_000
+    finally:
+        gate.set()
+    while sum(charges):  # noqa: ASYNC110 - no event reports it
+        await asyncio.sleep(0.01)
 
 
 async def test_large_calls_that_wake_together_are_decoded_in_separate_steps():

@@ -27,7 +27,7 @@ import logging
 import re
 import sys
 from collections.abc import Mapping
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from contextvars import Context, ContextVar, copy_context
 from functools import lru_cache, partial
 from time import monotonic
@@ -187,11 +187,11 @@ class _ThreadCaller:
         self._pool = ThreadPoolExecutor(MAX_CONCURRENT_CALLS, "wetware-exported")
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
 
-    async def call(self, function: Callable[[], object]) -> object:
-        result = function() if inspect.iscoroutinefunction(function) else await self._in_thread(function)
-        return await result if inspect.isawaitable(result) else result
+    async def call(self, function: Callable[[], object], charge: ExitStack) -> object:
+        """Return a function's result, which may be awaitable. If cancelled, leave `charge` to its thread."""
+        if inspect.iscoroutinefunction(function):
+            return function()
 
-    async def _in_thread(self, function: Callable[[], object]) -> object:
         def work() -> tuple[object, Exception | None]:
             try:
                 return function(), None
@@ -202,7 +202,12 @@ class _ThreadCaller:
         await self._slots.acquire()
         running = asyncio.wrap_future(self._pool.submit(copy_context().run, work))
         running.add_done_callback(lambda _: self._slots.release())
-        result, error = await asyncio.shield(running)
+        try:
+            result, error = await asyncio.shield(running)
+        except asyncio.CancelledError:
+            kept = charge.pop_all()
+            running.add_done_callback(lambda _: kept.close())
+            raise
         if error is not None:
             raise error
         return result
@@ -343,12 +348,15 @@ class _ExportedObject(HostObject_Server):
                 started, result = _clock(), function(*args, **kwargs)
                 if _clock() - started > SLOW_CALL_SECONDS:
                     _warn_of_blocking(getattr(getattr(function, "func", function), "__qualname__", method))
+            elif isinstance(caller, _ThreadCaller):
+                with ExitStack() as charge:
+                    charge.enter_context(self._held_arguments().holding(size, sender))
+                    result = await caller.call(partial(function, *args, **kwargs), charge)
             else:
                 result = caller.call(partial(function, *args, **kwargs))
             if inspect.isawaitable(result):
                 if size:
-                    held = self._decoded = self._decoded or DecodedArguments()
-                    with held.holding(size, sender):
+                    with self._held_arguments().holding(size, sender):
                         result = await result
                 else:
                     result = await result
@@ -358,14 +366,17 @@ class _ExportedObject(HostObject_Server):
             if isinstance(copied := encode_or_copy(result, function), bytes):
                 return {"result": copied}
             del args, kwargs, result  # only the copy is charged
-            held = self._decoded = self._decoded or DecodedArguments()
-            with closing(Place(sender)), held.holding(copied[1], sender):
+            with closing(Place(sender)), self._held_arguments().holding(copied[1], sender):
                 return {"result": await in_steps_for(call, *copied)}
         except Exception as error:  # noqa: BLE001 - the function may raise anything
             call_in = getattr(caller or getattr(function, "__self__", None), "call_in", None)  # or of `Tools`
             return _error_reply(_error_for_guest(error, call_in, has_started=has_started, has_run=has_run))
         finally:
             self._semaphore.release()
+
+    def _held_arguments(self) -> DecodedArguments:
+        self._decoded = self._decoded or DecodedArguments()
+        return self._decoded
 
     async def _read(self, steps: Steps[_T], size: int, call: object, must_wait: object) -> _T:
         """Read a call's arguments: at once if they are few and no call is ahead, otherwise in its turn."""
@@ -374,9 +385,8 @@ class _ExportedObject(HostObject_Server):
                 return briefly(steps)
             except UnfinishedError:
                 pass
-        held = self._decoded = self._decoded or DecodedArguments()
         with closing(Place(getattr(call, "sender", None))) as place, postponing_cancellation(call):
-            async with held.turn(MAX_DECODED_BYTES, place):
+            async with self._held_arguments().turn(MAX_DECODED_BYTES, place):
                 return await in_steps_for(call, steps, size)
 
 
