@@ -76,6 +76,21 @@ async def test_pool_of_a_standalone_node_can_serve_a_web_application(tmp_path):
     assert printed[0] == "begun\n"
 
 
+async def test_async_on_output_is_awaited_and_may_fail(tmp_path, caplog):
+    printed = []
+
+    async def on_output(text):
+        printed.append(text)
+        raise OSError("the log is full")
+
+    program = plugin(tmp_path / "plugin", "print('x' * 300_000, 'end'); raise SystemExit(1)")
+    async with Node() as node:
+        with pytest.raises(RemoteError, match="exited with code 1"):
+            await node.pool().serve(program, on_output=on_output)
+    assert "end" in "".join(printed)
+    assert "the log is full" in caplog.text
+
+
 async def test_startup_failure_is_raised_with_its_output(tmp_path):
     async with Node() as node:
         with pytest.raises(RemoteError, match=r"(?s)exited with code 1.*ModuleNotFoundError.*'nothing'"):

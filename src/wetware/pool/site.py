@@ -25,7 +25,7 @@ from wetware.errors import BrokenError, ClosedError, LocalError, NodeLostError, 
 from wetware.pool.relay import Relay, SocketStream
 from wetware.pool.supervisor import Backoff, Child, Supervisor
 from wetware.process.reasons import NodeLost, Shutdown
-from wetware.sandbox.running import read_until_eof
+from wetware.sandbox.running import READ_CHUNK_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -132,11 +132,14 @@ class PoolSite:
             return process
         printed: list[str] = []
 
-        def report(text: str) -> None:
+        async def report(text: str) -> None:
             if sum(map(len, printed)) < MAX_OUTPUT_CHARACTERS:
                 printed.append(text)
-            if self._on_output is not None:
-                self._on_output(text)
+            try:
+                if self._on_output is not None and inspect.isawaitable(passing := self._on_output(text)):
+                    await passing
+            except Exception:  # without a reader, the replica would block on its output
+                log.exception("%s: `on_output` has failed", self.address)
 
         process = await self._start()
         reading = [self._forward_output(stream, report) for stream in (process.stdout, process.stderr)]
@@ -157,14 +160,15 @@ class PoolSite:
             raise
         return process
 
-    def _forward_output(self, stream: Any, tell: Callable[[str], None]) -> asyncio.Task[Any]:
-        content, decoder = bytearray(), codecs.getincrementaldecoder("utf-8")("replace")
+    def _forward_output(self, stream: Any, tell: Callable[[str], Awaitable[None]]) -> asyncio.Task[Any]:
+        decoder = codecs.getincrementaldecoder("utf-8")("replace")
 
-        def read_new_output() -> None:
-            tell(decoder.decode(bytes(content)))
-            content.clear()
+        async def forward() -> None:
+            with contextlib.suppress(BrokenError):  # the supervisor handles a lost node
+                while chunk := await stream.read(READ_CHUNK_BYTES):
+                    await tell(decoder.decode(chunk))
 
-        task = asyncio.create_task(read_until_eof(stream, content, read_new_output))
+        task = asyncio.create_task(forward())
         self._output_tasks.add(task)
         task.add_done_callback(self._output_tasks.discard)
         return task

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from wetware.spawn.process_info import ProcessInfo
 
 __all__ = [
+    "READ_CHUNK_BYTES",
     "ActiveRun",
     "EndedRun",
     "OutputForwarder",
