@@ -55,6 +55,7 @@ from wetware.capnp.generate.__main__ import main as generate
 from wetware.cluster.core.heartbeat import sign_heartbeat
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.identity import NodeKey
+from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LimitError
@@ -338,7 +339,7 @@ async def make_full_store(folder, limit=16_000):
         async with (
             asyncio.timeout(60),
             wetware.Node(data=folder) as node,
-            wetware.Cluster(node, runtime=RuntimeDirectory(Path(scratch, "run"))),
+            wetware.Cluster(node, key=ephemeral_key(), runtime=RuntimeDirectory(Path(scratch, "run"))),
         ):
             await node.store.put("data", bytes(limit - 1000))
             store = node.guests.store

@@ -62,6 +62,8 @@ async def with_new_features(client):
         (await client.jobs("queue")).use("item", isolation="auto"),
         client.functions.start("def f(): return 2", name="f", isolation="auto"),
         (await client.service("sleeper")).run(SLEEP, isolation="auto"),
+        (await client.service("names")).run(SLEEP, cap_store=True),
+        TokenAdmin(await client.reached()).set_template("ro", {"accounts": "all", "dirs": {"/d": "v:ro"}}),
         (await client.jobs("placed")).use("item", where=["host=*"]),
         client.functions.start("def f(): return 2", name="placed", where=["host=*"]),
         TokenAdmin(await client.reached()).set_template("auto", {"accounts": "all", "isolation": "auto"}),

@@ -11,6 +11,7 @@ from guests_fixtures import PYTHON_GUESTS
 import wetware
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError
+from wetware.tokens.client import TokenAdmin
 from wetware.work.core.records import version_for_spec
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
@@ -111,3 +112,41 @@ def test_volume_of_a_job_is_writable_unless_it_says_ro(fleet, tmp_path):
     assert b"Error" in logs.stdout + logs.stderr
     assert [each.name for each in volume.iterdir()] == ["default"]
     assert version_for_spec({"dirs": {"/d": "v:ro"}})
+
+
+WRITER = """
+import pathlib
+async def write():
+    try:
+        open("/ro/new", "w")
+    except OSError:
+        pathlib.Path("/rw/KIND").write_text(open("/ro/old").read())
+"""
+
+
+async def test_read_only_volume_refuses_the_writes_of_services_functions_and_sandboxes(tmp_path, where):
+    volumes = {name: tmp_path / name for name in ("a", "b")}
+    for folder in volumes.values():
+        folder.mkdir()
+    (tmp_path / "a/old").write_text("read")
+    (program := tmp_path / "service.py").write_text(
+        WRITER.replace("KIND", "service") + "import asyncio, time; asyncio.run(write()); time.sleep(9999)"
+    )
+    dirs = {"/ro": "a:ro", "/rw": "b:rw"}
+    async with (
+        wetware.Node(data=tmp_path / "data") as node,
+        wetware.Cluster(node, volumes=volumes, **where),
+        wetware.connect(timeout=PATIENCE, **where) as client,
+    ):
+        name = await client.functions.start(WRITER.replace("KIND", "function"), dirs=dirs)
+        assert (await client.functions.wait(name)).ok
+        reached = await client.reached()
+        await TokenAdmin(reached).set_template("reader", {"accounts": "all", "dirs": dirs})
+        sandbox = reached.sandboxes[(await reached.sandboxes.create("reader")).id]
+        assert (await sandbox.run(WRITER.replace("KIND", "sandbox") + "await write()")).ok
+        await sandbox.kill()
+        await (await client.service("reader")).run(program, dirs=dirs)
+        while not any((tmp_path / name).exists() for name in ("a/new", "b/service")):  # noqa: ASYNC110
+            await asyncio.sleep(0.05)
+    assert [each.name for each in volumes["a"].iterdir()] == ["old"]
+    assert sorted(each.name for each in volumes["b"].iterdir()) == ["function", "sandbox", "service"]

@@ -40,13 +40,14 @@ def test_only_a_service_with_the_store_needs_a_newer_node():
 
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.slow
-async def test_service_registers_a_name(tmp_path):
+async def test_service_registers_a_name_only_for_its_account(tmp_path):
     (program := tmp_path / "provider.py").write_text(PROVIDER)
-    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
-        node = cluster.nodes[0]
-        await (await node.service("shop")).run(program, executor=True, cap_store=True)
-        await anext(node.cap_store.watch("cluster/price"))
-        assert await (await node.cap_store.get("cluster/price"))() == 3
+    async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
+        node, ada, bob = cluster.nodes[0], await cluster.login("ada"), await cluster.login("bob")
+        await bob.node.cap_store.set("cluster/price", lambda: 4)
+        await (await ada.client.service("shop")).run(program, executor=True, cap_store=True)
+        await anext(ada.node.cap_store.watch("cluster/price"))
+        assert [await (await each.node.cap_store.get("cluster/price"))() for each in (ada, bob)] == [3, 4]
         async with await node.spawn(program, args=["child"]) as process:
             assert await (await process.capability()).price() == 3
 

@@ -132,21 +132,22 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
                 "behind a proxy that terminates TLS"
             )
     if dirs := stored.get("dirs"):
-        stored["dirs"] = {
-            path: {"blob": str(what)}
-            if _is_blob(what)
-            else what.removesuffix(":rw")
-            if isinstance(what, str)
-            else what
-            for path, what in dirs.items()
-        }
-        if not all(isinstance(what, str | dict) for what in stored["dirs"].values()):
-            raise LocalError(
-                "jobs, services and durable functions cannot use a local directory, since they may run on "
-                "any node: upload it with `blobs.put`, and pass its CID"
-            )
+        stored["dirs"] = {path: _stored_directory(what) for path, what in dirs.items()}
     check_stored_values(stored)
     return stored
+
+
+def _stored_directory(given: object) -> object:
+    if _is_blob(given):
+        return {"blob": str(given)}
+    if isinstance(given, str):
+        return given.removesuffix(":rw")  # the default, which 0.2.0 would take for part of the name
+    if isinstance(given, dict):
+        return given
+    raise LocalError(
+        "jobs, services and durable functions cannot use a local directory, since they may run on "
+        "any node: upload it with `blobs.put`, and pass its CID"
+    )
 
 
 def read_stored_spec(stored: Mapping[str, object], declared: type) -> dict[str, Any]:
