@@ -249,3 +249,16 @@ async def test_guest_has_a_single_shared_connection(node, tmp_path):
                 print("refused")
         """
     assert await told(node, tmp_path, source) == ["True", "refused"]
+
+
+async def test_cancelled_wait_for_a_flush_leaves_the_connection_working(node, tmp_path):
+    work = """
+        async def work(host, gate):
+            link = asyncio.get_running_loop()._host.link
+            call = asyncio.ensure_future(gate.set(id="x" * 3_000_000, cap=None))
+            while not link._unsent:
+                await asyncio.sleep(0)
+            print(asyncio.create_task(link.wait_until_sent(), eager_start=True).cancel())
+            await call
+        """
+    assert await told(node, tmp_path, work) == ["True"]

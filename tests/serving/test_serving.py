@@ -477,3 +477,24 @@ async def app(scope, receive, send):
     async with await node.spawn(program, serve="127.0.0.1:0") as process:
         assert await process.site.ready()
         assert [(await get(process.site.address)).status for _ in range(3)] == [200] * 3
+
+
+async def test_application_sleeps_while_the_host_refuses_its_output(node, tmp_path):
+    (program := tmp_path / "app.py").write_text("""
+import asyncio
+from wetware.guest import host
+async def app(scope, receive, send):
+    if scope["type"] == "http":
+        selector, serve, timeouts = asyncio.get_running_loop()._host, host.serve, []
+        await send({"type": "http.response.start", "status": 200})
+        await send({"type": "http.response.body", "body": b"a", "more_body": True})
+        selector.requests.requeue_unsent(selector.requests.take_outgoing())
+        await send({"type": "http.response.body", "body": b"b", "more_body": True})
+        assert selector.requests.out
+        host.serve = lambda content, interest, timeout: timeouts.append(timeout) or (0, b"")
+        selector.wait(5)
+        host.serve = serve
+        await send({"type": "http.response.body", "body": str(timeouts).encode()})""")
+    async with await node.spawn(program, serve="127.0.0.1:0") as process:
+        assert await process.site.ready()
+        assert (await get(process.site.address)).body == b"ab[5]"
