@@ -498,3 +498,11 @@ async def app(scope, receive, send):
     async with await node.spawn(program, serve="127.0.0.1:0") as process:
         assert await process.site.ready()
         assert (await get(process.site.address)).body == b"ab[5]"
+
+
+async def test_ending_an_application_logs_no_crash(caplog):
+    async with wetware.Node() as node:
+        async with await served(node) as process:
+            assert (await get(process.site.address)).status == 200
+        await until(lambda: not node.ps())
+    assert "a process" not in caplog.text

@@ -121,6 +121,7 @@ class Site:
         self.on_crash: Callable[[ExitReason], None] = lambda _reason: None  # likewise
         self.route: bytes | None = None  # likewise; see `read_head`
         self.is_paused: Callable[[], bool] = lambda: False  # the node sets it
+        self.is_ending: Callable[[], bool] = lambda: False  # likewise; its processes end before `close`
         self.start_timeout = START_TIMEOUT_SECONDS  # a service can raise it
         self.finished: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._sockets = sockets
@@ -351,7 +352,8 @@ class Site:
         try:
             process = self._launch(channel)
         except WetwareError as error:
-            if self._scaling is None or not (self.workers or self._failures):  # not if it is merely full
+            is_merely_full = self._scaling is not None and (self.workers or self._failures)
+            if not (is_merely_full or self.is_ending()):
                 log.warning("cannot start a process for %s: %s", self.address, error)
             if self._scaling is None:
                 self._failures += 1
@@ -378,7 +380,7 @@ class Site:
             self._scaling.assigned -= worker.used
             self._scaling.is_blocked = not worker.used
             is_expected = worker.used and reason.exit_status == 0
-        if self._has_served and not (self.draining or is_expected):
+        if self._has_served and not (self.draining or is_expected or self.is_ending()):
             log.warning("a process of %s has ended: %s", self.address, with_backtrace(reason))
         is_retired = worker.used and (self._is_single_use or reason.exit_status == 0)
         if self._has_served and not (self.draining or is_retired):

@@ -172,6 +172,7 @@ class Sites:
         )
         site.responses, site.routed = self.responses, self.routed
         site.is_paused = lambda: entry.state == PAUSED
+        site.is_ending = lambda: not entry.may_spawn
         self._sites[site] = asyncio.get_running_loop().create_task(self._supervise(site, leader))
         return leader
 
