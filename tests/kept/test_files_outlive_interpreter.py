@@ -1,6 +1,7 @@
 """If a session's interpreter ends, the next one gets its files."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -10,6 +11,7 @@ from tenant_cluster import TENANT
 import wetware
 from wetware.agents.async_session import AsyncSession
 from wetware.errors import LimitError
+from wetware.host import run_clock
 from wetware.sandbox.snapshots.session_store import SessionStore
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
@@ -114,6 +116,17 @@ async def test_agent_behind_a_leash_keeps_its_files(tmp_path):
     ):
         await session.run(f"open('a', 'w').write('1'); {EXIT}")
         assert (await session.run(LIST)).result.value == {"a": "1"}
+
+
+async def test_sandbox_behind_a_leash_counts_its_grace_in_its_own_time(tmp_path, monkeypatch):
+    async with kept_cluster(
+        tmp_path, ada=f"{TENANT}\nleash = {{ exec = {{ max_calls = 10000 }} }}"
+    ) as cluster:
+        await (await sandboxes_of(cluster)).create()
+        (awake,) = cluster.kept[0].keeper().awake.values()
+        assert awake.python._process is not awake.python.process()
+        monkeypatch.setattr(run_clock, "own_time_limit", clock := Mock())
+        assert awake.python._grace() is clock.return_value
 
 
 async def test_agent_keeps_its_files_if_the_next_interpreter_ends_before_it_has_them(node):

@@ -211,9 +211,12 @@ class StepRunner:
         """Limit the wait for an interrupted snippet. A busy machine must not cost it its variables."""
         from wetware.host.run_clock import own_time_limit  # loads the RPC layer
 
-        if isinstance(self._process, Process):
-            return own_time_limit(self._process, INTERRUPT_GRACE_SECONDS)
+        if (process := self._local_process()) is not None:
+            return own_time_limit(process, INTERRUPT_GRACE_SECONDS)
         return asyncio.timeout(INTERRUPT_GRACE_SECONDS)
+
+    def _local_process(self) -> Process | None:
+        return self._process if isinstance(self._process, Process) else None
 
     def _timeout_reason(self, seconds: float, /) -> Limit:
         """Return why the last `_time_limit` has expired."""

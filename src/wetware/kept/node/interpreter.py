@@ -156,6 +156,9 @@ class KeptInterpreter(Interpreter):
     async def _move_to_new_worker(self) -> None:
         """Do nothing: `AwakeSandbox` sleeps instead."""
 
+    def _local_process(self) -> Process:
+        return self.process()  # also behind a leash
+
     def _has_fixed_code(self) -> bool:
         return not getattr(self.process().fiber, "loads_late", True)
 
