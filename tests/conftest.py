@@ -51,6 +51,15 @@ def pytest_configure(config):
         settings.load_profile("slow")
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    gc.disable()  # it would take an eighth of the time, and find little
+    try:
+        return (yield)
+    finally:
+        gc.enable()
+
+
 def pytest_collection_finish():
     # Collected tests live until the end. Unless frozen, each full garbage collection spends 0.5 s on them.
     gc.collect()

@@ -61,17 +61,21 @@ async def test_tool_is_callable_after_await_in_coroutines_and_in_threads(node):
 @pytest.mark.slow
 @pytest.mark.parametrize("before", ["", "import asyncio\nawait asyncio.sleep(0)\n"])
 @pytest.mark.usefixtures("patient")
-async def test_interrupt_cancels_an_async_tool_and_keeps_the_session(node, before):
-    cancelled = threading.Event()
+async def test_interrupt_cancels_an_async_tool_and_keeps_the_session(node, before, monkeypatch):
+    cancelled, limit, loop = threading.Event(), asyncio.timeout(None), asyncio.get_running_loop()
 
     async def wait():
         try:
+            loop.call_soon_threadsafe(limit.reschedule, 0)  # the step's time is up
             await asyncio.sleep(100)
         finally:
             cancelled.set()
 
     async with interpreter(node, {"wait": wait, "size": len}) as python:
-        assert not (await python.run(before + "x = wait()", timeout=2)).ok
+        await python.run("")
+        with monkeypatch.context() as patch:
+            patch.setattr(python, "_time_limit", lambda _: limit)
+            assert not (await python.run(before + "x = wait()")).ok
         assert await asyncio.to_thread(cancelled.wait, 30)
         assert (await python.run("size('ab')")).value == 2
 

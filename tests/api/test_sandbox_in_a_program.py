@@ -73,9 +73,15 @@ def test_options_that_would_have_no_effect_are_refused_by_name(options, problem)
         Sandbox(**options)
 
 
+@pytest.fixture
+def database():
+    yield (connection := sqlite3.connect(":memory:"))
+    connection.close()
+
+
 @pytest.mark.slow
-def test_functions_and_output_run_in_the_calling_thread():
-    database, threads = sqlite3.connect(":memory:"), set()
+def test_functions_and_output_run_in_the_calling_thread(database):
+    threads = set()
 
     def count(path):
         with pytest.raises(LocalError, match="second sandbox"):
@@ -222,8 +228,7 @@ async def test_sandbox_continues_on_the_node_to_which_its_client_has_moved(tmp_p
 
 
 @pytest.mark.slow
-def test_blocking_client_has_runs_jobs_functions_and_the_store(cluster):
-    database = sqlite3.connect(":memory:")
+def test_blocking_client_has_runs_jobs_functions_and_the_store(cluster, database):
     with cluster.client("ada") as client:
         ask = {"ask": lambda: database.execute("select 6").fetchone()[0]}
         assert client.run("await ask() * 7", capabilities=ask, timeout=300).value == 42

@@ -20,6 +20,7 @@ import wasmtime
 from mutations import EDGE_NUMBERS, mutate_bytes, mutate_json, mutate_sections, mutate_text, split_sections
 from wasmtime.component import Component
 
+from wetware.base.linux import memfd_create
 from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
 from wetware.wasm.component.linkage import check_component
 from wetware.wasm.component.reader import read_component
@@ -169,7 +170,7 @@ def file_with(content):
     """Return a file like those of a stored session, which opens the null device for an empty one."""
     if not content:
         return OwnedFile(os.devnull)
-    file = OwnedFile(os.memfd_create("input"))
+    file = OwnedFile(memfd_create("input"))
     os.write(file.descriptor, content)
     return file
 

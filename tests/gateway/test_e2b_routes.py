@@ -75,7 +75,8 @@ async def test_stderr_is_streamed_after_a_traceback_and_a_kill_breaks_the_respon
                 await anext(lines)
 
 
-async def test_revocation_gives_its_reason_and_breaks_the_response(gateway):
+async def test_revocation_gives_its_reason_and_breaks_the_response(gateway, monkeypatch):
+    monkeypatch.setattr("wetware.gateway.exchange.Exchange.end.__defaults__", (60.0,))  # for the last message
     body = {"code": "import time; print(flush=True); time.sleep(1000)"}
     async with gateway.client() as http:
         _, access = await create(http)

@@ -56,6 +56,7 @@ async def world(tmp_path, monkeypatch):
     monkeypatch.setattr("wetware.tokens.service.MAX_UNCONFIRMED_SECONDS", 200)
     monkeypatch.setattr("wetware.client.routing._PROBE_SECONDS", 200)
     monkeypatch.setattr("wetware.client.routing._AWAKE_SECONDS", 3000)
+    monkeypatch.setattr("wetware.gateway.e2b.code._HEADERS_SECONDS", 200)
     nodes, clusters = [], []
 
     async def add_node(**options):

@@ -52,4 +52,7 @@ epoll.unregister(one.fileno())
 epoll.register(other, own.EPOLLIN)"""
     async with node.interpreter(files=FILES) as python:
         assert (await python.run(SOURCE + wait)).ok
-        assert (await python.run("epoll.poll(86400, 1)", timeout=1)).stdout == "told\n"
+        for seconds in 1, 3, 9:  # on a busy machine, the interruption can come before the wait
+            if printed := (await python.run("epoll.poll(86400, 1)", timeout=seconds)).stdout:
+                break
+        assert printed == "told\n"

@@ -11,6 +11,7 @@ from click.testing import CliRunner
 
 from wetware import Dir, Node
 from wetware.base import private_paths
+from wetware.base.linux import memfd_create
 from wetware.base.process_group import process_group
 from wetware.cli.options import read_environment_file
 from wetware.cli.run import run
@@ -134,7 +135,7 @@ def test_upload_follows_no_link_that_appears_while_it_runs(work):
 
 
 def test_file_that_has_only_a_descriptor_can_be_uploaded():
-    with os.fdopen(os.memfd_create("test"), "wb", buffering=0) as file:
+    with os.fdopen(memfd_create("test"), "wb", buffering=0) as file:
         file.write(b"content")
         assert scan(f"/proc/self/fd/{file.fileno()}").read_pieces(0, 1) == b"content"
 

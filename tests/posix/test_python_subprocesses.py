@@ -1,5 +1,6 @@
 """`subprocess`, `multiprocessing` and the `python` command in Python guests."""
 
+import asyncio
 import subprocess
 import sys
 
@@ -95,7 +96,12 @@ async def test_background_output_stays_out_of_replies(session):
 async def test_interrupt_kills_only_what_its_snippet_started(session, monkeypatch):
     monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
     await value_of(session, "earlier = start('time.sleep(999)')")
-    assert not (await session.run("later = start('time.sleep(999)'); later.wait()", timeout=3)).ok
+    limit = asyncio.timeout(None)  # it expires once the child has started
+    source = "later = start('time.sleep(999)'); print(flush=True); later.wait()"
+    with monkeypatch.context() as patch:
+        patch.setattr(session, "_time_limit", lambda _: limit)
+        result = await session.run(source, on_output=lambda _: limit.expired() or limit.reschedule(0))
+    assert result.reason.which == "deadline"
     assert await value_of(session, "[later.wait(), earlier.poll()]") == [-9, None]
 
 

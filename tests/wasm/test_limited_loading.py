@@ -253,10 +253,10 @@ async def test_files_that_are_kept_for_workers_are_limited(monkeypatch):
         assert 3000 < node._parts[3].memory.committed < 4000, "each file is charged once"
         in_use.clear()
         codes._code_by_cid.clear()  # a file that has returned to the cache stays charged until it is freed
-        await asyncio.sleep(0)  # the future that has woken this task still has the last result
-        gc.collect()
-        await asyncio.sleep(0)
-        assert node._parts[3].memory.committed == 0
+        async with asyncio.timeout(60):  # a thread or a future may still have its last result
+            while node._parts[3].memory.committed:
+                gc.collect()
+                await asyncio.sleep(0.01)
 
 
 async def test_compressed_and_crowded_archives_are_unpacked_outside_the_node(node, monkeypatch):
