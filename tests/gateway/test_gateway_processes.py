@@ -163,7 +163,10 @@ def test_gateway_fails_if_a_process_cannot_start(fleet):
 
 @pytest.mark.nightly
 def test_frozen_process_holds_up_neither_new_connections_nor_the_saves_of_the_first(fleet):
-    with gateway_process(fleet.env, "--processes", 2, "--metrics", "127.0.0.1:0") as gateway:
+    # With more memory, other workers would prepare the installed extras, and end before the save.
+    with gateway_process(
+        fleet.env, "--processes", 2, "--max-memory", "3GiB", "--metrics", "127.0.0.1:0"
+    ) as gateway:
         client = Client(gateway)
         os.kill(processes_of(gateway)[2], signal.SIGSTOP)
         _, access = client.create()

@@ -78,7 +78,8 @@ seen.append(origin("given", "-I", PYTHONPATH="/path", cwd="/work"))
         assert seen == ["MONDAY", *[True] * 5, f"{SITE}/given.py"]
         assert "No module named 'given'" in without_site
         assert "'given' is not a package" in part
-        assert await value_of(session, "import given; given.__file__") == bundled.replace("part", "__init__")
+        in_snippet = bundled.replace("part", "__init__") if imports else f"{SITE}/given.py"
+        assert await value_of(session, "import given; given.__file__") == in_snippet
 
 
 async def test_preloaded_package_yields_to_a_path_that_is_added_later(node, granted):
