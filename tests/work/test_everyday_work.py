@@ -101,6 +101,21 @@ async def test_embedded_node_finds_its_work_after_a_restart(tmp_path, caplog):
     assert "another node is using" in caplog.text
 
 
+async def test_embedded_node_lets_its_running_job_finish(tmp_path, where, monkeypatch):
+    monkeypatch.setattr("wetware.work.node.worker.GRACE_SECONDS", PATIENCE)
+    started = asyncio.Event()
+    async with wetware.Node(data=tmp_path / "data") as node, wetware.Cluster(node, **where):
+        await node.cap_store.set("cluster/start", started.set)
+        jobs = await node.jobs("mail")
+        await jobs.use(
+            "import time; await start(); time.sleep(1); item", capabilities={"start": "cluster/start"}
+        )
+        await jobs.add(["ada"])
+        await started.wait()
+    async with wetware.Node(data=tmp_path / "data") as node, wetware.Cluster(node, **where):
+        assert (await (await node.jobs("mail")).result("ada", wait=PATIENCE)).value == "ada"
+
+
 def test_volume_of_a_job_is_writable_unless_it_says_ro(fleet, tmp_path):
     (volume := tmp_path / "volume").mkdir()
     (program := tmp_path / "write.py").write_text("open('/d/' + item, 'w').close()")

@@ -190,6 +190,8 @@ class WorkExtension(Extension):
         working = asyncio.create_task(self._run_worker(), name="work")
         try:
             yield
+            if self._accounts.leave is not None:
+                await self._accounts.leave()
         finally:
             try:
                 working.cancel()

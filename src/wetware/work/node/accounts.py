@@ -56,6 +56,7 @@ class WorkAccounts:
     Attributes:
         quota: the storage that the work of each account uses.
         drain: `Worker.drain` of the node's job worker, once that runs.
+        leave: likewise, `Worker.leave`.
     """
 
     def __init__(
@@ -80,6 +81,7 @@ class WorkAccounts:
         self._shares = ReserveShares()
         self.quota = WorkQuota(self._storage_limit)
         self.drain: Callable[[float], Awaitable[None]] | None = None
+        self.leave: Callable[[], Awaitable[None]] | None = None
 
     def _storage_limit(self, account: str) -> int | None:
         try:

@@ -68,6 +68,7 @@ class Accounts(Protocol):
 
     quota: WorkQuota
     drain: Callable[[float], Awaitable[None]] | None
+    leave: Callable[[], Awaitable[None]] | None
 
     @property
     def policy_revision(self) -> int:

@@ -77,5 +77,5 @@ async def run_worker(
     worker = Worker(
         InternalRecords(service), str(me().peer), kinds, accounts.quota, admission, lease, check_placement
     )
-    accounts.drain = worker.drain
+    accounts.drain, accounts.leave = worker.drain, worker.leave
     await worker.run()

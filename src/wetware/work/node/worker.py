@@ -58,6 +58,8 @@ __all__ = ["Worker"]
 
 RETRY_DELAY_SECONDS: Final = 0.5
 """The delay before a failed request to the store is retried."""
+GRACE_SECONDS: Final = 5.0
+"""How long running jobs get when an embedded node leaves, like the default of `ww start --grace`."""
 LAST_WRITES_SECONDS: Final = 3.0
 """How long a stopping node waits for the tasks that it has ended to store their output."""
 MAX_RETRY_SECONDS_WHILE_STORE_FULL: Final = 30.0
@@ -165,19 +167,33 @@ class Worker:
         self._draining = True
         for runner in self._runners:
             runner.on_node_draining()
+        await self._wait_for_tasks(seconds)
+        for runner in self._runners:
+            runner.on_node_stopping()
+        if runs := self._tasks_to_finish():
+            await asyncio.wait(runs, timeout=LAST_WRITES_SECONDS)
+
+    async def leave(self) -> None:
+        """Give the running jobs the default time to finish, unless `drain` has given them another."""
+        if not self._draining:
+            self._draining = True
+            await self._wait_for_tasks(GRACE_SECONDS)
+            if self._tasks_to_finish():
+                _log.warning("the node leaves while jobs run: first call `await cluster.drain(seconds)`")
+
+    def _tasks_to_finish(self) -> list[asyncio.Task[None]]:
+        return [run for runner in self._runners for run in runner.tasks_to_finish]
+
+    async def _wait_for_tasks(self, seconds: float) -> None:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while True:
-                    if runs := [run for runner in self._runners for run in runner.tasks_to_finish]:
+                    if runs := self._tasks_to_finish():
                         await asyncio.wait(runs)
                     elif self.mine and any(runner.claiming for runner in self._runners):
                         await asyncio.sleep(RETRY_DELAY_SECONDS / 10)
                     else:
                         break
-        for runner in self._runners:
-            runner.on_node_stopping()
-        if runs := [run for runner in self._runners for run in runner.tasks_to_finish]:
-            await asyncio.wait(runs, timeout=LAST_WRITES_SECONDS)
 
     def set_waiting_reason(self, target: RecordKey, waiting: WaitingReason | None) -> None:
         """Record why this node is not starting a task or a whole queue. None clears the reason."""
