@@ -7,6 +7,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Node
+from wetware.errors import BrokenError
 from wetware.process.reasons import Exited
 from wetware.schema.capstore_capnp import CapStore, CapStore_Server
 
@@ -262,3 +263,35 @@ async def test_cancelled_wait_for_a_flush_leaves_the_connection_working(node, tm
             await call
         """
     assert await told(node, tmp_path, work) == ["True"]
+
+
+ACTOR = """
+    class Actor:
+        async def zeros(self, size):
+            await asyncio.sleep(0.01)
+            return bytes(size)
+
+        def text(self, size):
+            return "x" * size
+
+        def fail_next_write(self):
+            link = type(asyncio.get_running_loop()._host.link)
+            link.write = lambda *_: bytes(1 << 30)
+
+    async def work(host, gate):
+        await host.provide(Actor())
+        await asyncio.Event().wait()
+    """
+
+
+@pytest.mark.slow
+async def test_bursts_of_large_replies_fit_and_a_lack_of_memory_fails_the_calls(node, tmp_path):
+    spec = {"capabilities": {"gate": Gate()}, "stderr": "pipe"}
+    async with await node.spawn(written(tmp_path, ACTOR), **spec) as process, asyncio.timeout(3 * CAP):
+        actor = await process.capability()
+        for method in actor.zeros, actor.text, actor.text:
+            assert {*map(len, await asyncio.gather(*map(method, [3_000_000] * 20)))} == {3_000_000}
+        await actor.fail_next_write()
+        with pytest.raises(BrokenError):
+            await actor.zeros(100_000)
+        assert b"raise `memory`" in await process.stderr.read(1000)

@@ -13,6 +13,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.rpc.exceptions import DisconnectedError
@@ -33,6 +34,9 @@ MAX_PIGGYBACK_BYTES: Final = 64 * 1024
 """The maximum data to piggyback on a poll. More than this is written separately."""
 MAX_BUFFERED_WRITE_BYTES: Final = 256 * 1024
 """The most buffered data to offer in one write. Offering all of it each time would take quadratic time."""
+MAX_JOINED_BYTES: Final = 2 << 20
+"""The most data to copy in order to save writes."""
+_OUT_OF_MEMORY: Final = "the RPC connection was closed, because its messages do not fit: raise `memory`"
 
 
 class GuestLink(Link):
@@ -57,7 +61,8 @@ class GuestLink(Link):
     ) -> None:
         super().__init__(runner, bootstrap, options)
         self._loop = loop
-        self._unsent = bytearray()
+        self._unsent: deque[memoryview] = deque()  # one buffer would need twice its size to grow
+        self._unsent_bytes = 0
         self._flushed: asyncio.Future[None] | None = None
         self._is_shut_down = False
         self.interest = host.READABLE
@@ -100,14 +105,22 @@ class GuestLink(Link):
             self.ended("the host has closed the connection")
             return
         if taken < len(content):
-            self._unsent += memoryview(content)[taken:]
-            self.peer.encoder.probe = self._unsent.__len__
+            view = memoryview(content)
+            for start in range(taken, len(view), MAX_BUFFERED_WRITE_BYTES):
+                self._unsent.append(memoryview(bytes(view[start : start + MAX_BUFFERED_WRITE_BYTES])))
+            self._unsent_bytes += len(view) - taken
+            self.peer.encoder.probe = lambda: self._unsent_bytes
             self.update_flow_control()
 
     def writable(self) -> None:
         """Flush buffered data, now that the host has space."""
         try:
-            del self._unsent[: host.write(self._unsent[:MAX_BUFFERED_WRITE_BYTES])]
+            while self._unsent:
+                taken = host.write(self._unsent[0])
+                self._unsent_bytes -= taken
+                if rest := self._unsent.popleft()[taken:]:
+                    self._unsent.appendleft(rest)
+                    break
         except BrokenPipeError:
             self._unsent.clear()
             self.close_gracefully()
@@ -128,8 +141,18 @@ class GuestLink(Link):
 
     def send(self, pieces: list[Any]) -> None:
         """Write data to the host immediately."""
-        if not self._is_shut_down:
-            self.write(pieces[0] if len(pieces) == 1 else b"".join(pieces))
+        try:
+            if len(pieces) > 1 and sum(map(len, pieces)) <= MAX_JOINED_BYTES:
+                pieces = [b"".join(pieces)]
+            pieces.reverse()
+            while pieces and not self._is_shut_down:
+                self.write(pieces.pop())  # which frees each before the next is copied
+        except MemoryError:  # messages are missing now, and their callers would wait for ever
+            pieces.clear()
+            self._unsent.clear()
+            self.close_gracefully()
+            self._loop.call_exception_handler({"message": _OUT_OF_MEMORY})
+            self.ended(_OUT_OF_MEMORY)
 
     def _wake(self) -> None:
         """Do nothing: the event loop polls by itself."""

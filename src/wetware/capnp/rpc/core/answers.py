@@ -181,7 +181,7 @@ class AnswerEntry:
             if caps:
                 descriptors = connection.exports.describe_capabilities(caps)
             wire.results(self.id, content, descriptors, no_finish=not descriptors)
-        except WetwareError as failure:
+        except (WetwareError, MemoryError) as failure:  # a guest survives the latter, so it must answer
             connection.exports.release_descriptors(descriptors)
             wire.exception(self.id, *encode_error_for_peer(failure), release_params=False, no_finish=False)
             return
