@@ -91,6 +91,25 @@ async def test_async_on_output_is_awaited_and_may_fail(tmp_path, caplog):
     assert "the log is full" in caplog.text
 
 
+@pytest.mark.parametrize("closer", ["owner", "on_output"])
+async def test_close_waits_for_on_output_which_may_also_call_it(tmp_path, closer, monkeypatch, caplog):
+    monkeypatch.setattr("wetware.pool.site.LAST_OUTPUT_SECONDS", 60)
+    ready, done = asyncio.Event(), asyncio.Event()
+
+    async def on_output(_text):
+        await ready.wait()
+        await (site.close() if closer == "on_output" else asyncio.sleep(0.1))
+        done.set()
+
+    async with Node() as node:
+        async with await node.pool().serve(plugin(tmp_path / "plugin"), on_output=on_output) as site:
+            ready.set()
+            if closer == "on_output":
+                await done.wait()
+        assert done.is_set()
+    assert "closed before" not in caplog.text
+
+
 async def test_startup_failure_is_raised_with_its_output(tmp_path):
     async with Node() as node:
         with pytest.raises(RemoteError, match=r"(?s)exited with code 1.*ModuleNotFoundError.*'nothing'"):

@@ -41,6 +41,8 @@ MAX_INITIAL_RETRIES: Final = 5
 """The number of lost nodes to tolerate while starting the first replica."""
 MAX_OUTPUT_CHARACTERS: Final = 4000
 """The maximum amount of the program's output that a startup error includes."""
+LAST_OUTPUT_SECONDS: Final = 5.0
+"""How long `close` waits for `on_output` to receive the remaining output."""
 UNLIMITED_RESTARTS: Final = 1 << 60
 """A restart limit that is never reached, so that the supervisor never gives up."""
 
@@ -102,9 +104,16 @@ class PoolSite:
         """Stop all replicas and release the address."""
         await self._relay.close()
         await self._supervisor.__aexit__(None, None, None)
-        for task in self._output_tasks:
-            task.cancel()
-        await asyncio.gather(*self._output_tasks, return_exceptions=True)
+        if self._first_replica is not None:  # the supervisor has not taken it over yet
+            await _kill_replica(self._first_replica)
+        if reading := self._output_tasks - {asyncio.current_task()}:  # `on_output` may close the site
+            try:
+                if (await asyncio.wait(reading, timeout=LAST_OUTPUT_SECONDS))[1] and self._on_output:
+                    log.warning("%s: closed before `on_output` had received all output", self.address)
+            finally:
+                for task in reading:
+                    task.cancel()
+            await asyncio.wait(reading)
 
     async def __aenter__(self) -> Self:
         return self
