@@ -40,9 +40,9 @@ def test_simulation_passes_with_1500_steps():
 
 
 @pytest.mark.nightly
-@pytest.mark.timeout(3600)
-def test_simulation_passes_with_ten_thousand_seeds():
-    run(range(1_000, 11_000), 150)
+@pytest.mark.seeds(range(1_000, 11_000, 250))
+def test_simulation_passes_with_ten_thousand_seeds(first):
+    run(range(first, first + 250), 150)
 
 
 @pytest.mark.nightly

@@ -394,9 +394,9 @@ def test_handoff_simulation_passes_with_88_further_seeds():
 
 
 @pytest.mark.nightly
-@pytest.mark.timeout(3600)
-def test_handoff_simulation_passes_with_thousands_of_seeds():
-    simulate([*range(100, 5000), *random.SystemRandom().sample(range(1 << 60), 500)], 300)
+@pytest.mark.seeds(range(100, 5100, 100))
+def test_handoff_simulation_passes_with_thousands_of_seeds(first):
+    simulate([*range(first, first + 100), *random.SystemRandom().sample(range(1 << 60), 10)], 300)
 
 
 def test_corrupted_handoff_messages_cause_no_exceptions_and_no_leaks():

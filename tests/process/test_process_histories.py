@@ -432,7 +432,7 @@ def shown(table):
 
 
 @pytest.mark.nightly
-@pytest.mark.timeout(1200)
-def test_table_matches_the_model_on_100000_histories():
-    for seed in range(1_000_000, 1_100_000):
+@pytest.mark.seeds(range(1_000_000, 1_100_000, 2500))
+def test_table_matches_the_model_on_100000_histories(first):
+    for seed in range(first, first + 2500):
         play(seed, set())
