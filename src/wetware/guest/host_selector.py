@@ -125,7 +125,7 @@ class HostSelector(selectors.BaseSelector):
                 return []
             ready, content = host.write_wait_and_read(out, self.interest, timeout)
             if ready & host.WRITE_REFUSED:
-                link.write(out)
+                link.send([out])
                 return []
             if ready & host.READABLE:
                 # a clean context: new tasks must not inherit the waiter's
@@ -144,7 +144,7 @@ class HostSelector(selectors.BaseSelector):
             and (out := link.take_outgoing())
             and host.write_wait_and_read(out, 0, 0)[0] & host.WRITE_REFUSED
         ):
-            link.write(out)
+            link.send([out])
         content = requests.take_outgoing()
         if (requests.out and not requests.interest & host.REQUESTS_WRITABLE) or self.link is not link:
             timeout = 0

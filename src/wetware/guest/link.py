@@ -152,7 +152,7 @@ class GuestLink(Link):
             self._unsent.clear()
             self.close_gracefully()
             self._loop.call_exception_handler({"message": _OUT_OF_MEMORY})
-            self.ended(_OUT_OF_MEMORY)
+            self._loop.call_soon(self.ended, _OUT_OF_MEMORY)  # the sender has yet to register its call
 
     def _wake(self) -> None:
         """Do nothing: the event loop polls by itself."""
