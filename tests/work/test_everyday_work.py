@@ -11,6 +11,7 @@ from guests_fixtures import PYTHON_GUESTS
 import wetware
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError
+from wetware.process.reasons import Exited, Shutdown
 from wetware.tokens.client import TokenAdmin
 from wetware.work.core.records import version_for_spec
 
@@ -101,19 +102,21 @@ async def test_embedded_node_finds_its_work_after_a_restart(tmp_path, caplog):
     assert "another node is using" in caplog.text
 
 
-async def test_embedded_node_lets_its_running_job_finish(tmp_path, where, monkeypatch):
-    monkeypatch.setattr("wetware.work.node.worker.GRACE_SECONDS", PATIENCE)
+@pytest.mark.parametrize(("grace", "seconds", "reason"), [(PATIENCE, 1, Exited(0)), (0, 999, Shutdown())])
+async def test_embedded_node_gives_its_jobs_a_grace(tmp_path, where, monkeypatch, grace, seconds, reason):
+    monkeypatch.setattr("wetware.work.node.worker.GRACE_SECONDS", grace)
+    monkeypatch.setattr("wetware.work.node.worker.LAST_WRITES_SECONDS", PATIENCE)
     started = asyncio.Event()
     async with wetware.Node(data=tmp_path / "data") as node, wetware.Cluster(node, **where):
         await node.cap_store.set("cluster/start", started.set)
         jobs = await node.jobs("mail")
         await jobs.use(
-            "import time; await start(); time.sleep(1); item", capabilities={"start": "cluster/start"}
+            "import time; await start(); time.sleep(item)", capabilities={"start": "cluster/start"}
         )
-        await jobs.add(["ada"])
+        await jobs.add({"ada": seconds})
         await started.wait()
     async with wetware.Node(data=tmp_path / "data") as node, wetware.Cluster(node, **where):
-        assert (await (await node.jobs("mail")).result("ada", wait=PATIENCE)).value == "ada"
+        assert (await (await node.jobs("mail")).result("ada", wait=PATIENCE)).reason == reason
 
 
 def test_volume_of_a_job_is_writable_unless_it_says_ro(fleet, tmp_path):

@@ -179,7 +179,8 @@ class Worker:
             self._draining = True
             await self._wait_for_tasks(GRACE_SECONDS)
             if self._tasks_to_finish():
-                _log.warning("the node leaves while jobs run: first call `await cluster.drain(seconds)`")
+                _log.warning("the node ends unfinished work: give it more time with `cluster.drain(seconds)`")
+                await self.drain(0)
 
     def _tasks_to_finish(self) -> list[asyncio.Task[None]]:
         return [run for runner in self._runners for run in runner.tasks_to_finish]
