@@ -102,18 +102,20 @@ class PoolSite:
 
     async def close(self) -> None:
         """Stop all replicas and release the address."""
+        self._output_tasks -= {asyncio.current_task()}  # `on_output` may close the site
         await self._relay.close()
         await self._supervisor.__aexit__(None, None, None)
-        if self._first_replica is not None:  # the supervisor has not taken it over yet
-            await _kill_replica(self._first_replica)
-        if reading := self._output_tasks - {asyncio.current_task()}:  # `on_output` may close the site
+        unsupervised, self._first_replica = self._first_replica, None
+        if unsupervised is not None:
+            await _kill_replica(unsupervised)
+        if reading := set(self._output_tasks):
             try:
                 if (await asyncio.wait(reading, timeout=LAST_OUTPUT_SECONDS))[1] and self._on_output:
                     log.warning("%s: closed before `on_output` had received all output", self.address)
             finally:
                 for task in reading:
                     task.cancel()
-            await asyncio.wait(reading)
+            await asyncio.gather(*reading, return_exceptions=True)
 
     async def __aenter__(self) -> Self:
         return self
