@@ -21,3 +21,11 @@ def test_invalid_signal_to_own_process_raises_os_error():
         linux.pidfd_send_signal(process.fileno(), 0)
         with pytest.raises(OSError, match="Invalid argument"):
             linux.pidfd_send_signal(process.fileno(), 1000)
+
+
+def test_append_affects_no_later_write(tmp_path):
+    (path := tmp_path / "file").write_bytes(b"abc")
+    with path.open("r+b", 0) as file:
+        assert linux.append_to_file(file.fileno(), b"de") == 2
+        file.write(b"A")
+    assert path.read_bytes() == b"Abcde"

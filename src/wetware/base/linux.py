@@ -11,6 +11,7 @@ import signal
 from typing import Final
 
 __all__ = [
+    "append_to_file",
     "die_with_parent",
     "fill_holes",
     "memfd_create",
@@ -39,6 +40,16 @@ def _syscall(*arguments: int | bytes) -> int:
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number))
     return result
+
+
+def append_to_file(descriptor: int, content: bytes) -> int:
+    """Like `os.pwritev` with `RWF_APPEND`, for a descriptor that no other thread uses. Raises `OSError`."""
+    flags = fcntl.fcntl(descriptor, fcntl.F_GETFL)
+    fcntl.fcntl(descriptor, fcntl.F_SETFL, flags | os.O_APPEND)
+    try:
+        return os.pwrite(descriptor, content, 0)  # Linux now ignores the offset
+    finally:
+        fcntl.fcntl(descriptor, fcntl.F_SETFL, flags)
 
 
 def die_with_parent(parent: int) -> None:

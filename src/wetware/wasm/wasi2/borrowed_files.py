@@ -14,6 +14,7 @@ import os
 import time
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.base.linux import append_to_file
 from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.direct_reads import FIRST_KERNEL_FD, DirectReadStore
@@ -163,10 +164,11 @@ class BorrowingStore(DirectReadStore):
             return super().read_text(descriptor, length, offset)
         return text_of(self.read(descriptor, length, offset))
 
-    def _write_borrowed(self, descriptor: int, content: bytes, offset: int, flags: int = 0) -> int:
+    def _write_borrowed(self, descriptor: int, content: bytes, offset: int | None) -> int:
         self._prepare_write(descriptor)
         with self._using(descriptor) as opened:
-            return os.pwritev(opened, [content[:MAX_TRANSFER_BYTES]], offset, flags)
+            part = content[:MAX_TRANSFER_BYTES]
+            return append_to_file(opened, part) if offset is None else os.pwrite(opened, part, offset)
 
     def _write_via_engine(self, descriptor: int, content: bytes, offset: int) -> int:
         if descriptor not in self._borrowed:
@@ -176,7 +178,7 @@ class BorrowingStore(DirectReadStore):
     def append(self, descriptor: int, content: bytes, *, as_text: bool) -> int:
         if descriptor not in self._borrowed:
             return super().append(descriptor, content, as_text=as_text)
-        return self._write_borrowed(descriptor, bytes_of(content) if as_text else content, 0, os.RWF_APPEND)
+        return self._write_borrowed(descriptor, bytes_of(content) if as_text else content, None)
 
     def set_size(self, descriptor: int, size: int) -> None:
         if descriptor not in self._borrowed:
