@@ -4,7 +4,7 @@ import asyncio
 from pathlib import Path
 
 import pytest
-from gateways import client_environment, running_gateway
+from gateways import client_environment, gateway_process, run_client
 from test_e2b_clients import ENVIRONMENTS
 
 from wetware.wasm.python import data_package
@@ -64,12 +64,11 @@ print("done")
 """
 
 
-async def test_spreadsheets_charts_documents_and_parquet(tmp_path, monkeypatch):
+async def test_spreadsheets_charts_documents_and_parquet(tmp_path, fleet):
     python = await asyncio.to_thread(
         client_environment, "analyst", *ENVIRONMENTS["e2b"], "pyarrow==27.0.0", "pandas==3.1.2"
     )
-    monkeypatch.setenv("PIP_NO_INDEX", "1")
-    async with running_gateway(tmp_path) as gateway:
-        await gateway.admin.remove_template("default")
-        here = str(Path(__file__).parent)
-        assert await gateway.run_client(python, "-c", CLIENT, cwd=tmp_path, PYTHONPATH=here) == "done\n"
+    # All these imports need the command's default memory. A node without a policy allows only 256 MiB.
+    with gateway_process({**fleet.env, "PIP_NO_INDEX": "1"}) as gateway:
+        variables = {**gateway.environment, "PYTHONPATH": str(Path(__file__).parent)}
+        assert await run_client(variables, python, "-c", CLIENT, cwd=tmp_path) == "done\n"
