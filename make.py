@@ -392,6 +392,8 @@ def setup() -> int:
     say("building the C library for the tests' guests (half a minute, unless it is cached)")
     compile_c = "from guests import build; build.c_program('hello')"
     builds.append(begin(["-c", compile_c], {**os.environ, "PYTHONPATH": str(ROOT / "tests")}))
+    say("filling the caches of mypy and pytest (a minute, unless they are filled)")
+    builds += [begin(["-m", *tool], keeping_bytecode()) for tool in (["mypy"], ["pytest", "--collect-only"])]
     for building in builds:
         building.wait()  # if a build failed, the first program that needs it reports why
     say("ready: .venv/bin/ww --help")
