@@ -4,7 +4,7 @@ import asyncio
 import itertools
 
 import pytest
-from internet_cluster import call, internet_cluster
+from internet_cluster import call, internet_cluster, seconds_until_calls_work
 from network_namespaces import ip
 from store_voters import until_three_vote
 from versions import PREVIOUS_RELEASE, checkout_or_skip, python_path
@@ -34,6 +34,8 @@ async def test_old_and_relayed_nodes_stay_members_and_share_the_store(cluster, o
     cluster.laptop("no_udp")
     cluster.meet()
     async with cluster.sessions() as nodes:
+        # On a busy machine, a first handshake can time out.
+        await seconds_until_calls_work(itertools.permutations(nodes.values(), 2))
         for name, node in nodes.items():
             await node.store.put(name, "here")
         await asyncio.sleep(OBSERVATION_SECONDS)
@@ -42,6 +44,7 @@ async def test_old_and_relayed_nodes_stay_members_and_share_the_store(cluster, o
     assert cluster.removals() == []
 
 
+@pytest.mark.nightly
 async def test_servers_that_advertise_two_addresses_vote_and_are_reached_by_an_old_node(
     cluster, old, tmp_path
 ):
