@@ -91,7 +91,7 @@ async def test_file_name_needs_a_last_part_and_no_parent():
             assert await files_as_bytes({name: ""}) == {name: b""}
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_snippet_with_many_files_takes_steps_and_is_not_overtaken(tmp_path, taken):
     async with tenant_cluster(tmp_path, 2, ada=TENANT) as cluster:
         nodes = [(await cluster.login("ada", number)).node for number in range(2)]

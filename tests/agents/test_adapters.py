@@ -46,6 +46,7 @@ async def test_session_survives_a_step_that_exceeds_its_limit(adapter, limit, so
 
 
 @pytest.mark.slow
+@pytest.mark.one_case
 @every_adapter
 async def test_session_that_has_used_its_budget_restarts_with_its_tools(adapter):
     async with adapter({"price": price}, limits={"cpu": 1}) as agent:
@@ -163,6 +164,7 @@ async def test_parallel_calls_run_in_order(adapter):
 
 
 @pytest.mark.slow
+@pytest.mark.one_case
 @every_adapter
 async def test_notebook_line_installs_only_a_listed_package(adapter, tmp_path, monkeypatch):
     wheel = make_wheel(tmp_path, "leaf", files={"leaf.py": "N = 41001"})

@@ -52,6 +52,7 @@ async def is_remedy_named(step):
     return False
 
 
+@pytest.mark.nightly
 async def test_timeout_names_shared_mode_only_if_isolation_has_slowed_the_step(monkeypatch):
     monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
     async with Cluster() as cluster:

@@ -388,7 +388,7 @@ def test_handoff_simulation_passes_with_12_seeds():
     assert simulate(range(12), 200) > 50
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_handoff_simulation_passes_with_88_further_seeds():
     assert simulate(range(12, 100), 300) > 1000
 

@@ -125,6 +125,7 @@ async def check_wrong_secret(client, folder):
         assert "does not restore secrets" in error if value == "wrong" else not error, error
 
 
+@pytest.mark.nightly
 async def test_broken_release_fails_and_leaves_the_old_one_or_is_reported(fleet, tmp_path, monkeypatch):
     node = fleet.start("--data", str(fleet.folder / "node"), "--serve", "127.0.0.1:*")
     monkeypatch.setenv("WW_DATA", fleet.env["WW_DATA"])

@@ -320,7 +320,7 @@ async def test_function_can_use_the_syntax_of_the_guests(client, apply, tmp_path
     assert (await client.functions.wait("one")).value == "x"
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("source", ["1" + "+1" * 200_000, "-" * 200_000 + "1"], ids=["long", "nested"])
 async def test_program_that_exhausts_the_compiler_is_refused(apply, tmp_path, source):
     (tmp_path / "shop/send.py").write_text(source)
@@ -336,6 +336,7 @@ async def test_damaged_component_is_refused(apply, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.one_case
 @pytest.mark.parametrize("command", ["job use q", "function register", "service run s --replicas 0"])
 def test_commands_replace_nothing_with_a_program_that_does_not_compile(cluster, tmp_path, command):
     (program := tmp_path / "a.py").write_text("def f(): pass")

@@ -98,7 +98,7 @@ def test_no_function_is_lost_when_nodes_are_killed(fleet, count, pause):
     assert shown["stdout"] == "added 7000\n"
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_removing_an_empty_queue_named_functions_keeps_the_durable_functions(fleet):
     fleet.start("--data", str(fleet.folder / "node"))
     (program := fleet.folder / "wait.py").write_text("def wait(): pass\n1\n")

@@ -8,7 +8,7 @@ from node_fleet import WAIT_SECONDS
 from wetware.cli.exit_codes import ExitCode
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(4 * WAIT_SECONDS)
 def test_paused_queue_lists_its_pauses_and_the_groups_of_its_jobs(fleet):
     def job(*words):

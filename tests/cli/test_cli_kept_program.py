@@ -27,7 +27,7 @@ def test_malformed_cid_is_a_usage_error():
         cid_of(str(ABSENT)[:-1])
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_program_that_a_node_has_stored_can_be_run_by_its_cid(fleet):
     fleet.start()
     started = fleet.ww("cluster", "run", "--json", HELLO, code=0)

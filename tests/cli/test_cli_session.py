@@ -38,7 +38,7 @@ async def test_session_can_be_listed_forked_exported_imported_and_removed(ww, tm
         assert (await python.run("[next(x), open('a.txt').read()]")).value == [1, "1"]
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_forked_session_resumes_on_another_node_after_its_node_dies(tmp_path):
     """The session is forked on the first node, replicated to the second, and resumed there."""
     fleet = Fleet(tmp_path)

@@ -23,7 +23,7 @@ def complete_tree(fleet):
     return found if parents <= {each["process"] for each in found} else None
 
 
-@pytest.mark.one_case
+@pytest.mark.nightly
 @pytest.mark.parametrize("victim", ["root", "branch"])
 def test_tree_survives_the_loss_of_a_node_and_leaves_no_orphans(fleet, tmp_path, victim):
     local = "--no-multicast", "--listen", "127.0.0.1:0"

@@ -102,6 +102,8 @@ def test_program_runs_in_each_environment(sh, name, program, tmp_path):
     assert "error" not in done.stderr
 
 
+@pytest.mark.slow
+@pytest.mark.one_case
 @pytest.mark.parametrize(
     "prepare",
     [
@@ -112,7 +114,6 @@ def test_program_runs_in_each_environment(sh, name, program, tmp_path):
     ],
     ids=["no home directory", "a umask that takes all rights", "no stderr", "a system that is read-only"],
 )
-@pytest.mark.slow
 def test_node_starts_and_stops_in_each_environment(sh, prepare, tmp_path):
     """The user's commands find the node, and it stops gracefully."""
     (tmp_path / "run").mkdir(mode=0o700)

@@ -26,7 +26,7 @@ async def running(node):
     return run
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_client_drops_a_frozen_node_when_the_cluster_declares_it_dead(tmp_path):
     """This happens long before the connection times out. A stopping node is dropped immediately.
 

@@ -108,6 +108,7 @@ async def test_pending_call_raises_outcome_unknown_error_when_its_node_is_lost(t
         assert not isinstance(late.value, OutcomeUnknownError)  # it was never sent
 
 
+@pytest.mark.nightly
 async def test_detached_process_is_found_again_after_failover(tmp_path):
     """The relaying node is lost while the client waits, follows the output, and kills."""
     async with several(tmp_path, 3) as cluster:

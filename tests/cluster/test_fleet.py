@@ -56,6 +56,7 @@ def test_programs_run_on_three_nodes_through_one_entry_node(fleet):
         assert node.stop() == 0
 
 
+@pytest.mark.nightly
 def test_three_node_demo_runs_and_stops_all_its_nodes():
     """Runs the last step of `make.py demo`."""
     done = subprocess.run(
@@ -90,6 +91,7 @@ def test_commands_can_control_a_process_on_another_node(fleet):
     assert one.peer != other.peer
 
 
+@pytest.mark.nightly
 def test_unknown_and_ambiguous_names_are_reported(fleet):
     nodes = fleet.start_many(2, "--meta", "name=same")
     done = fleet.ww("kill", "7", code=127)
@@ -165,6 +167,7 @@ def test_stdio_and_exit_codes_reach_the_remote_client(fleet, wat_program):
     assert fleet.ww("logs", "--follow", name, code=0).stdout == b"hello, world\n"
 
 
+@pytest.mark.nightly
 def test_exited_processes_of_a_client_are_shown_through_another_node(fleet, wat_program):
     entry, home = fleet.start_many(2)
 
@@ -200,6 +203,7 @@ def test_logs_show_the_exit_reason_on_a_line_of_its_own(fleet, tmp_path):
     assert fleet.ww("logs", "--follow", name, code=0).stderr.startswith(b"hi\nww: process")
 
 
+@pytest.mark.one_case
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
 def test_interrupt_kills_the_remote_process(fleet, number, code):
     _, other = fleet.start_many(2)
@@ -210,6 +214,7 @@ def test_interrupt_kills_the_remote_process(fleet, number, code):
     until(lambda: not processes(fleet))
 
 
+@pytest.mark.nightly
 def test_killed_command_leaves_no_remote_process(fleet):
     _, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, SLEEP)
@@ -261,6 +266,7 @@ def test_program_stores_files_in_a_granted_volume(fleet, tmp_path, c_program):
 
 
 # --- node failures ---
+@pytest.mark.nightly
 def test_processes_are_reported_as_lost_when_their_node_dies(fleet):
     """The node's processes are reported lost immediately; the other nodes later declare it dead."""
     one, other = fleet.start_many(2)
@@ -274,6 +280,7 @@ def test_processes_are_reported_as_lost_when_their_node_dies(fleet):
     assert [row["peer"] for row in fleet.ask("ls", "--peer", one.address)["nodes"]] == [one.peer]
 
 
+@pytest.mark.nightly
 def test_frozen_node_is_reported_unreachable_and_later_rejoins(fleet):
     """Until the node is declared dead, `ww ps` reports it on stderr and in the exit code."""
     one, other = fleet.start_many(2)
@@ -294,6 +301,7 @@ def test_frozen_node_is_reported_unreachable_and_later_rejoins(fleet):
     assert other.stop() == 0
 
 
+@pytest.mark.nightly
 def test_restarted_node_keeps_its_peer_id(fleet, tmp_path):
     one = fleet.start()
     data = ("--data", str(tmp_path / "node"))
@@ -308,6 +316,7 @@ def test_restarted_node_keeps_its_peer_id(fleet, tmp_path):
     until(lambda: fleet.ww(*there, HELLO).returncode == 0)
 
 
+@pytest.mark.nightly
 def test_stopping_a_node_notifies_waiting_clients(fleet):
     one, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SLEEP)
@@ -387,6 +396,7 @@ def test_node_with_another_key_cannot_join(fleet, tmp_path):
     assert {row["peer"] for row in fleet.ask("ls")["nodes"]} == {node.peer, victim.peer}
 
 
+@pytest.mark.nightly
 def test_junk_traffic_does_not_disturb_the_cluster(fleet):
     """Junk is sent repeatedly to the TCP and UDP ports, and no member is removed."""
     nodes = fleet.start_many(2)

@@ -52,6 +52,7 @@ def test_hosts_discover_each_other_by_multicast(fleet, lan):
     assert len({line.split(b":")[0] for line in done.stdout.splitlines()}) == 4
 
 
+@pytest.mark.nightly
 def test_cluster_splits_during_a_network_partition_and_merges_again_afterwards(fleet, lan):
     """Each side removes the other and keeps working."""
     (lone_host, lone), *others = lan
@@ -74,6 +75,7 @@ def test_cluster_splits_during_a_network_partition_and_merges_again_afterwards(f
         assert {event["peer"] for event in node.told("left")} == {lone.peer}
 
 
+@pytest.mark.nightly
 def test_remote_run_fails_when_the_remote_host_is_cut_off_from_the_network(fleet, lan):
     (host, _), (far_host, far), *_ = lan
     runtime = str(fleet.folder / host.name)
@@ -86,6 +88,7 @@ def test_remote_run_fails_when_the_remote_host_is_cut_off_from_the_network(fleet
     far_host.mend()
 
 
+@pytest.mark.nightly
 def test_packet_loss_removes_no_member(fleet, lan):
     """Each host loses 10 % of its outgoing packets for many heartbeat intervals."""
     try:
@@ -99,6 +102,7 @@ def test_packet_loss_removes_no_member(fleet, lan):
         assert node.told("left") == []
 
 
+@pytest.mark.nightly
 def test_host_with_another_key_cannot_join(fleet, network, lan, tmp_path):
     """Neither side learns of the other, even if it is given as a static peer."""
     (stranger_host,) = network.add(1)
@@ -129,6 +133,7 @@ def test_nodes_form_a_cluster_even_if_they_start_before_the_network_is_up(fleet,
     fleet.meet(nodes)
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("kind", ["of one link", "global"])
 def test_cluster_works_on_an_ipv6_only_network(fleet, network, kind):
     """No configuration is needed, and remote programs run."""

@@ -201,6 +201,7 @@ async def test_previous_release_does_not_roll_back_an_update_that_needs_this_one
         assert (await (await client.service("sleeper")).ready()).version == 2
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("version", formats(first=3, last=PREVIOUS_RELEASE - 1))
 def test_empty_node_creates_no_store_beside_an_outdated_one_nor_after_it_stops(version, tmp_path):
     old_env, new_env = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)

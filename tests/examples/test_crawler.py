@@ -113,7 +113,7 @@ async def test_every_page_is_fetched_once_and_the_graph_is_right(program, tmp_pa
     assert len(tree.findall(".//{*}edge")) == sum(target in statuses for _, target in links)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_crawl_continues_after_nodes_lose_their_connection(program, tmp_path):
     """Both nodes stay alive, and regain consensus as soon as they reconnect."""
     depth, ns = 6, secrets.token_hex()

@@ -24,6 +24,7 @@ def test_generated_guests_of_each_kind_are_contained():
 
 
 @pytest.mark.slow
+@pytest.mark.one_case
 @pytest.mark.parametrize("configuration", [name for name in list(CONFIGURATIONS)[1:] if "reused" not in name])
 def test_generated_guests_are_contained_in_every_other_configuration(configuration):
     first = FIRST_SEEDS[configuration]

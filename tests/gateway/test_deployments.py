@@ -73,6 +73,7 @@ async def run_as_in_guide(machine, page):
     return json.loads(await machine.run(*shlex.split(command), "--json"))
 
 
+@pytest.mark.nightly
 async def test_gateway_of_the_manifests_answers_under_the_names_of_its_service(site, operator):
     await site.apply("kubernetes.yaml")
     [gateway] = await site.apply("kubernetes-gateway.yaml", replicas=1)
@@ -94,6 +95,7 @@ async def test_gateway_of_the_manifests_answers_under_the_names_of_its_service(s
     assert "wetware_info" in metrics  # so WetwareNodeDown covers gateways
 
 
+@pytest.mark.nightly
 @pytest.mark.skipif(not HAS_ETCD, reason="needs etcd")
 async def test_disposable_nodes_serve_the_gateway_under_the_policy_of_the_guide(site, operator):
     pytest.importorskip("obstore")

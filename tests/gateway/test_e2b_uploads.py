@@ -55,6 +55,7 @@ class Box:
 
 
 @pytest.mark.slow
+@pytest.mark.one_case
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_failed_upload_changes_nothing(gateway, isolation):
     table = {"accounts": "all", "isolation": isolation, "limits": {"files": "8MiB"}}

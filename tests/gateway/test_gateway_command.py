@@ -75,6 +75,7 @@ def test_installable_applies_only_to_the_built_in_templates_of_the_embedded_node
     assert b"invalid requirement" in fleet.ww("gateway", "--installable", "./a.whl", code=1).stderr
 
 
+@pytest.mark.nightly
 def test_gateway_of_a_cluster_outlives_its_node(fleet, tmp_path):
     node = fleet.start("--data", str(tmp_path / "node"))
     token = ask(fleet, "token", "create", "backend")["token"]

@@ -137,7 +137,7 @@ def test_processes_act_as_one_gateway_through_kills_and_a_restart(fleet):
         assert [client.value(access, "n") for _, access in boxes] == ["3", "3"]
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_processes_of_a_cluster_start_no_nodes_see_a_revocation_and_die_with_their_parent(fleet, tmp_path):
     fleet.start("--data", str(tmp_path / "node"))
     token = json.loads(fleet.ww("token", "create", "backend", "--json", code=0).stdout)["token"]
@@ -181,7 +181,7 @@ def test_frozen_process_holds_up_neither_new_connections_nor_the_saves_of_the_fi
         assert Client(gateway, client.token).value(access, "n") == "2"
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_process_that_stays_frozen_is_replaced(fleet, tmp_path, monkeypatch):
     fleet.start("--data", str(tmp_path / "node"))
     patch = "from wetware.cli.gateway import supervisor; supervisor.PING_SECONDS = 0.1"

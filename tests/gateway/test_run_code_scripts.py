@@ -227,7 +227,7 @@ async def test_script_in_a_reused_worker_starts_from_the_imports_of_its_template
             assert run["stdout"] == f"True {2**63 - 1} 1000 {stdin}\n", run
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("path", ["/run_code", ISOLATED])
 async def test_a_million_numbers_are_read_and_printed(gateway, path):
     numbers = "".join(f"{10**17 + n}\n" for n in range(1_000_000))

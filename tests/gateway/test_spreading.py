@@ -151,6 +151,7 @@ async def test_requests_leave_a_stopping_node_and_each_runs_once(world, monkeypa
     assert world.awake() == [3, 0]
 
 
+@pytest.mark.one_case
 @pytest.mark.parametrize("template", ["default", "isolated"])
 async def test_idle_sandboxes_of_any_account_sleep_for_one_that_grows(tmp_path, template):
     async with running_gateway(tmp_path) as gateway, gateway.client() as ada:

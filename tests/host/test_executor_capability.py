@@ -478,7 +478,7 @@ async def test_node_options_set_the_compilation_limits(c_program, monkeypatch):
             Node(**wrong)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_abandoned_compilation_is_cancelled(world):
     _, view = await world.root()
     compiler = world.node._parts[3].compiler

@@ -69,6 +69,7 @@ async def test_frozen_sandbox_ends_if_another_node_has_acted_on_it(tmp_path, act
             assert (await old.run("x")).value == {"use": "new", "pause": "unsaved"}[action]
 
 
+@pytest.mark.nightly
 @ISOLATIONS
 async def test_named_session_survives_a_cut_and_the_stop_of_its_node(tmp_path, isolation):
     async with kept_cluster(tmp_path, 2) as cluster:

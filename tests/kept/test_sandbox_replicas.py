@@ -30,7 +30,7 @@ def has_named_blobs(store):
     return any(hold.kind == "named" for _, holds in store.all_holds() for hold in holds)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("grant", [TENANT, 'grant = "all"'], ids=["private", "shared"])
 async def test_restore_has_the_directory_of_an_older_template_and_says_what_went_back(tmp_path, grant):
     for name in "given", "old", "new":

@@ -49,6 +49,7 @@ async def start_snippet(box, source):
     return task
 
 
+@pytest.mark.one_case
 async def test_forced_saves_end_running_work_and_say_so_once(sandbox):
     ended = "Saving the session ended all subprocesses, the thread one."
     async with sandbox(WRITE, on_timeout="pause") as (box, boxes, _):
@@ -79,6 +80,7 @@ async def test_idle_daemon_thread_does_not_keep_a_sandbox_awake(sandbox):
         assert "the thread one" in box.notice
 
 
+@pytest.mark.nightly
 async def test_forced_pause_keeps_the_files_of_code_that_never_yields(sandbox):
     async with sandbox() as (box, _, keeper):
         await box.save()
@@ -97,6 +99,7 @@ async def test_forced_pause_keeps_the_files_of_code_that_never_yields(sandbox):
         assert "could not be interrupted" in box.notice
 
 
+@pytest.mark.one_case
 @pytest.mark.parametrize("busy", ["snippet", "subprocess"])
 async def test_files_of_a_busy_sandbox_survive_a_crash(sandbox, monkeypatch, busy):
     async with sandbox() as (box, _, keeper):
@@ -114,6 +117,7 @@ async def test_files_of_a_busy_sandbox_survive_a_crash(sandbox, monkeypatch, bus
         assert (await box.run(READ)).value == ["newer", 1]
 
 
+@pytest.mark.one_case
 @pytest.mark.parametrize("end", ["pause", "crash"])
 async def test_files_that_change_between_requests_are_saved(sandbox, monkeypatch, end):
     async with sandbox() as (box, _, keeper):

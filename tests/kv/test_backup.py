@@ -189,7 +189,7 @@ async def test_only_operators_get_the_backup_capability(nodes):
             backup_capability_of(session)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("used", [False, True])
 async def test_store_can_be_restored_and_backed_up_through_a_node_that_has_no_replica(
     saved, nodes, tmp_path, used
@@ -236,7 +236,7 @@ async def test_store_moves_to_etcd_and_back(saved, tmp_path):
         assert await node.blobs.read(saved[2]) == CONTENT
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @needs_etcd
 async def test_the_runbook_for_moving_to_etcd_works(tmp_path):
     page = (Path(__file__).parents[2] / "docs/guides/backup.md").read_text(encoding="utf-8")

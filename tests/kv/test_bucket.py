@@ -458,7 +458,7 @@ async def sandbox_cluster(path, *urls, **entries):
         yield cluster
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @NEEDS_PYTHON_GUESTS
 async def test_sandbox_of_many_files_is_saved_woken_and_forked_with_few_requests(s3, tmp_path):
     async with sandbox_cluster(tmp_path, URL, URL, ada=TENANT, bob=TENANT) as cluster:
@@ -503,7 +503,7 @@ async def test_sandbox_over_the_quota_is_not_saved(s3, tmp_path):
         assert 40_000_000 < sum(map(len, s3.parts().values())) < 150_000_000
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.parametrize("hangs", [False, True], ids=["fails", "hangs"])
 async def test_stop_during_an_outage_saves_to_the_voters_which_upload_later(s3, tmp_path, monkeypatch, hangs):
@@ -566,7 +566,7 @@ async def test_awake_sandbox_goes_on_while_the_bucket_hangs_or_fails(s3, tmp_pat
         assert (await box.run("n")).value == 6
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.parametrize("saver", ["retry", "stop"])
 async def test_named_session_that_ends_while_the_bucket_is_down_is_saved_later(

@@ -227,7 +227,7 @@ async def test_two_stores_with_data_reject_writes_and_do_not_merge(nodes):
     assert (await stores[0].get("a")).value == b"anna"
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_taking_a_snapshot_on_a_busy_leader_causes_no_election(nodes):
     """A hundred programs run on the leader's node while it takes the snapshot."""
     stores = await nodes.start("anna", "bert", "cleo")
@@ -260,6 +260,7 @@ async def test_lease_survives_a_change_of_leader(nodes):
         assert (await nodes.running[other][0].store.get("held")).version == version
 
 
+@pytest.mark.nightly
 async def test_leases_of_a_killed_node_end_immediately(tmp_path):
     """The lease does not last for its `seconds`, because the node is known to be dead."""
     async with contextlib.AsyncExitStack() as stack:

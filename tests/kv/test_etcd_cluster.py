@@ -153,6 +153,7 @@ async def test_etcd_engine_keeps_working_after_its_token_expires_and_its_watch_f
         assert all(size % 3 == 0 for size in sizes)  # of whole transactions
 
 
+@pytest.mark.nightly
 @pytest.mark.timeout(1200)  # it runs ten test files, each test with its own timeout
 async def test_tests_of_the_key_value_store_and_of_durable_work_also_pass_on_etcd(tmp_path):
     async with etcd_cluster(tmp_path) as etcd:

@@ -147,6 +147,8 @@ async def crowd(node, kind, count):
     await idle(node)
 
 
+@pytest.mark.slow
+@pytest.mark.one_case
 @pytest.mark.parametrize("kind", KINDS)
 async def test_repeated_spawns_do_not_leak(node, kind):
     small = ROUND // 4 if kind in ("spinning", "paused", "flooding", "yielding", "limited") else ROUND
@@ -168,7 +170,8 @@ async def test_20000_spawns_do_not_leak(node, kind):
     Footprint().assert_no_more_than(before, megabytes=12)
 
 
-@pytest.mark.parametrize("isolated_spawns", [100, pytest.param(300, marks=pytest.mark.nightly)])
+@pytest.mark.nightly
+@pytest.mark.parametrize("isolated_spawns", [100, 300])
 async def test_spawns_with_directories_do_not_leak(node, tmp_path, c_program, isolated_spawns):
     spawns = isolated_spawns if isinstance(node, IsolatedNode) else 300
     (tmp_path / "file").write_text("content")
@@ -188,6 +191,7 @@ async def test_spawns_with_directories_do_not_leak(node, tmp_path, c_program, is
     Footprint().assert_no_more_than(before, megabytes=12)
 
 
+@pytest.mark.nightly
 async def test_unreferenced_programs_are_freed():
     """The native code of these programs is freed, too."""
     async with Node(runners=1, cache=False) as node:

@@ -50,6 +50,7 @@ async def get(site, path="/x"):
     return await asyncio.to_thread(ask)
 
 
+@pytest.mark.nightly
 async def test_site_keeps_its_address_when_the_serving_node_dies(tmp_path):
     async with started(tmp_path, "n=0", "n=1", words=["--serve", "127.0.0.1:*"]) as (nodes, client):
         async with await client.pool().serve(plugin(tmp_path / "plugin")) as site:

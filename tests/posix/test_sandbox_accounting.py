@@ -139,14 +139,14 @@ count
 """
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_interpreted_root_keeps_its_deep_stack_and_its_threads():
     async with Node(interpreted=True) as node:
         result = await node.run(RECURSE_AND_START_THREADS, limits={"deadline": 200})
     assert result.value == 70, result
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_interpreted_worker_holds_many_threads_and_python_children(monkeypatch):
     monkeypatch.setattr("wetware.wasm.python.command_files.shell_commands", dict)  # slow to compile
     source = """

@@ -206,6 +206,7 @@ async def test_only_commands_list_mount_points(node, isolation, tmp_path):
             assert (result.stdout.split(), result.stderr) == (expected.split(), "")
 
 
+@pytest.mark.nightly
 @needs_shell
 async def test_100_mb_pass_through_bash_tools_and_python(node, isolation):
     source = """

@@ -194,6 +194,8 @@ async def test_limits_and_cancellation_kill_the_command_but_not_the_session(anyw
         assert session.alive
 
 
+@pytest.mark.slow
+@pytest.mark.one_case
 @needs_bash
 async def test_command_reports_the_limit_that_ended_its_session(anywhere):
     async with anywhere.interpreter(limits={"cpu": 2}) as session:

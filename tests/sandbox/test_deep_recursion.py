@@ -23,6 +23,7 @@ def parse():
 """
 
 
+@pytest.mark.nightly
 async def test_deep_recursion_through_c_uses_extra_stack_segments_and_frees_them(node):
     async with node.interpreter() as python:
         await python.run(DESCEND)

@@ -288,7 +288,7 @@ async def test_libc_uses_the_constants_and_structures_of_emscripten(node, tmp_pa
     assert result.ok, (result.reason, result.stderr)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_platform_of_the_wheel_selects_the_libc_of_a_stable_abi_module(node, tmp_path):
     source = "from calls import *\nc('clock_gettime', 0, bytearray(16))"
     for platform, expected in ((EMSCRIPTEN, 0), (WASI, -1)):

@@ -47,6 +47,7 @@ WORK = {
 }
 
 
+@pytest.mark.one_case
 @pytest.mark.parametrize(
     "kind", [each if each == "waits" else pytest.param(each, marks=pytest.mark.slow) for each in WORK]
 )

@@ -92,6 +92,7 @@ name = next(tempfile._get_candidate_names())
             assert (await python.run(source)).value[:2] == [True, *drawn]
 
     @pytest.mark.slow
+    @pytest.mark.one_case
     @pytest.mark.parametrize("isolation", ["shared", "account"])
     async def test_preloading_does_not_hide_what_a_run_gives_to_the_modules(self, node, tmp_path, isolation):
         make_wheel(tmp_path / "w", "own", files={"own.py": CONFIGURED})

@@ -181,6 +181,7 @@ async def test_only_a_worker_that_may_install_modules_can_load_code(tmp_path, po
             assert not re.search(r"(?m)^\S+ .w.s " if loads_late else r"(?m)^\S+ .w(x.|.s) ", maps)
 
 
+@pytest.mark.one_case
 @pytest.mark.parametrize("keep", [None, "ada"])
 @pytest.mark.usefixtures("shapes")
 async def test_confined_session_has_its_module_from_the_next_request_on(tmp_path, keep):
@@ -197,6 +198,7 @@ async def test_confined_session_has_its_module_from_the_next_request_on(tmp_path
             assert (await session.run(USE, timeout=900)).result.stdout == "42\n"
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("policy", [TENANT, CONFINED], ids=["process", "confined"])
 @pytest.mark.usefixtures("shapes")
 async def test_kept_sandbox_has_its_module_on_another_node_without_the_index(tmp_path, index, policy):  # noqa: F811

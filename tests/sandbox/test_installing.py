@@ -311,6 +311,7 @@ def test_command_lines(index, monkeypatch, line, code, text):
 
 
 @pytest.mark.slow
+@pytest.mark.one_case
 @pytest.mark.parametrize(
     "line",
     [

@@ -348,6 +348,7 @@ command = [sys.executable, "-c", "import own; print(own.mark, own.mode, end='')"
         await until(lambda: not memory.committed)
 
     @pytest.mark.slow
+    @pytest.mark.one_case
     @pytest.mark.parametrize(
         "module",
         ["import os; value = os.environ['KEY']", "open('/tmp/made', 'w').close(); value = 'given'"],

@@ -61,6 +61,7 @@ async def test_code_inside_a_magic_can_be_interrupted(python):
     assert python.alive
 
 
+@pytest.mark.one_case
 @pytest.mark.parametrize("subprocesses", [0, 64])
 async def test_each_spelling_reaches_the_real_pip_if_that_can_run(node, subprocesses):
     lines = [

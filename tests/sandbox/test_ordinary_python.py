@@ -49,6 +49,8 @@ async def test_result_with_a_failing_repr_does_not_fail_the_run(node):
     assert "Odd" in result.value_repr
 
 
+@pytest.mark.slow
+@pytest.mark.one_case
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_large_interleaved_output_is_complete(node, isolation):
     source = (

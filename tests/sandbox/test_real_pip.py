@@ -97,6 +97,7 @@ async def test_script_installs_only_what_is_installable(node, fetched, where):  
             assert await sh(python, "echo 'pip install -q tree' > s && bash s && leaf") == "leaf 1.0\n"
 
 
+@pytest.mark.one_case
 @pytest.mark.usefixtures("leaf")
 async def test_granted_package_has_its_command_and_yields_to_another_version(node, index):  # noqa: F811 - a fixture
     async with node.interpreter(packages=["leaf==1.0", index], installable=["*"]) as python:
@@ -116,6 +117,7 @@ async def test_isolated_build_uses_the_operators_version_of_a_back_end(node, ind
         assert "the old back end" in await sh(python, "pip install /w", ok=False)
 
 
+@pytest.mark.nightly
 async def test_operators_version_beats_a_shipped_wheel_and_pip_says_what_it_leaves(node, index):  # noqa: F811 - a fixture
     for version in ("0.5", "0.6"):
         make_wheel(index, "pluggy", version, files={"pluggy.py": ""})
@@ -153,6 +155,7 @@ async def test_pip_fails_if_nothing_is_installable(node, isolation):
         assert "tree is not installable here" in await sh(python, "pip install tree", ok=False)
 
 
+@pytest.mark.nightly
 async def test_coverage_reports_only_the_projects_files(node, index):  # noqa: F811 - a fixture
     package = Path(coverage.__file__).parent
     files = {str(path.relative_to(package.parent)): path.read_text() for path in package.glob("*.py")}

@@ -158,6 +158,7 @@ async def test_each_package_comes_in_its_newest_usable_form(index):
 
 
 @pytest.mark.slow
+@pytest.mark.one_case
 @pytest.mark.parametrize(
     ("requested", "kind", "package", "required_by", "text"),
     [
@@ -182,7 +183,7 @@ async def test_refusal_names_the_blocker(index, requested, kind, package, requir
     assert text in found["message"]
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_refusal_names_an_extra_only_if_leaving_it_out_helps(index):
     optional = '{0}; extra == "{1}"\nProvides-Extra: {1}'.format
     index.wheel("server", requires=[optional("cipher", "fast")])
@@ -281,7 +282,7 @@ async def test_download_ends_with_its_sandbox(node, index, monkeypatch):
             await asyncio.to_thread(request.read)  # this returns when pip has ended
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_sandbox_works_with_the_installer_of_an_older_program(node, index, monkeypatch):
     monkeypatch.delattr(Installer, "deliver")
     index.wheel("tea")
@@ -290,8 +291,8 @@ async def test_sandbox_works_with_the_installer_of_an_older_program(node, index,
         assert "Only the operator" in (await python.run("%pip install other", timeout=300)).stderr
 
 
+@pytest.mark.nightly
 @needs_shell
-@pytest.mark.slow
 async def test_pip_installs_each_kind_and_names_the_differences(node, index):
     index.wheel("fast", files={"fast.cpython-314-wasm32-emscripten.so": LIBRARY}, tag=EMSCRIPTEN)
     index.wheel("pyyaml", files={"yaml.py": "", "_yaml.so": ELF}, tag=LINUX)

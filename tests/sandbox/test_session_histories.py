@@ -122,6 +122,7 @@ async def with_moves(nodes, seed, steps, rng):
         await python.close()
 
 
+@pytest.mark.nightly
 @pytest.mark.seeds(range(1, 40))
 async def test_saving_forking_and_moving_preserve_session_state(tmp_path, seed):
     rng = random.Random(seed)

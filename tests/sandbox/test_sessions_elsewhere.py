@@ -27,6 +27,8 @@ async def keeping(world):
     return [n for n, node in enumerate(world.nodes) if (await node.sessions.index()).all()]
 
 
+@pytest.mark.slow
+@pytest.mark.one_case
 async def test_session_is_stored_on_the_requested_number_of_nodes(tmp_path):
     async with blob_nodes(tmp_path, 3) as world:
         async with world.nodes[0].interpreter() as python:

@@ -53,11 +53,9 @@ def start(fleet, name):
     return fleet.start("--data", str(fleet.folder / name))
 
 
+@pytest.mark.nightly
 @pytest.mark.skipif(not Path("/proc/self/status").exists(), reason="memory usage is read from /proc")
-@pytest.mark.parametrize(
-    "size", [128 << 20, pytest.param(5 << 30, marks=pytest.mark.nightly)], ids=["128M", "5G"]
-)
-@pytest.mark.slow
+@pytest.mark.parametrize("size", [128 << 20, 5 << 30], ids=["128M", "5G"])
 def test_memory_used_for_a_blob_transfer_does_not_grow_with_the_blob_size(fleet, tmp_path, size):
     nodes = [start(fleet, name) for name in "ab"]
     fleet.meet(nodes)
@@ -72,7 +70,7 @@ def test_memory_used_for_a_blob_transfer_does_not_grow_with_the_blob_size(fleet,
     assert max(grown) < GROWTH, grown
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_node_that_was_killed_during_a_transfer_completes_it_after_a_restart(fleet, tmp_path):
     """The node is killed with SIGKILL during a transfer, and fetches the rest after a restart."""
     large = write_large(tmp_path / "large", 64 << 20)

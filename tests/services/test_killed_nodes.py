@@ -156,7 +156,7 @@ async def echo(reader, writer):
         writer.write(content)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(4 * WAIT_SECONDS)
 @pytest.mark.parametrize("dead", ROLES)
 async def test_capability_store_http_tcp_and_channels_report_errors_and_recover_when_a_node_is_killed(

@@ -115,7 +115,7 @@ async def test_endless_function_fails_its_test(ww_run_function):
         await ww_run_function("async def poll():\n    while True: await sleep(60)", timeout=0.1)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_cluster_survives_the_loss_of_each_node(ww_cluster):
     for name in ("anna", "bert"):
         await ww_cluster.client.store.put("last", name.encode())

@@ -359,9 +359,8 @@ class Work(RuleBasedStateMachine):
         assert sorted(self.running) == sorted([("bobs", b"bob"), *replicas])
 
 
-@pytest.mark.parametrize(
-    "examples", [2, pytest.param(10, marks=pytest.mark.slow), pytest.param(300, marks=pytest.mark.nightly)]
-)
+@pytest.mark.nightly
+@pytest.mark.parametrize("examples", [10, 300])
 def test_random_api_calls_behave_like_the_reference_model_and_block_no_other_work(examples):
     fixed = examples <= 10  # only the nightly run explores new examples
     options = settings(max_examples=examples, stateful_step_count=30, deadline=None, derandomize=fixed)
