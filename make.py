@@ -358,12 +358,13 @@ def pytest(arguments: list[str]) -> int:
     return subprocess.call([str(PYTHON), "-m", "pytest", *arguments], cwd=ROOT, env=keeping_bytecode())
 
 
-def side_by_side(processors: int) -> list[str]:
+def side_by_side(processors: int, *, quick: bool = False) -> list[str]:
     """Return pytest's options for a parallel run: two workers per CPU, as many tests wait.
 
+    Quick tests rarely wait, and every worker must first collect all of them, so they get one spare worker.
     Files start in the order of collection, in which tests/support/suites.py puts the longest first.
     """
-    workers = str(min(2 * processors, 4))
+    workers = str(min(processors + 1 if quick else 2 * processors, 4))
     return ["-n", workers, "--dist", "loadfile", "--no-loadscope-reorder"] if processors > 1 else []
 
 
@@ -406,7 +407,7 @@ def test(arguments: list[str]) -> int:
     cache = {"WW_CACHE": TEST_CACHE}
     building = set_up("dev") if arguments else set_up("dev", interpreter=cache) or begin_interpreter(**cache)
     failed = check(suites=not arguments)
-    code = pytest(arguments or ["--quick", *side_by_side(os.cpu_count() or 1)])
+    code = pytest(arguments or ["--quick", *side_by_side(os.cpu_count() or 1, quick=True)])
     if building is not None:
         building.wait()  # long finished, unless its tests failed
     if failed:
