@@ -361,7 +361,7 @@ def pytest(arguments: list[str]) -> int:
 def side_by_side(processors: int, *, quick: bool = False) -> list[str]:
     """Return pytest's options for a parallel run: two workers per CPU, as many tests wait.
 
-    Quick tests rarely wait, and every worker must first collect all of them, so they get one spare worker.
+    Quick tests rarely wait, and every worker must first collect all of them, so two CPUs get only three.
     Files start in the order of collection, in which tests/support/suites.py puts the longest first.
     """
     workers = str(min(processors + 1 if quick else 2 * processors, 4))
@@ -393,8 +393,6 @@ def setup() -> int:
     say("building the C library for the tests' guests (half a minute, unless it is cached)")
     compile_c = "from guests import build; build.c_program('hello')"
     builds.append(begin(["-c", compile_c], {**os.environ, "PYTHONPATH": str(ROOT / "tests")}))
-    say("filling the caches of mypy and pytest (a minute, unless they are filled)")
-    builds += [begin(["-m", *tool], keeping_bytecode()) for tool in (["mypy"], ["pytest", "--collect-only"])]
     for building in builds:
         building.wait()  # if a build failed, the first program that needs it reports why
     say("ready: .venv/bin/ww --help")

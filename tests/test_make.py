@@ -49,9 +49,11 @@ def test_invalid_command_line_is_refused(make, line, capsys):
     assert "usage: make.py" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("processors", "at_a_time"), [(1, None), (2, "4"), (64, "4")])
-def test_tests_run_in_four_processes_unless_the_machine_has_only_one_cpu(make, processors, at_a_time):
-    chosen = make.side_by_side(processors)
+@pytest.mark.parametrize(
+    ("processors", "quick", "at_a_time"), [(1, False, None), (2, False, "4"), (2, True, "3"), (64, True, "4")]
+)
+def test_number_of_test_processes_depends_on_the_cpus(make, processors, quick, at_a_time):
+    chosen = make.side_by_side(processors, quick=quick)
     assert chosen == (
         [] if at_a_time is None else ["-n", at_a_time, "--dist", "loadfile", "--no-loadscope-reorder"]
     )
