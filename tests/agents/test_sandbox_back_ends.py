@@ -78,7 +78,6 @@ def test_model_cannot_extend_the_deadline_of_a_deepagents_command():
     assert (answer.exit_code, "deadline" in answer.output) == (124, True)
 
 
-@pytest.mark.nightly
 async def test_inspect_command_that_times_out_keeps_its_output(monkeypatch):
     from wetware.agents.inspect_ai import WetwareSandboxEnvironment
     from wetware.sandbox import commands

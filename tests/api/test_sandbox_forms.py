@@ -206,7 +206,6 @@ def test_dropped_or_closed_sandbox_can_be_opened_and_killed(sandbox, name):
     box.kill()
 
 
-@pytest.mark.one_case
 @pytest.mark.parametrize("form", ["blocking"])
 def test_code_files_and_commands_start_in_the_same_directory(sandbox):
     with sandbox(env={"PWD": "/home/user"}) as box:

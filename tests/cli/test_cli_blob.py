@@ -79,7 +79,6 @@ def test_blob_get_prints_no_error_when_the_reader_of_its_output_exits(fleet, tmp
     fleet.ww("blob", "rm", "large", code=0)
 
 
-@pytest.mark.nightly
 def test_cluster_run_gives_the_program_a_read_only_copy_of_a_local_directory(fleet, data, c_program):
     program = c_program("files")
     where = f"--dir={data}:/data"

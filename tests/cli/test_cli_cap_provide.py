@@ -72,7 +72,7 @@ async def becomes(store, name, state, since=0):
         pytest.fail(f"{name} did not become {state} after version {since}: {seen}")
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 async def test_ww_cap_provide_keeps_a_capability_available_while_nodes_join_and_leave(place):
     async with WebServer({"/": "hello"}) as server:
         one, first = await place.node()

@@ -302,7 +302,6 @@ def big(seed, count, seconds):
     return sum(cost.values()), died, joined
 
 
-@pytest.mark.nightly
 def test_100_nodes_stay_within_cost_and_latency_bounds():
     cost, died, joined = big(1, 100, 20)
     assert cost < 25

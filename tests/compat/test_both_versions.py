@@ -76,7 +76,6 @@ def test_program_runs_on_both_an_old_and_a_new_node(cluster, user, at):
         assert ww(users[user], *words) == "hello, world\n"
 
 
-@pytest.mark.one_case
 @pytest.mark.parametrize(("user", "at"), WAYS)
 def test_old_and_new_clients_list_the_nodes_and_processes_of_a_mixed_cluster(cluster, user, at):
     users, nodes = cluster

@@ -7,7 +7,6 @@ from versions import LOOPBACK, PREVIOUS_RELEASE, ROOT, NodeProcess, checkout_or_
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(900)]
 
 
-@pytest.mark.one_case
 @pytest.mark.parametrize("old", ["node", "client"])
 def test_modes_actions_and_variables_work_between_releases(old, tmp_path):
     envs = dict.fromkeys(("node", "client"), environment(ROOT, tmp_path))

@@ -22,7 +22,6 @@ REFUND = 'async def refund(): return [bool(await approve("ada", "refund?")), awa
 
 
 # Format 4 has no `ww function`, and format 5 does not record who answered.
-@pytest.mark.one_case
 @pytest.mark.parametrize("version", [*formats(first=6), 5])
 async def test_old_client_approves_and_answers(version, tmp_path):
     old, new = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)

@@ -83,7 +83,6 @@ async def test_stopped_cluster_of_the_first_release_starts_with_all_its_work_and
         await check_old_work(client, *written)
 
 
-@pytest.mark.nightly
 async def test_rolling_upgrade_under_load_loses_nothing(start, tmp_path):
     nodes, written = start_old_cluster(PREVIOUS_RELEASE, start, tmp_path)
     async with client_of(nodes[0], tmp_path) as client:

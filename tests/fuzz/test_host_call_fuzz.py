@@ -24,8 +24,14 @@ def test_generated_guests_of_each_kind_are_contained():
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
-@pytest.mark.parametrize("configuration", [name for name in list(CONFIGURATIONS)[1:] if "reused" not in name])
+@pytest.mark.parametrize(
+    "configuration",
+    [
+        name if name in ("isolated", "isolated subprocess") else pytest.param(name, marks=pytest.mark.nightly)
+        for name in list(CONFIGURATIONS)[1:]
+        if "reused" not in name
+    ],
+)
 def test_generated_guests_are_contained_in_every_other_configuration(configuration):
     first = FIRST_SEEDS[configuration]
     assert configuration_of(first) == configuration

@@ -56,7 +56,7 @@ class Box:
 
 @pytest.mark.slow
 @pytest.mark.one_case
-@pytest.mark.parametrize("isolation", ["shared", "process"])
+@pytest.mark.parametrize("isolation", ["process", "shared"])
 async def test_failed_upload_changes_nothing(gateway, isolation):
     table = {"accounts": "all", "isolation": isolation, "limits": {"files": "8MiB"}}
     await gateway.admin.set_template("default", table)

@@ -137,7 +137,7 @@ def test_processes_act_as_one_gateway_through_kills_and_a_restart(fleet):
         assert [client.value(access, "n") for _, access in boxes] == ["3", "3"]
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 def test_processes_of_a_cluster_start_no_nodes_see_a_revocation_and_die_with_their_parent(fleet, tmp_path):
     fleet.start("--data", str(tmp_path / "node"))
     token = json.loads(fleet.ww("token", "create", "backend", "--json", code=0).stdout)["token"]

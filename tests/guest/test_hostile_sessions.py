@@ -115,8 +115,6 @@ async def test_guest_with_an_empty_session_cannot_use_any_capability(hostile, no
     assert node.ps() == []
 
 
-@pytest.mark.slow
-@pytest.mark.one_case
 async def test_concurrent_hostile_guests_leave_nothing_behind(node, c_program):
     modes = ["noise", "echo", "imports", "huge", "keep", "shut", "half", "forged"] * 3
     processes = [await node.spawn(c_program("hostile"), args=[mode, "500"], stdout="null") for mode in modes]

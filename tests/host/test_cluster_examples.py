@@ -5,12 +5,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 ROOT = Path(__file__).parents[2]
 
 
-@pytest.mark.nightly
 def test_supervisor_example_restarts_a_service_on_another_node_when_its_node_is_killed():
     done = subprocess.run(
         [sys.executable, "-P", "examples/cluster/supervised.py"],

@@ -40,7 +40,6 @@ async def test_decoded_arguments_are_charged_until_the_call_ends(grant):
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize("count", [80_000, 200_000], ids=["direct", "connection"])
 async def test_process_is_ended_if_its_decoded_arguments_exceed_its_limit(count):
     async def hold(_value):

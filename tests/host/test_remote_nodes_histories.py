@@ -72,7 +72,6 @@ class World:
         )
 
 
-@pytest.mark.nightly
 @pytest.mark.seeds(range(12), quick=2)
 async def test_both_nodes_agree_on_links_after_random_operations(seed):
     async with asyncio.timeout(WAIT_SECONDS), Cluster(3) as cluster:

@@ -15,7 +15,7 @@ from wetware.host import run_clock
 from wetware.sandbox.snapshots.session_store import SessionStore
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
-ISOLATIONS = pytest.mark.parametrize("isolation", ["shared", "process"])
+ISOLATIONS = pytest.mark.parametrize("isolation", ["process", "shared"])
 LIST = "import os; {name: open(name).read() for name in os.listdir() if os.path.isfile(name)}"
 EXIT = "import os; os._exit(3)"
 
@@ -140,7 +140,6 @@ async def test_agent_keeps_its_files_if_the_next_interpreter_ends_before_it_has_
         assert (await session.run(LIST)).result.value == {"a": "1"}
 
 
-@pytest.mark.one_case
 async def test_agent_is_told_once_which_work_a_save_has_ended(node):
     async with AsyncSession(node, keep="s") as session:
         await session.run("from threading import *; Thread(target=Event().wait, name='one').start()")

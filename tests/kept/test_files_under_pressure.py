@@ -14,14 +14,14 @@ from wetware.errors import LimitError
 from wetware.sandbox.snapshots.session_store import SessionStore
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
-ISOLATIONS = pytest.mark.parametrize("isolation", ["shared", "process"])
+ISOLATIONS = pytest.mark.parametrize("isolation", ["process", "shared"])
 MIB = 1 << 20
 LIMITED = f'{TENANT}\nlimits = {{ total_memory = "1GiB" }}'
 FILL = "import os\nwith open('/tmp/f', 'wb') as f:\n for _ in range(16): f.write(os.urandom(1 << 20))\n"
 
 
 @pytest.mark.one_case
-@pytest.mark.parametrize(("isolation", "is_full"), [("shared", False), ("process", False), ("shared", True)])
+@pytest.mark.parametrize(("isolation", "is_full"), [("process", False), ("shared", False), ("shared", True)])
 async def test_lost_client_leaves_its_files_or_a_notice(tmp_path, monkeypatch, isolation, is_full):
     async def refuse(*_arguments, **_options):
         raise LimitError("the store is full", limit="blobs")

@@ -23,7 +23,7 @@ WRITE = "with open('/f', 'w') as f: f.write('new')\n"
 READ = "[open('/f').read(), x]"
 
 
-@pytest.fixture(params=["shared", "process"])
+@pytest.fixture(params=["process", "shared"])
 def sandbox(request, tmp_path):
     @contextlib.asynccontextmanager
     async def start(source="", **options):
@@ -117,7 +117,6 @@ async def test_files_of_a_busy_sandbox_survive_a_crash(sandbox, monkeypatch, bus
         assert (await box.run(READ)).value == ["newer", 1]
 
 
-@pytest.mark.one_case
 @pytest.mark.parametrize("end", ["pause", "crash"])
 async def test_files_that_change_between_requests_are_saved(sandbox, monkeypatch, end):
     async with sandbox() as (box, _, keeper):

@@ -260,7 +260,6 @@ async def test_lease_survives_a_change_of_leader(nodes):
         assert (await nodes.running[other][0].store.get("held")).version == version
 
 
-@pytest.mark.nightly
 async def test_leases_of_a_killed_node_end_immediately(tmp_path):
     """The lease does not last for its `seconds`, because the node is known to be dead."""
     async with contextlib.AsyncExitStack() as stack:

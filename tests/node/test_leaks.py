@@ -147,9 +147,13 @@ async def crowd(node, kind, count):
     await idle(node)
 
 
-@pytest.mark.slow
-@pytest.mark.one_case
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize(
+    "kind",
+    [
+        kind if kind in ("trapping", "sleeping") else pytest.param(kind, marks=pytest.mark.nightly)
+        for kind in KINDS
+    ],
+)
 async def test_repeated_spawns_do_not_leak(node, kind):
     small = ROUND // 4 if kind in ("spinning", "paused", "flooding", "yielding", "limited") else ROUND
     if isinstance(node, IsolatedNode):  # each spawn forks an OS process, which takes far longer

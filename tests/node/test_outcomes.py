@@ -227,8 +227,6 @@ async def test_spawning_a_path_that_cannot_be_opened_raises_unreadable_error(nod
         await node.spawn(path)
 
 
-@pytest.mark.slow
-@pytest.mark.one_case
 async def test_a_module_over_the_size_limit_is_refused_before_it_is_read(node, tmp_path):
     path = tmp_path / "huge.wasm"
     with path.open("wb") as file:

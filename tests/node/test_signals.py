@@ -35,8 +35,6 @@ def ended(process, seconds=40):
     return process.returncode, output.decode(), errors.decode()
 
 
-@pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize("count", [1, 2, 3, 10])
 @pytest.mark.parametrize("name", ["interrupt", "interrupt_raising"])
 def test_repeated_sigint_ends_the_host_program_without_an_internal_error(name, count):

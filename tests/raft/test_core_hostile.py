@@ -34,8 +34,6 @@ MESSAGES = st.builds(
 ) | st.builds(Message, st.just(T.PROP), to=st.just(1), from_=IDS, entries=PROPOSED)
 
 
-@pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize("role", list(Role))
 @pytest.mark.parametrize("mode", list(ReadMode))
 @given(messages=st.lists(MESSAGES, max_size=6))

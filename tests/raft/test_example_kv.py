@@ -51,7 +51,7 @@ def told_of(text, rows):
     return marks, killed, [int(number) for number in numbers]
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 async def test_counter_is_correct_after_leaders_are_killed():
     program, *options = next(words for words in commands() if words[0].endswith("run.py"))
     process, told, wrong = await run(program, *options)

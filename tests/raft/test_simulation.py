@@ -53,7 +53,6 @@ MET = [
 ]
 
 
-@pytest.mark.nightly
 def test_simulations_with_40_seeds_pass_and_inject_every_kind_of_fault():
     """Every kind of fault must occur, or the seeds would prove nothing."""
     total = Counter()
@@ -254,7 +253,6 @@ CASES = [
 ]
 
 
-@pytest.mark.nightly
 @pytest.mark.parametrize(("fault", "finding"), CASES)
 def test_injected_bug_is_detected(monkeypatch, fault, finding):
     fault(monkeypatch)

@@ -27,7 +27,7 @@ async def test_remote_run_returns_files_up_to_a_raised_limit():
 
 @pytest.mark.slow
 @pytest.mark.one_case
-@pytest.mark.parametrize("isolation", ["shared", "process"])
+@pytest.mark.parametrize("isolation", ["process", "shared"])
 async def test_saved_session_keeps_a_raised_limit_and_its_files(node, isolation):
     async with node.interpreter(limits={"files": "48MiB"}, isolation=isolation) as session:
         assert len((await session.run(f"open('a', 'wb').truncate({LARGE})")).files["a"]) == LARGE

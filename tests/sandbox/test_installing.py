@@ -311,7 +311,6 @@ def test_command_lines(index, monkeypatch, line, code, text):
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize(
     "line",
     [

@@ -62,7 +62,7 @@ async def test_code_inside_a_magic_can_be_interrupted(python):
 
 
 @pytest.mark.one_case
-@pytest.mark.parametrize("subprocesses", [0, 64])
+@pytest.mark.parametrize("subprocesses", [64, 0])
 async def test_each_spelling_reaches_the_real_pip_if_that_can_run(node, subprocesses):
     lines = [
         "import os, subprocess, sys; flag = '--version'",

@@ -51,7 +51,7 @@ async def test_result_with_a_failing_repr_does_not_fail_the_run(node):
 
 @pytest.mark.slow
 @pytest.mark.one_case
-@pytest.mark.parametrize("isolation", ["shared", "process"])
+@pytest.mark.parametrize("isolation", ["process", "shared"])
 async def test_large_interleaved_output_is_complete(node, isolation):
     source = (
         "import sys\nfor number in range(20_000):\n"

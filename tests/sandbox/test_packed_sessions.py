@@ -55,7 +55,7 @@ def added_bytes(before, after, prefix=""):
 
 @pytest.mark.slow
 @pytest.mark.one_case
-@pytest.mark.parametrize("isolation", ["shared", "process"])
+@pytest.mark.parametrize("isolation", ["process", "shared"])
 async def test_large_linked_and_deep_files_are_saved_and_an_append_adds_little(node, isolation):
     async with node.interpreter(isolation=isolation) as python:
         result = await python.run(WRITE + NEST)

@@ -32,7 +32,6 @@ async def test_runs_differ_and_opening_a_database_file_restarts_no_sequence(node
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @ISOLATIONS
 async def test_runs_and_subprocesses_differ_after_a_preloaded_module_has_drawn(node, tmp_path, isolation):
     make_wheel(tmp_path, "drawing", files={"drawing.py": f"{DRAW}early = draw()"})

@@ -158,7 +158,6 @@ async def test_each_package_comes_in_its_newest_usable_form(index):
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize(
     ("requested", "kind", "package", "required_by", "text"),
     [
@@ -282,7 +281,7 @@ async def test_download_ends_with_its_sandbox(node, index, monkeypatch):
             await asyncio.to_thread(request.read)  # this returns when pip has ended
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 async def test_sandbox_works_with_the_installer_of_an_older_program(node, index, monkeypatch):
     monkeypatch.delattr(Installer, "deliver")
     index.wheel("tea")

@@ -300,7 +300,7 @@ async def test_session_resumes_on_another_node(node, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.one_case
-@pytest.mark.parametrize("isolation", ["shared", "process"])
+@pytest.mark.parametrize("isolation", ["process", "shared"])
 async def test_chain_of_saves_stores_only_changed_pages(node, tmp_path, monkeypatch, isolation):
     """Each state shares the unchanged pages of all earlier ones."""
     monkeypatch.setattr(memory_image, "MAX_OVERLAY_FILES", 8)

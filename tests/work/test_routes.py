@@ -222,7 +222,7 @@ def fetch(port, path, **headers):
         return 0, str(error)
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("traefik") is None, reason="needs traefik")
 async def test_rolling_updates_behind_traefik_lose_no_request(tmp_path, app):
     port, metrics = reserve_port(), reserve_port()

@@ -362,6 +362,6 @@ class Work(RuleBasedStateMachine):
 @pytest.mark.nightly
 @pytest.mark.parametrize("examples", [10, 300])
 def test_random_api_calls_behave_like_the_reference_model_and_block_no_other_work(examples):
-    fixed = examples <= 10  # only the nightly run explores new examples
+    fixed = examples <= 10  # only the long run explores new examples
     options = settings(max_examples=examples, stateful_step_count=30, deadline=None, derandomize=fixed)
     run_state_machine_as_test(Work, settings=options)
