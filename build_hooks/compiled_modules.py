@@ -219,7 +219,8 @@ def fingerprint(optimization: str) -> str:
     digest = hashlib.sha256(f"{optimization} {sys.version} {metadata.version('mypy')}".encode())
     for path in (Path(__file__).resolve(), *sorted((SOURCES / "wetware").rglob("*"))):
         if path.is_file() and "__pycache__" not in path.parts:
-            digest.update(os.fsencode(path) + hashlib.sha256(path.read_bytes()).digest())
+            name = os.path.relpath(path, SOURCES)  # another checkout can use the same build
+            digest.update(os.fsencode(name) + hashlib.sha256(path.read_bytes()).digest())
     return digest.hexdigest()
 
 
