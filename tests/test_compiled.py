@@ -164,7 +164,8 @@ def test_existing_test_suites_also_pass_with_the_compiled_modules(package, part)
     """Each case runs in parallel: the cases of this file run one after the other."""
     paths = os.pathsep.join([str(package), str(ROOT / "tests" / "support")])
     options = ["-o", f"pythonpath={package} tests/support", "-m", "not slow and not interpreted", "-q", part]
-    options += runpy.run_path(str(ROOT / "make.py"))["side_by_side"](os.cpu_count() or 1)
+    side_by_side = runpy.run_path(str(ROOT / "make.py"))["side_by_side"]
+    options += side_by_side(os.cpu_count() or 1, quick=part == "--quick")
     done = subprocess.run(
         [sys.executable, "-m", "pytest", *options, *(f"tests/{suite}" for suite in SUITES)],
         cwd=ROOT,

@@ -50,7 +50,8 @@ def test_invalid_command_line_is_refused(make, line, capsys):
 
 
 @pytest.mark.parametrize(
-    ("processors", "quick", "at_a_time"), [(1, False, None), (2, False, "4"), (2, True, "3"), (64, True, "4")]
+    ("processors", "quick", "at_a_time"),
+    [(1, False, None), (2, False, "4"), (64, False, "4"), (2, True, "3"), (64, True, "4")],
 )
 def test_number_of_test_processes_depends_on_the_cpus(make, processors, quick, at_a_time):
     chosen = make.side_by_side(processors, quick=quick)

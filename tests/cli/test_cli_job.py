@@ -65,7 +65,7 @@ def test_key_column_is_found_by_its_trimmed_name_and_as_typed(key):
     assert list(read_items(b"name, id\nAda,7", "a.csv", None, key)) == ["7"]
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 @pytest.mark.timeout(4 * WAIT_SECONDS)
 def test_stopping_a_node_lets_its_running_job_finish(fleet):
     def job(*words, **options):

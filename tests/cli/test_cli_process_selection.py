@@ -97,7 +97,7 @@ def test_unknown_template_key_is_a_usage_error(template):
         Template(template)
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 def test_ww_ps_lists_running_or_ended_processes_according_to_its_options(fleet):
     fleet.start("--meta", "name=big")
     ended = fleet.ww("cluster", "run", "--detach", HELLO, code=0).stdout.decode().strip()

@@ -52,7 +52,7 @@ async def node():
 
 
 @pytest.mark.one_case
-@pytest.mark.parametrize("isolation", [{}, {"isolation": "process"}])
+@pytest.mark.parametrize("isolation", [{"isolation": "process"}, {}])
 async def test_provided_interface_answers_concurrent_and_large_calls(guest, node, isolation):
     process = await node.spawn(guest, **isolation)
     worker = await process.capability(load(POLYGLOT / "schema" / "work.capnp", imports=[INCLUDE]).Worker)

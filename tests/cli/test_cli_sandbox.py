@@ -101,7 +101,6 @@ def test_ctrl_c_kills_a_command_whose_output_is_not_read(shared):
 
 
 @pytest.mark.nightly
-@SLOW
 def test_loss_of_state_is_shown_and_only_its_owner_confirms_it(fleet):
     data, other = str(fleet.folder / "node"), ephemeral_key()
     node = fleet.start("--data", data)

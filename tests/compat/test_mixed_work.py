@@ -95,7 +95,7 @@ async def test_old_and_new_nodes_share_jobs_and_suspended_functions(entry, keepe
         }
 
 
-@pytest.mark.nightly
+@pytest.mark.one_case
 @pytest.mark.parametrize("client", ["old", "new"])
 def test_service_moves_between_old_and_new_nodes(client, tmp_path):
     envs = {

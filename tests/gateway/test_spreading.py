@@ -152,7 +152,7 @@ async def test_requests_leave_a_stopping_node_and_each_runs_once(world, monkeypa
 
 
 @pytest.mark.one_case
-@pytest.mark.parametrize("template", ["default", "isolated"])
+@pytest.mark.parametrize("template", ["isolated", "default"])
 async def test_idle_sandboxes_of_any_account_sleep_for_one_that_grows(tmp_path, template):
     async with running_gateway(tmp_path) as gateway, gateway.client() as ada:
         idle, kept = await create(ada, template), gateway.node.features.kept

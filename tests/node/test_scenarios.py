@@ -235,7 +235,7 @@ def open_descriptors():
 
 
 @pytest.mark.nightly
-@pytest.mark.seeds(range(6), quick=1)
+@pytest.mark.seeds(range(6))
 async def test_random_operations_leak_no_resources_of_the_node(seed, tmp_path):
     await live(seed, 300, tmp_path)
     before = open_descriptors()

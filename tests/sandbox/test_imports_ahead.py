@@ -93,7 +93,7 @@ name = next(tempfile._get_candidate_names())
 
     @pytest.mark.slow
     @pytest.mark.one_case
-    @pytest.mark.parametrize("isolation", ["shared", "account"])
+    @pytest.mark.parametrize("isolation", ["account", "shared"])
     async def test_preloading_does_not_hide_what_a_run_gives_to_the_modules(self, node, tmp_path, isolation):
         make_wheel(tmp_path / "w", "own", files={"own.py": CONFIGURED})
         (tmp_path / "config").mkdir()

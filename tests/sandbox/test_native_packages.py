@@ -85,7 +85,7 @@ except MemoryError: print("handled")
 
 
 @pytest.mark.one_case
-@pytest.mark.parametrize("more", [{}, {"isolation": "process"}], ids=["shared", "isolated"])
+@pytest.mark.parametrize("more", [{"isolation": "process"}, {}], ids=["isolated", "shared"])
 @pytest.mark.one_mode  # it has a case for each
 async def test_native_code_that_writes_through_the_null_result_of_a_failed_allocation_ends_the_process(
     node, tmp_path, more

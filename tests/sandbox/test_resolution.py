@@ -290,8 +290,8 @@ async def test_sandbox_works_with_the_installer_of_an_older_program(node, index,
         assert "Only the operator" in (await python.run("%pip install other", timeout=300)).stderr
 
 
-@pytest.mark.nightly
 @needs_shell
+@pytest.mark.slow
 async def test_pip_installs_each_kind_and_names_the_differences(node, index):
     index.wheel("fast", files={"fast.cpython-314-wasm32-emscripten.so": LIBRARY}, tag=EMSCRIPTEN)
     index.wheel("pyyaml", files={"yaml.py": "", "_yaml.so": ELF}, tag=LINUX)

@@ -428,7 +428,7 @@ async def work():
 
 @pytest.mark.slow
 @pytest.mark.one_case
-@pytest.mark.parametrize("isolation", ["shared", "account"])
+@pytest.mark.parametrize("isolation", ["account", "shared"])
 async def test_cpu_limit_applies_to_each_turn_and_an_unfinished_thread_is_named(node, isolation):
     await node.functions.start(BUSY, name="f", limits={"cpu": "1s"}, isolation=isolation)
     for _ in range(3):

@@ -91,7 +91,7 @@ async def test_following_shows_the_output_of_each_exit_once():
     assert [await read("", ends, "crash\n") for ends in (1, 1, 2, 2)] == ["crash\n", "", "crash\n", ""]
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 async def test_command_merges_filters_and_follows_across_an_update(tmp_path):
     program = tmp_path / "app.py"
     program.write_text(
