@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import gc
 import tracemalloc
 
 import pytest
@@ -44,6 +45,19 @@ def visit(counted, chunks):
     return talk
 
 
+def traced(action):
+    """Return the action's result, and the bytes that it keeps. Other threads' allocations do not count."""
+    gc.collect()  # otherwise the finalizers of earlier tests' objects could run inside the action
+    tracemalloc.start(12)  # enough frames to reach this file
+    try:
+        result = action()
+        stacks = tracemalloc.take_snapshot()
+    finally:
+        tracemalloc.stop()
+    groups = stacks.statistics("traceback")
+    return result, sum(each.size for each in groups if __file__ in {at.filename for at in each.traceback})
+
+
 @pytest.mark.parametrize("kind", HOARDS)
 def test_charge_covers_what_visitors_keep_alive(kind, monkeypatch):
     if kind in ("body", "queued requests"):  # no process is free to take them
@@ -51,12 +65,7 @@ def test_charge_covers_what_visitors_keep_alive(kind, monkeypatch):
         monkeypatch.setattr(ScriptedConnection, "remove_queued_request", lambda *_: None, raising=False)
     memory = node_memory.NodeMemory(100 * MIB)
     counted = buffers.SiteBuffers(memory)
-    tracemalloc.start()
-    try:
-        talks = [visit(counted, HOARDS[kind]) for _ in range(3)]
-        grown = tracemalloc.get_traced_memory()[0]
-    finally:
-        tracemalloc.stop()
+    talks, grown = traced(lambda: [visit(counted, HOARDS[kind]) for _ in range(3)])
     assert memory.committed / 3 < grown < 1.15 * memory.committed
     for talk in talks:
         talk.connection.connection_lost(None)
@@ -66,12 +75,8 @@ def test_charge_covers_what_visitors_keep_alive(kind, monkeypatch):
 
 def test_empty_fragments_of_a_message_take_no_memory():
     talk = visit(None, [UPGRADE, b"\x02\x80" + bytes(4)])
-    tracemalloc.start()
-    try:
-        talk.connection.data_received((b"\x00\x80" + bytes(4)) * 2000)
-        assert tracemalloc.get_traced_memory()[0] < 8000
-    finally:
-        tracemalloc.stop()
+    _, grown = traced(lambda: talk.connection.data_received((b"\x00\x80" + bytes(4)) * 2000))
+    assert grown < 8000
 
 
 def test_queued_websocket_is_dropped_if_its_client_leaves():
