@@ -139,8 +139,10 @@ async def test_membership_converges_after_a_partition_heals(place):
     await all_see_all(clusters)
 
 
-async def test_nodes_converge_despite_packet_loss(place):
+async def test_nodes_converge_despite_packet_loss(place, monkeypatch):
     """A third of all datagrams is lost, and no member is removed permanently."""
+    # Nodes on loopback do not fall back to TCP, and all twelve greetings of a minute can be lost.
+    monkeypatch.setattr("wetware.cluster.net.discovery._MAX_RETRY_SECONDS", 0.2)
     chance = random.Random(4)
     options = alone(settings=FAST_FAILURE_DETECTION)
     clusters = [await place.start(**options)]
