@@ -2,10 +2,10 @@
 
 import os
 import socket
-from pathlib import Path
 
 import pytest
 from node_guests import guest, idle, responsive
+from open_files import descriptors_below
 
 from wetware import Node
 from wetware.errors import LocalError
@@ -35,10 +35,6 @@ def shared(tmp_path):
     (directory / "file").write_text("content")
     (tmp_path / "secret").write_text("secret")
     return directory
-
-
-def open_descriptors():
-    return len(list(Path("/proc/self/fd").iterdir()))
 
 
 # --- nothing by default ---
@@ -346,10 +342,10 @@ async def test_host_descriptors_do_not_leak(node, files, shared):
     dirs = [Dir(shared, "/data", writable=True)]
     await files("open", "/data/file", "20", dirs=dirs)
     await idle(node)
-    before = open_descriptors()
+    before = descriptors_below(shared)
     for _ in range(20):
         await files("open", "/data/file", "20", dirs=dirs)
-    assert open_descriptors() <= before + 1
+    assert descriptors_below(shared) <= before + 1
 
 
 # --- what can be granted ---

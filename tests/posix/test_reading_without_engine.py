@@ -2,10 +2,10 @@
 
 import contextlib
 import os
-from pathlib import Path
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from open_files import descriptors_below
 from shared_files import sandbox_process
 
 from wetware import Dir, Node
@@ -65,9 +65,9 @@ def test_fast_paths_equal_the_slow_ones_and_reach_nothing_outside(granted, monke
         files.open("/tmp/inner/file", CREATE, write=True).release()
         for name, target in {"link": "file", "up": "/r/top", "out": "/r/inner/out"}.items():
             files.symlink(target, f"/tmp/inner/{name}")
-        fast, before = outcomes(files, folder), len(list(Path("/proc/self/fd").iterdir()))
+        fast, before = outcomes(files, folder), descriptors_below(granted.parent)
         assert fast == outcomes(files, folder)
-        assert len(list(Path("/proc/self/fd").iterdir())) <= before
+        assert descriptors_below(granted.parent) <= before
         for owner, name in (
             *((Mounts, "_locate_plain"), (ProcessFiles, "_plain_folder")),
             *((DirectReadStore, "open_to_read"), (KernelStatLookup, "stat_at")),

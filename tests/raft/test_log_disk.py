@@ -2,10 +2,10 @@
 
 import errno
 import random
-from pathlib import Path
 
 import pytest
 from log_model import SMALL, Model, apply, check_all, held, opened, steps
+from open_files import descriptors_below
 
 from wetware.errors import BrokenError
 from wetware.raft.core.messages import ConfState, Entry, HardState
@@ -159,12 +159,10 @@ def test_failed_open_leaks_no_lock_or_descriptor(tmp_path):
     segment = next(tmp_path.glob("*.segment"))
     whole = segment.read_bytes()
     segment.write_bytes(whole[:-1])
-    before = len(list(Path("/proc/self/fd").iterdir())) if Path("/proc/self/fd").exists() else 0
     for _ in range(3):
         with pytest.raises(CorruptLogError):
             opened(tmp_path)
-    if before:
-        assert len(list(Path("/proc/self/fd").iterdir())) == before
+    assert not descriptors_below(tmp_path)
     segment.write_bytes(whole)
     opened(tmp_path).close()
 

@@ -5,9 +5,9 @@ import platform
 import shutil
 import socket
 import sys
-from pathlib import Path
 
 import pytest
+from open_files import descriptors_below
 
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.setup import Directory, WasiSetup
@@ -80,10 +80,10 @@ def test_fast_stat_returns_no_result_if_the_granted_directory_was_deleted(inside
 
 
 def test_close_releases_all_descriptors(tmp_path):
-    before = len(list(Path("/proc/self/fd").iterdir()))
     setup = WasiSetup([], directories=[Directory(tmp_path)])
     found = KernelStatLookup(setup.directories)
     assert found.stat_at(0, ".", follow=True)
+    assert descriptors_below(tmp_path)
     setup.close()
     assert found.stat_at(0, ".", follow=True) is None
-    assert len(list(Path("/proc/self/fd").iterdir())) <= before  # garbage of other tests may be closed
+    assert not descriptors_below(tmp_path)
