@@ -259,3 +259,24 @@ async def test_start_waits_for_memory_only_while_some_may_become_free():
     await node.gate.with_memory(start)
     with pytest.raises(LimitError, match="node's memory limit"):
         await asyncio.wait_for(node.gate.with_memory(start), 5)
+
+
+@pytest.mark.parametrize(
+    ("seconds", "pause", "wants_core", "expected"),
+    [(9, 0, True, 10), (9, 0, False, 2), (0.1, 1.4, True, 10)],
+    ids=["computing", "sleeping", "brief"],
+)
+@in_virtual_time
+async def test_lull_begins_when_runs_neither_start_nor_compute(seconds, pause, wants_core, expected):
+    async def run_until_nine():
+        while now() < began + 8.9:
+            async with gate.turn("ada", Kind.RUN, FakeProcess(wants_core=wants_core)):
+                await asyncio.sleep(seconds)
+            await asyncio.sleep(pause)
+
+    gate, began = FakeNode().gate, now()
+    runs = asyncio.create_task(run_until_nine())
+    await asyncio.sleep(0)
+    await gate.wait_for_lull(2)
+    assert now() - began == pytest.approx(expected)
+    await runs

@@ -16,6 +16,7 @@ from wetware.base.versions import OutdatedNodesError
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
+from wetware.host.run_gate import Kind
 from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.schema.accounts_capnp import Accounts
@@ -24,6 +25,7 @@ from wetware.tokens import service, stalls
 from wetware.tokens.client import TokenAdmin, TokenClient
 from wetware.tokens.credentials import Credential
 from wetware.tokens.errors import InvalidTokenError, NotFoundError, NotPermittedError
+from wetware.tokens.preparation import prepare_templates
 from wetware.tokens.registry import Registry
 from wetware.tokens.templates import Template
 from wetware.wasm.isolation.start_images import StartImages
@@ -232,12 +234,29 @@ async def test_prepared_template_has_its_snapshot_before_the_first_sandbox(world
     monkeypatch.setattr("wetware.tokens.preparation.MIN_NODE_MEMORY_BYTES", 0)
     world.cluster.use_policy(world.policy(ada=ROOMY, bob=ROOMY))
     token = await world.admin.create_token("one", "bob")
+    monkeypatch.setattr("wetware.tokens.preparation.LULL_SECONDS", 0.01)
     service.prepare_templates(world.cluster.policy.names["ada"])
     await service._preparing
     assert made == ["/home/user"]
     bob = await world.open_session(token.secret)
     box = bob.sandboxes[(await bob.sandboxes.create("code-interpreter-v1", env={"HOME": "/home/user"})).id]
     assert ((await box.run("import sys; 'pandas' in sys.modules")).value, len(made)) == (True, 1)
+
+
+async def test_preparation_of_templates_waits_for_requests(world, monkeypatch):
+    async def template(_account, name):
+        asked.append(name)
+        raise NotFoundError(name)
+
+    asked, kept = [], world.node.features.kept
+    monkeypatch.setattr("wetware.tokens.preparation.MIN_NODE_MEMORY_BYTES", 0)
+    monkeypatch.setattr("wetware.tokens.preparation.LULL_SECONDS", 0.01)
+    async with kept.gate().turn("bob", Kind.RUN):
+        preparing = asyncio.create_task(prepare_templates(SimpleNamespace(template=template), kept, "ada"))
+        await asyncio.sleep(0.05)
+        assert not asked
+    await preparing
+    assert "code-interpreter-v1" in asked
 
 
 @pytest.mark.slow

@@ -193,6 +193,16 @@ class RunGate:
                 if each.process is not None and now - each.began >= SHORT_SECONDS:
                     each.is_busy = each.process.wants_core if each.process.has_started else None
 
+    async def wait_for_lull(self, seconds: float) -> None:
+        """Wait until no run or sandbox has started for `seconds`, and no request waits or needs a core."""
+        while True:
+            last_start = self._last_start
+            await asyncio.sleep(seconds)
+            self._probe(self._loop.time())
+            all_sleep = all(each.is_busy is False for each in self._active)
+            if all_sleep and not self._queues and self._last_start == last_start:
+                return
+
     async def with_memory(self, start: Callable[[], Awaitable[_T]], max_wait: float | None = None) -> _T:
         """Call `start`, and again if the node lacks memory for a new process, while some may become free."""
         until = self._loop.time() + (MEMORY_WAIT_SECONDS if max_wait is None else max_wait)

@@ -17,6 +17,8 @@ __all__ = ["prepare_templates"]
 
 MIN_NODE_MEMORY_BYTES: Final = 2 << 30
 """On a smaller node, packages that no client may ever ask for would crowd out its work."""
+LULL_SECONDS: Final = 2.0
+"""Preparing takes a core for seconds, which the clients that return to a restarted gateway need first."""
 
 _log: Final = logging.getLogger("wetware.gateway")
 
@@ -25,6 +27,7 @@ async def prepare_templates(registry: Registry, kept: KeptExtension, account: st
     """Start and end a process from each template with extras. All accounts share what that loads."""
     if kept.gate().executor.memory.allowed < MIN_NODE_MEMORY_BYTES:
         return
+    await kept.gate().wait_for_lull(LULL_SECONDS)
     for name in E2B_TEMPLATES:
         try:
             template = await registry.template(account, name)
