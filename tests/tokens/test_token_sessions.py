@@ -243,7 +243,7 @@ async def test_prepared_template_has_its_snapshot_before_the_first_sandbox(world
     assert ((await box.run("import sys; 'pandas' in sys.modules")).value, len(made)) == (True, 1)
 
 
-async def test_preparation_of_templates_waits_for_requests(world, monkeypatch):
+async def test_preparation_of_templates_waits_for_requests_up_to_a_limit(world, monkeypatch):
     async def template(_account, name):
         asked.append(name)
         raise NotFoundError(name)
@@ -255,8 +255,10 @@ async def test_preparation_of_templates_waits_for_requests(world, monkeypatch):
         preparing = asyncio.create_task(prepare_templates(SimpleNamespace(template=template), kept, "ada"))
         await asyncio.sleep(0.05)
         assert not asked
+        monkeypatch.setattr("wetware.tokens.preparation.MAX_DELAY_SECONDS", 0.01)
+        await prepare_templates(SimpleNamespace(template=template), kept, "ada")
     await preparing
-    assert "code-interpreter-v1" in asked
+    assert asked.count("code-interpreter-v1") == 2
 
 
 @pytest.mark.slow

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import logging
 from typing import TYPE_CHECKING, Final
 
@@ -19,6 +21,8 @@ MIN_NODE_MEMORY_BYTES: Final = 2 << 30
 """On a smaller node, packages that no client may ever ask for would crowd out its work."""
 LULL_SECONDS: Final = 2.0
 """Preparing takes a core for seconds, which the clients that return to a restarted gateway need first."""
+MAX_DELAY_SECONDS: Final = 30.0
+"""Steady traffic has no lull."""
 
 _log: Final = logging.getLogger("wetware.gateway")
 
@@ -27,7 +31,9 @@ async def prepare_templates(registry: Registry, kept: KeptExtension, account: st
     """Start and end a process from each template with extras. All accounts share what that loads."""
     if kept.gate().executor.memory.allowed < MIN_NODE_MEMORY_BYTES:
         return
-    await kept.gate().wait_for_lull(LULL_SECONDS)
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(MAX_DELAY_SECONDS):
+            await kept.gate().wait_for_lull(LULL_SECONDS)
     for name in E2B_TEMPLATES:
         try:
             template = await registry.template(account, name)
