@@ -91,7 +91,10 @@ async def measure(spawn, *, marked):
     output = sum(each._buffer.__alloc__() for each in (process.stdout, process.stderr))
     grown = heap_bytes() - before - output
     if is_isolated:
-        found = await with_worker(fiber, grown)
+        try:
+            found = await with_worker(fiber, grown)
+        except (FileNotFoundError, ProcessLookupError, IndexError):  # the worker is gone, or is a zombie
+            return f"{await ended} {errors + await process.stderr.read()}"
     else:
         found = grown - exempt_stack_bytes(fiber), sum(map(charged_bytes, fibers_of(fiber)))
     process.kill()
