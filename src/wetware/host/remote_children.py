@@ -53,6 +53,7 @@ __all__ = ["RemoteChildren"]
 
 TREE_POLL_INTERVAL_SECONDS: Final = 1.0
 USAGE_POLL_INTERVAL_SECONDS: Final = 5.0
+EXIT_REPORT_GRACE_SECONDS: Final = 1.0
 _FORWARDED_FIELDS: Final = (
     *("name", "stdin", "stdin_content", "stdout", "stderr"),
     *("retain_stdout", "retain_stderr", "monitor", "channel", "numbered", "source"),
@@ -71,6 +72,7 @@ class RemoteChildren:
         self, view: ExecutorFacade, peer: PeerId, request: SpawnRequest, call: object
     ) -> Executor_SpawnResults_Fields:
         """Spawn a child of the process that holds `view` on the node `peer`."""
+        await self.wait_for_room(view.root)
         parent = _checked_parent(view, request)
         _reserve_child(parent)
         holder: Executor | None = None
@@ -95,6 +97,19 @@ class RemoteChildren:
             following = self._run(lambda: _follow_tree(spawned.process, guest.trees))
             hold.add_done_callback(lambda _: following.cancel())
         return {"process": spawned.process, "isolated": spawned.isolated, "started": spawned.started}
+
+    async def wait_for_room(self, parent: Process | None) -> None:
+        """If `parent` is at its `children` limit, wait briefly for the exit of a remote child.
+
+        A parent can learn of an exit before this node does, as each gets its own reply. Without this wait,
+        it would sometimes be refused a replacement for a child that has ended.
+        """
+        if parent is None or not (holds := self._holds.get(parent)):
+            return
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(EXIT_REPORT_GRACE_SECONDS):
+                while holds and _is_full(parent):
+                    await asyncio.wait(holds, return_when=asyncio.FIRST_COMPLETED)
 
     def _hold(self, parent: Process, holder: Executor, child: ProcessClient) -> asyncio.Task[None]:
         """Keep `holder` until the parent or the child has ended. Return a task that ends then."""
@@ -186,12 +201,17 @@ def _checked_parent(view: ExecutorFacade, request: SpawnRequest) -> Process:
     return parent
 
 
+def _is_full(parent: Process) -> bool:
+    entry = parent.entry
+    return entry.max_children is not None and len(entry.children or ()) >= entry.max_children
+
+
 def _reserve_child(parent: Process) -> None:
     """Take one place out of the parent's `children` limit, so that the process table counts it too."""
     entry, allowed = parent.entry, parent.fiber.limits.children
     if entry.max_children is None:
         return
-    if len(entry.children or ()) >= entry.max_children:
+    if _is_full(parent):
         raise LimitError(
             f"process {parent.pid} has reached its limit of {allowed} children: end one, or raise the limit",
             limit="children",
