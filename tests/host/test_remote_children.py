@@ -14,7 +14,7 @@ from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 import wetware
 from wetware.errors import BrokenError, LimitError, RemoteError
 from wetware.guest import Host, NotGrantedError
-from wetware.host import remote_children
+from wetware.host.process_capability import ProcessFacade
 from wetware.pool.core.placement import NoNodeError
 from wetware.schema.core_capnp import Executor
 from wetware.spawn.wire import new_spawn_request
@@ -105,40 +105,41 @@ async def test_remote_children_count_towards_the_usage_of_their_ancestors(cluste
     await until(lambda: added() == [111, 111] and not usages[0]._live)
 
 
-async def test_children_limit_counts_children_on_all_nodes(cluster, monkeypatch):
-    monkeypatch.setattr(remote_children, "EXIT_REPORT_GRACE_SECONDS", 0.01)
+async def test_children_limit_counts_children_on_all_nodes(cluster):
     root = await start_root(cluster, limits={"children": 1})
-    await spawn(cluster, root)
-    for number in (0, 1):
-        with pytest.raises(LimitError, match="children"):
+    child = await spawn(cluster, root)
+    for number, message in enumerate(["children reached: 1 of 1", "limit of 1 children"]):
+        with pytest.raises(LimitError, match=message):
             await spawn(cluster, root, number)
+    await child.client.kill()
+    await child.client.wait()
+    await spawn(cluster, root)
 
 
-@pytest.mark.parametrize("how", ["local", "remote", "exec"])
-async def test_parent_can_replace_children_before_its_node_has_heard_of_their_exit(cluster, monkeypatch, how):
-    wait_for_exit, delays = remote_children._wait_for_exit, [0.05, 0.1, 0, 0]
+@pytest.mark.parametrize("method", ["wait", "monitor", "reason", "info"])
+async def test_place_is_free_when_a_call_that_arrives_with_the_exit_returns(cluster, monkeypatch, method):
+    root = await start_root(cluster, limits={"children": 1})
+    child = await spawn(cluster, root)
+    executor, serve = child.process.executor, getattr(ProcessFacade, method)
+    execute, exited = type(executor)._execute, asyncio.Event()
 
-    async def report_late(child):
-        await wait_for_exit(child)
-        await asyncio.sleep(delays.pop(0))
+    def wake_the_late_call_first(self, instructions):
+        if child.process.reason is not None:
+            exited.set()
+        execute(self, instructions)
 
-    async def replace_child(child):
-        await child.client.kill()
-        await child.client.wait()
-        if how == "exec":
-            return (await root.executor.exec(bytecode=SLEEPER)).process
-        request = new_spawn_request({}, root, output="null", inherits=False)
-        request.program.bytecode, request.node = SLEEPER, cluster.clusters[how == "remote"].me.text
-        return (await root.executor.spawn(request=request)).process
+    async def arrive_with_the_exit(self, *, context):
+        await asyncio.sleep(0)
+        child.process.kill()
+        await exited.wait()
+        return await serve(self, context=context)
 
-    monkeypatch.setattr(remote_children, "_wait_for_exit", report_late)
-    monkeypatch.setattr(remote_children, "EXIT_REPORT_GRACE_SECONDS", 60)
-    root = await start_root(cluster, limits={"children": 2})
-    children = [await spawn(cluster, root) for _ in range(2)]
-    assert all(await asyncio.gather(*map(replace_child, children)))
-    monkeypatch.setattr(remote_children, "EXIT_REPORT_GRACE_SECONDS", 0)
-    with pytest.raises(LimitError, match="children"):
-        await spawn(cluster, root)
+    await child.client.id()  # the wait of the parent's node has arrived
+    monkeypatch.setattr(type(executor), "_execute", wake_the_late_call_first)
+    monkeypatch.setattr(ProcessFacade, method, arrive_with_the_exit)
+    await getattr(child.client, method)()
+    assert root.process.entry.child_count == 0
+    await spawn(cluster, root)
 
 
 @pytest.mark.slow

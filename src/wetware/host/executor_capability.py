@@ -246,7 +246,6 @@ class ExecutorFacade(Executor_Server):
             granted["capabilities"] = await _read_capabilities(call, session)
             granted["args"] = await read_for(call, args, len(args))
             await self._inherit_executor(granted, INHERITANCE_TIMEOUT_SECONDS)
-            await self.remote_nodes.children.wait_for_room(self.root)
             if self.root is None or not self.root.numbered:
                 return self._start(program, isolated, granted, ppid)
             await self._start_lock.acquire()
@@ -460,7 +459,6 @@ class ExecutorFacade(Executor_Server):
             await self._prepare_worker_of_session(plan)
         if plan.get("executor"):
             await self._inherit_executor(plan, None)
-        await self.remote_nodes.children.wait_for_room(self.root if isinstance(parent, int) else parent)
         process = guests.spawn(self, plan, detached=detached, volumes=volumes)
         if sandbox:
             await process.wait_for_worker()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
@@ -66,6 +67,7 @@ class ProcessFacade(Process_Server):
         return self._executor_facade.caller
 
     async def wait(self, *, context: Any) -> Any:
+        await self._let_earlier_waits_return()
         return {"exit_code": await self.process.wait()}
 
     async def kill(self, *, context: Any) -> Any:
@@ -95,9 +97,11 @@ class ProcessFacade(Process_Server):
             self._send_to_process_table(Unlink(self.process.entry, entry, self.caller))
 
     async def monitor(self, *, context: Any) -> Any:
+        await self._let_earlier_waits_return()
         return {"event": str(await self.process.monitor())}
 
     async def reason(self, *, context: Any) -> Any:
+        await self._let_earlier_waits_return()
         return {"reason": exit_reason_fields(await self.process.monitor())}
 
     async def pause(self, *, context: Any) -> Any:
@@ -113,6 +117,7 @@ class ProcessFacade(Process_Server):
         return {"id": self.process.id}
 
     async def info(self, *, context: Any) -> Any:
+        await self._let_earlier_waits_return()
         self._check_access()
         fields = {"info": info_fields(self.process.info(), self._executor_facade.remote_nodes.name)}
         if (count := len(self.process.args)) < BRIEF_VALUES:
@@ -158,6 +163,14 @@ class ProcessFacade(Process_Server):
     def check(self) -> None:
         """Raise `FailedError` if the account that obtained this capability has been revoked."""
         self._executor_facade.check()
+
+    async def _let_earlier_waits_return(self) -> None:
+        """Keep a call that arrives just after the exit from overtaking those that the exit has woken.
+
+        Otherwise a remote parent could learn of the exit before its node, which would refuse a replacement.
+        """
+        if self.process.reason is not None:
+            await asyncio.sleep(0)
 
     def _check_access(self) -> None:
         """Refuse a revoked account, unless the process is its own: that has ended, and it may learn how."""

@@ -11,6 +11,8 @@ Invariants:
    (`client_session.py`): when the parent ends, or when the connection between the nodes is lost.
 5. A child's program, arguments and capabilities go only to a member that the policy accepts as a node.
 6. The child counts towards the `Usage` of its parent and of that one's ancestors.
+7. A parent that has waited for a child can replace it at once. This node asks for the exit before the parent
+   gets the child, and the other node answers in that order (`ProcessFacade`).
 
 Tests: `tests/host/test_remote_children.py`.
 """
@@ -36,6 +38,8 @@ from wetware.spawn.usage import RemoteUsage
 from wetware.spawn.wire_limits import encode_limits
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
     from wetware.base.limit_table import Values
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.executor_capability import ExecutorFacade
@@ -53,7 +57,6 @@ __all__ = ["RemoteChildren"]
 
 TREE_POLL_INTERVAL_SECONDS: Final = 1.0
 USAGE_POLL_INTERVAL_SECONDS: Final = 5.0
-EXIT_REPORT_GRACE_SECONDS: Final = 1.0
 _FORWARDED_FIELDS: Final = (
     *("name", "stdin", "stdin_content", "stdout", "stderr"),
     *("retain_stdout", "retain_stderr", "monitor", "channel", "numbered", "source"),
@@ -72,7 +75,6 @@ class RemoteChildren:
         self, view: ExecutorFacade, peer: PeerId, request: SpawnRequest, call: object
     ) -> Executor_SpawnResults_Fields:
         """Spawn a child of the process that holds `view` on the node `peer`."""
-        await self.wait_for_room(view.root)
         parent = _checked_parent(view, request)
         _reserve_child(parent)
         holder: Executor | None = None
@@ -86,7 +88,9 @@ class RemoteChildren:
             if request.link:
                 await view.remote_nodes.links.link(view.guests.capability(parent), spawned.process)
         except BaseException:
-            _release_child(parent, holder)
+            parent.entry.remote_children -= 1
+            if holder is not None:
+                release(holder)
             raise
         hold = self._hold(parent, holder, spawned.process)
         usage = _ChildUsage(parent, spawned.process)
@@ -98,28 +102,16 @@ class RemoteChildren:
             hold.add_done_callback(lambda _: following.cancel())
         return {"process": spawned.process, "isolated": spawned.isolated, "started": spawned.started}
 
-    async def wait_for_room(self, parent: Process | None) -> None:
-        """If `parent` is at its `children` limit, wait briefly for the exit of a remote child.
-
-        A parent can learn of an exit before this node does, as each gets its own reply. Without this wait,
-        it would sometimes be refused a replacement for a child that has ended.
-        """
-        if parent is None or not (holds := self._holds.get(parent)):
-            return
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(EXIT_REPORT_GRACE_SECONDS):
-                while holds and _is_full(parent):
-                    await asyncio.wait(holds, return_when=asyncio.FIRST_COMPLETED)
-
     def _hold(self, parent: Process, holder: Executor, child: ProcessClient) -> asyncio.Task[None]:
         """Keep `holder` until the parent or the child has ended. Return a task that ends then."""
         if parent not in self._holds:
             self._holds[parent] = set()
             self._run(lambda: self._release_at_exit(parent))
-        holds, task = self._holds[parent], self._run(lambda: _wait_for_exit(child))
+        exited = child.wait()  # sent from the task, it could follow a pipelined call of the parent
+        holds, task = self._holds[parent], self._run(lambda: _free_place_at_exit(parent, exited))
         holds.add(task)
         task.add_done_callback(holds.discard)
-        task.add_done_callback(lambda _: _release_child(parent, holder))
+        task.add_done_callback(lambda _: release(holder))
         return task
 
     async def _release_at_exit(self, parent: Process) -> None:
@@ -158,13 +150,14 @@ class _ChildUsage:
             self._shares = []
 
 
-async def _wait_for_exit(child: ProcessClient) -> None:
+async def _free_place_at_exit(parent: Process, exited: Awaitable[object]) -> None:
     try:
-        await child.wait()
+        await exited
     except BrokenError:
-        return
+        pass
     except WetwareError:  # a leash in the other node's policy hides the exit, so the child may still run
         await asyncio.Event().wait()
+    parent.entry.remote_children -= 1  # a done callback could run after the parent's next spawn
 
 
 async def _follow_tree(child: ProcessClient, trees: dict[object, TreeStatus]) -> None:
@@ -201,31 +194,17 @@ def _checked_parent(view: ExecutorFacade, request: SpawnRequest) -> Process:
     return parent
 
 
-def _is_full(parent: Process) -> bool:
-    entry = parent.entry
-    return entry.max_children is not None and len(entry.children or ()) >= entry.max_children
-
-
 def _reserve_child(parent: Process) -> None:
     """Take one place out of the parent's `children` limit, so that the process table counts it too."""
     entry, allowed = parent.entry, parent.fiber.limits.children
-    if entry.max_children is None:
-        return
-    if _is_full(parent):
+    if entry.max_children is not None and entry.child_count >= entry.max_children:
         raise LimitError(
             f"process {parent.pid} has reached its limit of {allowed} children: end one, or raise the limit",
             limit="children",
             used=allowed,
             allowed=allowed,
         )
-    entry.max_children -= 1
-
-
-def _release_child(parent: Process, holder: Executor | None) -> None:
-    if parent.entry.max_children is not None:
-        parent.entry.max_children += 1
-    if holder is not None:
-        release(holder)
+    entry.remote_children += 1
 
 
 async def _executors_at(

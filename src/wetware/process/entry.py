@@ -61,6 +61,7 @@ class Entry:
         cpu_seconds: CPU time used.
         memory_bytes: peak size of its WebAssembly memories and tables.
         output_bytes: bytes written to stdout and stderr.
+        remote_children: the number of its children on other nodes, while the process is live.
     """
 
     __slots__ = (
@@ -84,6 +85,7 @@ class Entry:
         "pid",
         "ppid",
         "reason",
+        "remote_children",
         "state",
         "suspended",
         "waits",
@@ -102,6 +104,7 @@ class Entry:
         # the tree
         self.parent = parent
         self.children: dict[int, Entry] | None = None
+        self.remote_children = 0
         self.max_children = max_children
         self.may_spawn = True
         self.owner: Owner | None = None
@@ -144,6 +147,11 @@ class Entry:
     def live(self) -> bool:
         """Whether the process is neither ending nor exited. Only a live process's requests take effect."""
         return self.state in _LIVE_STATES
+
+    @property
+    def child_count(self) -> int:
+        """The number of children that count against `max_children`."""
+        return len(self.children or ()) + self.remote_children
 
     def is_in_subtree_of(self, root: Entry) -> bool:
         """Return whether the process is `root` or one of its descendants. Takes O(depth) time."""

@@ -224,7 +224,7 @@ class ProcessTable:
             self.links.check_limit(link_to)
         if len(by_pid) >= self.max_processes:
             raise limit_reached_error("processes", len(by_pid), self.max_processes, "this node")
-        child_count = len(parent.children or ())
+        child_count = parent.child_count
         if parent.max_children is not None and child_count >= parent.max_children:
             raise limit_reached_error("children", child_count, parent.max_children, f"process {parent.pid}")
         owner = stimulus.owner or (None if by is None else by.owner)
