@@ -5,8 +5,9 @@ import contextlib
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all, until
+from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
+from waiting import until
 
 from wetware import Node, connect
 from wetware.admin.command_error import CommandError

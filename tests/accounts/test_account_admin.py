@@ -1,8 +1,8 @@
 """Operators list and purge accounts, and change the policy of a running node."""
 
 import pytest
-from cluster_of_nodes import until
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
+from waiting import until
 
 from wetware.admin.command_error import CommandError
 from wetware.capnp.rpc.vat import local

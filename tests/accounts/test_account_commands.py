@@ -5,8 +5,9 @@ import contextlib
 import json
 
 import pytest
-from cluster_of_nodes import TIMEOUT_SECONDS, all_see_all, until
+from cluster_of_nodes import TIMEOUT_SECONDS, all_see_all
 from tenant_cluster import SLEEPER, TENANT, TenantCluster
+from waiting import until
 
 from wetware import Cluster, Node
 from wetware.cli.app import run_command_line

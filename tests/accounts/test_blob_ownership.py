@@ -5,8 +5,8 @@ import os
 
 import pytest
 from blob_files import put, write_files
-from cluster_of_nodes import until
 from tenant_cluster import TENANT, tenant_cluster
+from waiting import until
 
 from wetware.errors import LimitError, RemoteError
 from wetware.kv import named_blobs

@@ -6,8 +6,9 @@ import time
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import all_see_all, until
+from cluster_of_nodes import all_see_all
 from tenant_cluster import TENANT, tenant_cluster
+from waiting import until
 
 from wetware import Node
 from wetware.accounts import purges

@@ -1,9 +1,9 @@
 """A backup keeps a bucket's objects, so a purge must not report that they are gone."""
 
 import pytest
-from kept_cluster import until
 from s3_servers import fake_s3
 from tenant_cluster import TENANT, TenantCluster
+from waiting import until
 
 from wetware.capnp.client import hook_of, release
 from wetware.errors import BrokenError

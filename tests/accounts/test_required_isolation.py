@@ -3,9 +3,9 @@
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import until
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
+from waiting import until
 
 from wetware.base.plain_data import encode
 from wetware.cluster.core.policy import Policy

@@ -1,9 +1,9 @@
 """What a tenant's programs can access, and how their saved states count against its limits."""
 
 import pytest
-from cluster_of_nodes import until
 from guests_fixtures import PYTHON_GUESTS
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
+from waiting import until
 
 from wetware.errors import LimitError
 

@@ -14,8 +14,9 @@ from functools import partial
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from kept_cluster import kept_cluster, until
+from kept_cluster import kept_cluster
 from node_fleet import environment
+from waiting import until
 
 import wetware
 from wetware import AsyncSandbox, Sandbox

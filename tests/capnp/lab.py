@@ -125,12 +125,3 @@ def tables(connection):
         for name in ("questions", "answers", "imports", "exports", "embargoes")
         if getattr(core, name).entries
     }
-
-
-async def until(condition, what="the condition", turns=2000):
-    """Run the loop until `condition()` is true."""
-    for turn in range(turns):
-        if condition():
-            return
-        await asyncio.sleep(0 if turn < 200 else 0.005)
-    raise AssertionError(f"{what} did not come true")

@@ -4,8 +4,9 @@ import asyncio
 
 import pytest
 from core_vats import INTERFACE, SimLink, SimVat, content
-from lab import Lab, as_echo, pair, until
+from lab import Lab, as_echo, pair
 from lab_capnp import Echo
+from waiting import until
 
 from wetware.capnp.rpc.core.agenda import CallbackQueue
 from wetware.capnp.rpc.core.limits import Limits

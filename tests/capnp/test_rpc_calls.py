@@ -6,8 +6,9 @@ import gc
 import logging
 
 import pytest
-from lab import Count, Lab, as_echo, pair, tables, until
+from lab import Count, Lab, as_echo, pair, tables
 from lab_capnp import Chan, Chan_Server, Counter, Echo
+from waiting import until
 
 from wetware.capnp.client import Client, release
 from wetware.capnp.hooks import LATER
@@ -123,7 +124,7 @@ async def test_tables_are_empty_when_everything_is_dropped():
         await call
         await echo.child(name="x").child.call_back(back=me, n=3)
     del call, echo, me
-    await until(lambda: not tables(mine) and not tables(theirs), "empty tables")
+    await until(lambda: not tables(mine) and not tables(theirs))  # empty tables
 
 
 async def test_struct_lists_with_capabilities_and_any_pointers_round_trip():
@@ -519,6 +520,6 @@ async def test_cancelled_call_releases_its_arguments(turns):
             await asyncio.sleep(0)
         call.cancel()
         del call
-        await until(event.is_set, "the caller's object was let go of")
+        await until(event.is_set)  # the caller's object was let go of
     finally:
         gc.enable()

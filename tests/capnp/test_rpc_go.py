@@ -8,8 +8,9 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from lab import Lab, as_echo, tables, until
+from lab import Lab, as_echo, tables
 from lab_capnp import Counter, Echo
+from waiting import until
 
 from wetware.capnp.rpc.exceptions import (
     CallCancelledError,
@@ -101,7 +102,7 @@ async def test_python_client_works_with_a_go_server(program, tmp_path):
 
         before = connection.link.peer.messages_in
         connection.link.peer.encoder.ping()
-        await until(lambda: connection.link.peer.messages_in > before, "the echo of a ping")
+        await until(lambda: connection.link.peer.messages_in > before)  # the echo of a ping
 
         del calls, waiting
         process.kill()
@@ -118,4 +119,4 @@ async def test_go_client_works_with_a_python_server(program, tmp_path):
         )
         out, _ = await asyncio.wait_for(process.communicate(), 60)
         assert out == b"ok\n", out.decode()
-        await until(lambda: not vat.connections, "the connection ended")
+        await until(lambda: not vat.connections)  # the connection ended

@@ -3,8 +3,9 @@
 import asyncio
 
 import pytest
-from lab import Lab, pair, until
+from lab import Lab, pair
 from lab_capnp import Echo
+from waiting import until
 
 from wetware.capnp.hooks import LATER
 from wetware.capnp.rpc.exceptions import CallError, FailedError

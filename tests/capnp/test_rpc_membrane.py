@@ -3,8 +3,9 @@
 import asyncio
 
 import pytest
-from lab import Count, Lab, as_echo, pair, tables, until
+from lab import Count, Lab, as_echo, pair, tables
 from lab_capnp import Counter, Echo
+from waiting import until
 
 from wetware.capnp.rpc.exceptions import DisconnectedError, FailedError, UnimplementedError
 from wetware.capnp.rpc.membrane import Membrane, only
@@ -116,7 +117,7 @@ async def test_capability_is_unwrapped_when_it_returns_through_a_remote_membrane
     assert local(as_echo(inside.cap)) is inside
     inside.cap = None
     del call, promised, me, early, late, one, echo
-    await until(lambda: not tables(mine) and not tables(theirs), "empty tables")
+    await until(lambda: not tables(mine) and not tables(theirs))  # empty tables
 
 
 async def test_revocation_ends_all_calls_and_capabilities_immediately():

@@ -5,9 +5,10 @@ import tracemalloc
 from pathlib import Path
 
 import pytest
-from lab import Lab, as_echo, pair, tables, until
+from lab import Lab, as_echo, pair, tables
 from lab_capnp import Echo
 from resident_memory import anonymous_bytes
+from waiting import until
 
 from wetware.capnp.rpc.exceptions import FailedError
 
@@ -41,7 +42,7 @@ async def run(warm, measured, used_bytes):
     gc.collect()
     more_objects, more_memory = len(gc.get_objects()) - objects, used_bytes() - memory
     del echo, me
-    await until(lambda: not tables(mine) and not tables(theirs), "empty tables")
+    await until(lambda: not tables(mine) and not tables(theirs))  # empty tables
     return more_objects, more_memory
 
 

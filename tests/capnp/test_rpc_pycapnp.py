@@ -10,11 +10,12 @@ import tempfile
 from pathlib import Path
 
 import pytest
+from waiting import until
 
 capnp = pytest.importorskip("capnp", reason="pycapnp is not installed")
 
 import lab_pycapnp  # noqa: E402 - only where pycapnp is
-from lab import Lab, as_echo, tables, until  # noqa: E402
+from lab import Lab, as_echo, tables  # noqa: E402
 from lab_capnp import Counter, Echo  # noqa: E402
 
 from wetware.capnp.rpc.exceptions import DisconnectedError, FailedError, UnimplementedError  # noqa: E402
@@ -78,7 +79,7 @@ async def test_our_client_can_exchange_calls_and_capabilities_with_a_pycapnp_ser
     await asyncio.wait_for(event.wait(), 60)
 
     del echo
-    await until(lambda: not tables(connection), "empty tables")
+    await until(lambda: not tables(connection))  # empty tables
 
 
 async def test_calls_keep_their_order_when_a_pycapnp_server_resolves_a_promise_to_our_own_object(
@@ -98,7 +99,7 @@ async def test_calls_keep_their_order_when_a_pycapnp_server_resolves_a_promise_t
             await one
         assert me.seen == list(range(150))
         await call
-        await until(lambda promised=promised, me=me: local(promised) is me, "the promise came home")
+        await until(lambda promised=promised, me=me: local(promised) is me)  # the promise came home
 
 
 async def test_errors_from_a_pycapnp_server_reach_the_client(their_server):
@@ -182,7 +183,7 @@ async def test_vat_proxies_calls_to_a_pycapnp_server(their_server):
     for one in [*early, *late]:
         await one
     assert me.seen == list(range(100))
-    await until(lambda: local(promised) is me, "the promise came home")
+    await until(lambda: local(promised) is me)  # the promise came home
 
 
 # --- pycapnp's client, our server
@@ -228,7 +229,7 @@ def test_pycapnp_client_can_exchange_calls_and_capabilities_with_our_server():
         assert (done.bytes, done.calls) == (50_000, 50)
         await echo.drop()
         del held, me
-        await until(lambda: not connection.link.peer.connection.imports.entries, "released imports")
+        await until(lambda: not connection.link.peer.connection.imports.entries)  # released imports
 
     with_their_client(test)
 

@@ -8,8 +8,9 @@ import subprocess
 import sys
 
 import pytest
-from lab import Lab, pair, tables, until
+from lab import Lab, pair, tables
 from lab_capnp import Echo
+from waiting import until
 
 from wetware.capnp.client import unbatched
 from wetware.capnp.rpc.core.agenda import CallbackQueue
@@ -111,7 +112,7 @@ async def test_answers_that_are_ready_are_delivered_before_the_connection_closes
         echo = mine.bootstrap(Echo)
         calls = [echo.blob(data=big) for _ in range(3)] + [echo.ping(n=n) for n in range(100)]
         last = echo.log(n=1)
-        await until(lambda: lab.seen, "the calls arrived")
+        await until(lambda: lab.seen)  # the calls arrived
         await theirs.close()
         for call in calls[:3]:
             assert len((await call).data) == len(big)
@@ -254,16 +255,16 @@ async def test_small_replies_are_coalesced_without_being_delayed():
 
             async def answer(calls):
                 """Pass the answers on one by one; return the kernel's low-water mark after each."""
-                await until(lambda: len(waiting) >= size * len(calls), "the answers are there")
+                await until(lambda: len(waiting) >= size * len(calls))  # the answers are there
                 gathered.clear()
                 for call in calls:
                     pass_on(size)
-                    await until(lambda call=call: call.done, "the answer came alone")
+                    await until(lambda call=call: call.done)  # the answer came alone
                     gathered.append(sock.getsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT))
 
             echo = connection.bootstrap(Echo)
             first = echo.ping(n=0)
-            await until(lambda: len(waiting) > 100, "the first answers are there")
+            await until(lambda: len(waiting) > 100)  # the first answers are there
             pass_on(96)
             size = len(waiting)
             await answer([first])
@@ -391,14 +392,14 @@ async def test_silent_peer_is_disconnected(tmp_path):
     async with serving(lab, tmp_path) as server, Raw(str(tmp_path / "s")) as raw:
         raw.writer.write(conversation(1, method=8))
         await lab.waiting.wait()
-        await until(lambda: not server.connections, "the silent peer was cut off")
+        await until(lambda: not server.connections)  # the silent peer was cut off
         assert lab.stops == 1
 
 
 async def test_a_quiet_peer_that_answers_pings_is_kept(tmp_path):
     async with connected("unix", Lab(), tmp_path, options=QUICK) as (mine, theirs):
         before = mine.link.peer.messages_in
-        await until(lambda: mine.link.peer.messages_in >= before + 3, "pings")
+        await until(lambda: mine.link.peer.messages_in >= before + 3)  # pings
         assert not mine.is_closed
         assert not theirs.is_closed
         assert (await mine.bootstrap(Echo).ping(n=1)).n == 2
@@ -409,7 +410,7 @@ async def test_sender_of_a_slow_message_hears_from_the_receiver(tmp_path):
     async with serving(Lab(), tmp_path, options), Raw(str(tmp_path / "s")) as raw:
         raw.writer.write((0).to_bytes(4, "little") + (8 << 17).to_bytes(4, "little"))
         heard = asyncio.ensure_future(raw.reader.read(1))
-        await until(lambda: raw.writer.write(b"x") or heard.done(), "a ping")
+        await until(lambda: raw.writer.write(b"x") or heard.done())  # a ping
         assert heard.result()
 
 
@@ -470,7 +471,7 @@ async def test_half_open_connections_are_closed(tmp_path):
         async with asyncio.timeout(60):
             for raw in raws:
                 assert await raw.reader.read(), "a ping comes before the end"
-        await until(lambda: not server.connections, "all cut off")
+        await until(lambda: not server.connections)  # all cut off
         for raw in raws:
             await raw.__aexit__()
 

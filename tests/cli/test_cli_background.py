@@ -14,7 +14,8 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from node_fleet import WAIT_SECONDS, until
+from node_fleet import WAIT_SECONDS
+from waiting import block_until
 
 from wetware.admin.command_error import CommandError
 from wetware.cli import node_logs
@@ -62,7 +63,7 @@ def test_background_nodes_can_be_stopped_and_their_logs_can_be_read_afterwards(f
     assert {row["peer"] for row in fleet.ask("ls")["nodes"]} >= {one["peer"]}
     several = fleet.ww("stop", code=2)
     assert b"2 nodes run on this machine" in several.stderr
-    until(lambda: len(fleet.ask("ls")["nodes"]) == 2)
+    block_until(lambda: len(fleet.ask("ls")["nodes"]) == 2)
     assert b"at least 4 characters" in fleet.ww("stop", one["peer"][8:11], code=2).stderr
     assert fleet.ask("stop", "anna") == {"stopped": [one["peer"]]}
     events = [
@@ -85,7 +86,7 @@ def test_ww_stop_waits_until_the_node_has_exited(fleet, monkeypatch, tmp_path):
     node, directory, waits = fleet.start(), RuntimeDirectory(tmp_path / "run"), []
 
     def sleep(seconds):
-        until(lambda: not directory.entries())
+        block_until(lambda: not directory.entries())
         waits.append(seconds)
         if len(waits) == 2:  # the first wait may have begun before the node left
             gate.write_bytes(b"")

@@ -5,7 +5,8 @@ import os
 
 import pytest
 from blob_files import read_files, write_files
-from node_fleet import Fleet, until
+from node_fleet import Fleet
+from waiting import block_until
 
 pytestmark = pytest.mark.slow
 
@@ -88,7 +89,7 @@ def test_cluster_run_gives_the_program_a_read_only_copy_of_a_local_directory(fle
     assert not any(row["pinned"] for node in fleet.nodes for row in listed(fleet, node))
     two = ("--on", fleet.nodes[0].short, "--on", fleet.nodes[1].short)
     # succeeds once the nodes know that it is unused
-    until(lambda: not fleet.ww("blob", "rm", cid, *two).returncode)
+    block_until(lambda: not fleet.ww("blob", "rm", cid, *two).returncode)
     # The node that has the directory is preferred.
     ran = fleet.ww("cluster", "run", "--json", where, program, "list", "/data", code=0)
     assert ran.stdout == b"a.txt\ndeep\n"

@@ -4,7 +4,8 @@ import json
 
 import click
 import pytest
-from node_fleet import HELLO, SLEEP, until
+from node_fleet import HELLO, SLEEP
+from waiting import block_until
 
 from wetware.admin.nodes import NodeRow
 from wetware.cli.process_selection import PROCESS_KEYS, Filter, Template
@@ -120,7 +121,7 @@ def test_ww_ps_lists_running_or_ended_processes_according_to_its_options(fleet):
     ]
     assert (told["state"], told["reason"]["kind"], told["exit_code"]) == ("exited", "exited", 0)
     fleet.ww("kill", *lines("-q", "--filter", "name=sleep*"), code=0)
-    until(lambda: lines("-q") == [])  # `ww kill` does not wait for the process to end
+    block_until(lambda: lines("-q") == [])  # `ww kill` does not wait for the process to end
 
 
 def test_quiet_option_cannot_be_combined_with_the_format_option(ww):

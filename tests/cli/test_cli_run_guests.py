@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from compile_bombs import loops_over_many_variables
-from node_fleet import until
+from waiting import block_until
 from ww_process import NOTE, START, environment
 
 from wetware.bench.measuring import children
@@ -316,7 +316,7 @@ def test_ctrl_c_during_compilation_stops_the_compiler(tmp_path):
     )
     with process:
         assert process.stderr.readline().startswith(b"ww: compiling bomb.wasm")
-        compiler = until(lambda: children(process.pid))  # the note is printed by a timer
+        compiler = block_until(lambda: children(process.pid))  # the note is printed by a timer
         assert len(compiler) == 1
         process.send_signal(signal.SIGINT)
         assert process.wait(CAP) == ExitCode.INTERRUPTED

@@ -5,8 +5,9 @@ import signal
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from node_fleet import WAIT_SECONDS, until
+from node_fleet import WAIT_SECONDS
 from store_voters import wait_for_three_voters
+from waiting import block_until
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(8 * WAIT_SECONDS)]
 
@@ -36,15 +37,15 @@ def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
     assert service(fleet, "waiters")["ready"] == 3
     # A replica counts as ready after a fixed time, whether or not it has printed its line.
     lines = [b"0: 0", b"1: 1", b"2: 2"]
-    until(lambda: sorted(fleet.ww("service", "logs", "waiters", code=0).stdout.splitlines()) == lines)
+    block_until(lambda: sorted(fleet.ww("service", "logs", "waiters", code=0).stdout.splitlines()) == lines)
 
     wait_for_three_voters(fleet, nodes[0])
     for how in (signal.SIGKILL, signal.SIGSTOP):
         at = next(at for at, node in enumerate(nodes) if node.peer in nodes_of(fleet, "waiters"))
         gone = nodes[at].peer
         nodes[at].process.send_signal(how)
-        until(lambda gone=gone: gone not in nodes_of(fleet, "waiters"))
-        until(lambda: service(fleet, "waiters")["ready"] == 3)
+        block_until(lambda gone=gone: gone not in nodes_of(fleet, "waiters"))
+        block_until(lambda: service(fleet, "waiters")["ready"] == 3)
         if how == signal.SIGKILL:
             nodes[at] = fleet.start("--data", places[at])
         else:
@@ -55,8 +56,8 @@ def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
     failed = fleet.ww("service", "update", "waiters", str(broken), code=1)
     assert b"rolled back: exited with code 1" in failed.stderr
     assert b"not today" in failed.stderr
-    until(lambda: service(fleet, "waiters")["ready"] == 3)
+    block_until(lambda: service(fleet, "waiters")["ready"] == 3)
     fleet.ww("service", "run", "broken", "--detach", str(broken), code=0)
-    until(lambda: b"service broken: replica 0 has exited" in fleet.ww("ps", code=0).stderr)
+    block_until(lambda: b"service broken: replica 0 has exited" in fleet.ww("ps", code=0).stderr)
     assert b"nobody" in fleet.ww("service", "rm", "waiters", "broken", "nobody", code=127).stderr
-    until(lambda: not json.loads(fleet.ww("ps", "--json", code=0).stdout)["processes"])
+    block_until(lambda: not json.loads(fleet.ww("ps", "--json", code=0).stdout)["processes"])

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
-from node_fleet import START, WAIT_SECONDS, JsonLinesProcess, environment, finish, until
+from node_fleet import START, WAIT_SECONDS, JsonLinesProcess, environment, finish
+from waiting import block_until
 
 from wetware.wasm.streams.inputs import InheritedInput
 
@@ -55,7 +56,7 @@ def first_line_after_slow_input(env, words, first, second, *, close_first=True):
         os.set_blocking(reader.fileno(), False)
         writer.write(first)
         with started(env, words, stdin=reader) as process:
-            until(lambda: not select.select([reader], [], [], 0)[0])
+            block_until(lambda: not select.select([reader], [], [], 0)[0])
             time.sleep(PAUSE_SECONDS)
             writer.write(second)
             if close_first:
@@ -84,7 +85,7 @@ def test_non_blocking_output_arrives_whole(tmp_path, name, unbuffered):
     with pipe() as (reader, writer):
         os.set_blocking(writer.fileno(), False)
         with started(environment(tmp_path, PYTHONUNBUFFERED=unbuffered), ["-c", source], **{name: writer}):
-            until(lambda: not select.select([], [writer], [], 0)[1])
+            block_until(lambda: not select.select([], [writer], [], 0)[1])
             time.sleep(PAUSE_SECONDS)
             writer.close()
             expected = f"{list(range(50_000))} {' '.join(map(str, range(20_000)))}"

@@ -5,8 +5,9 @@ from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from node_fleet import WAIT_SECONDS, until
+from node_fleet import WAIT_SECONDS
 from store_voters import wait_for_three_voters
+from waiting import block_until
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(8 * WAIT_SECONDS)]
 
@@ -30,11 +31,11 @@ def test_tree_survives_the_loss_of_a_node_and_leaves_no_orphans(fleet, tmp_path,
     fleet.meet([fleet.start(*local, "--data", str(tmp_path / name)) for name in "abc"])
     fleet.ww("service", "run", "tree", "--grant", "cluster", TREE, code=0)
     wait_for_three_voters(fleet, fleet.nodes[0])
-    root, *others = until(lambda: complete_tree(fleet))
+    root, *others = block_until(lambda: complete_tree(fleet))
     far = next(each for each in reversed(others) if each["node"] != root["node"])
     lost = (root if victim == "root" else far)["node"]
     next(node for node in fleet.nodes if node.peer == lost).kill()
-    after = until(lambda: complete_tree(fleet))
+    after = block_until(lambda: complete_tree(fleet))
     if victim == "root":
         assert not {each["process"] for each in after} & {each["process"] for each in others}
     else:

@@ -14,7 +14,8 @@ import threading
 import time
 
 import pytest
-from node_fleet import EXAMPLES, HELLO, SLEEP, SPIN, SRC, WAIT_SECONDS, finish, until
+from node_fleet import EXAMPLES, HELLO, SLEEP, SPIN, SRC, WAIT_SECONDS, finish
+from waiting import block_until
 
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -51,7 +52,7 @@ def test_programs_run_on_three_nodes_through_one_entry_node(fleet):
         seen = processes(fleet, "--peer", node.address)
         assert {row["process"] for row in seen} == {row["process"] for row in rows}
     fleet.ww("kill", *started, code=0)
-    until(lambda: processes(fleet) == [])  # `ww kill` does not wait for the processes to end
+    block_until(lambda: processes(fleet) == [])  # `ww kill` does not wait for the processes to end
     for node in nodes:
         assert node.stop() == 0
 
@@ -80,8 +81,8 @@ def test_commands_can_control_a_process_on_another_node(fleet):
     assert fleet.ask("pause", name) == {"paused": [f"{pid}@{other.peer}"], "failed": []}
     assert processes(fleet)[0]["state"] == "paused"
     fleet.ww("resume", pid, code=0)  # the pid alone is unambiguous
-    until(lambda: processes(fleet)[0]["state"] == "running")
-    until(lambda: fleet.ask("top", "--interval", "500ms", pid)["processes"][0]["share"] > 0)
+    block_until(lambda: processes(fleet)[0]["state"] == "running")
+    block_until(lambda: fleet.ask("top", "--interval", "500ms", pid)["processes"][0]["share"] > 0)
     waiting = fleet.command("wait", "--json", name)
     fleet.ww("kill", name, code=0)
     code, out, _ = finish(waiting)
@@ -150,7 +151,9 @@ def test_policy_limits_are_enforced_for_an_account(fleet, tmp_path):
     done = fleet.ww("cluster", "run", HELLO, code=125)
     assert b"1 of 1 for the account" in done.stderr
     fleet.ww("kill", name, code=0)
-    until(lambda: fleet.ww("cluster", "run", HELLO).returncode == 0)  # once the killed process has ended
+    block_until(
+        lambda: fleet.ww("cluster", "run", HELLO).returncode == 0
+    )  # once the killed process has ended
 
 
 def test_stdio_and_exit_codes_reach_the_remote_client(fleet, wat_program):
@@ -208,20 +211,20 @@ def test_logs_show_the_exit_reason_on_a_line_of_its_own(fleet, tmp_path):
 def test_interrupt_kills_the_remote_process(fleet, number, code):
     _, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, SPIN)
-    until(lambda: processes(fleet))
+    block_until(lambda: processes(fleet))
     running.send_signal(number)
     assert finish(running)[0] == code
-    until(lambda: not processes(fleet))
+    block_until(lambda: not processes(fleet))
 
 
 @pytest.mark.nightly
 def test_killed_command_leaves_no_remote_process(fleet):
     _, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, SLEEP)
-    until(lambda: processes(fleet))
+    block_until(lambda: processes(fleet))
     running.kill()
     finish(running)
-    until(lambda: not processes(fleet))
+    block_until(lambda: not processes(fleet))
 
 
 def test_published_messages_reach_a_subscriber_on_another_node(fleet):
@@ -271,7 +274,7 @@ def test_processes_are_reported_as_lost_when_their_node_dies(fleet):
     """The node's processes are reported lost immediately; the other nodes later declare it dead."""
     one, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SLEEP)
-    until(lambda: processes(fleet))
+    block_until(lambda: processes(fleet))
     other.kill()
     code, _, errors = finish(running)
     assert code == 1
@@ -285,7 +288,7 @@ def test_frozen_node_is_reported_unreachable_and_later_rejoins(fleet):
     """Until the node is declared dead, `ww ps` reports it on stderr and in the exit code."""
     one, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SLEEP)
-    until(lambda: processes(fleet))
+    block_until(lambda: processes(fleet))
     other.send(signal.SIGSTOP)
     done = fleet.ww("ps", "--json", "--peer", one.address, "--timeout", "3s")  # also limits the login
     if done.returncode:  # otherwise it was declared dead before the command ran
@@ -297,7 +300,7 @@ def test_frozen_node_is_reported_unreachable_and_later_rejoins(fleet):
     assert "lost" in errors
     other.send(signal.SIGCONT)
     one.event("joined", peer=other.peer)
-    until(lambda: len(fleet.ask("ls", "--peer", one.address)["nodes"]) == 2)
+    block_until(lambda: len(fleet.ask("ls", "--peer", one.address)["nodes"]) == 2)
     assert other.stop() == 0
 
 
@@ -311,16 +314,16 @@ def test_restarted_node_keeps_its_peer_id(fleet, tmp_path):
     again = fleet.start(*data)
     assert again.peer == other.peer
     # Either its death or its restart is detected first.
-    until(lambda: len(one.told("joined")) == 2 or [e for e in one.told("updated") if e["restarted"]])
+    block_until(lambda: len(one.told("joined")) == 2 or [e for e in one.told("updated") if e["restarted"]])
     there = ("cluster", "run", "--on", again.short, "--peer", one.address)
-    until(lambda: fleet.ww(*there, HELLO).returncode == 0)
+    block_until(lambda: fleet.ww(*there, HELLO).returncode == 0)
 
 
 @pytest.mark.nightly
 def test_stopping_a_node_notifies_waiting_clients(fleet):
     one, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SLEEP)
-    until(lambda: processes(fleet))
+    block_until(lambda: processes(fleet))
     assert other.stop() == 0
     code, _, errors = finish(running)
     assert code in (1, 137)

@@ -8,7 +8,8 @@ import os
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from internet_cluster import HOMES, MAX_OUTAGE_SECONDS, call, internet_cluster, seconds_until_calls_work
-from node_fleet import HELLO, SLEEP, WAIT_SECONDS, until
+from node_fleet import HELLO, SLEEP, WAIT_SECONDS
+from waiting import block_until
 
 from wetware import Channel
 from wetware.services.pubsub.topic import join, router_of
@@ -68,7 +69,7 @@ def test_commands_on_a_laptop_reach_all_nodes(cluster):
 
 
 def test_ls_shows_the_relayed_nodes_and_doctor_passes(cluster):
-    until(lambda: "unknown" not in cluster.ww("server", "ls"))  # the dial-backs have to time out first
+    block_until(lambda: "unknown" not in cluster.ww("server", "ls"))  # the dial-backs have to time out first
     rows = cluster.ww("server", "ls").splitlines()
     for name, node in cluster.nodes.items():
         [row] = [row for row in rows if node.peer in row]

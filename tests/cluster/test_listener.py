@@ -17,9 +17,9 @@ from listeners import (
     open_raw_connection,
     read_until_closed,
     start_listener,
-    until,
 )
 from stream_server import stream_server
+from waiting import until
 
 from wetware.cluster.core.handshake import CHALLENGE_BYTES, HELLO_BYTES, PeerIdentity, seal_hello
 from wetware.cluster.keys.cluster_key import KeyRing

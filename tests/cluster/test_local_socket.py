@@ -4,7 +4,8 @@ import os
 import socket
 
 import pytest
-from listeners import RING, RecordingProtocol, came_in, key, start_listener, until
+from listeners import RING, RecordingProtocol, came_in, key, start_listener
+from waiting import until
 
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.net import local_socket

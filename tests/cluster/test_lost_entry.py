@@ -1,7 +1,8 @@
 """`ww` when its entry node into the cluster dies."""
 
 import pytest
-from node_fleet import HELLO, SLEEP, finish, until
+from node_fleet import HELLO, SLEEP, finish
+from waiting import block_until
 
 from wetware.admin.nodes import NodeRow
 from wetware.cli.cluster.run_results import ExitedProcesses
@@ -29,11 +30,11 @@ def test_commands_fail_over_to_another_node(fleet, speaks_and_stays):
     line = follows.stdout.readline()  # it is now following
     waits = fleet.command("wait", *through, "--peer", home.address, name)
     runs = fleet.command(*on_home, *through, SLEEP)
-    until(lambda: len(fleet.ask("ps", "--peer", home.address)["processes"]) == 2)
+    block_until(lambda: len(fleet.ask("ps", "--peer", home.address)["processes"]) == 2)
     entry.kill()
 
     # The exit code is 1 while the lost node is still being queried.
-    until(lambda: len(fleet.ask("ps", code=None)["processes"]) == 2)
+    block_until(lambda: len(fleet.ask("ps", code=None)["processes"]) == 2)
     assert follows.poll() is waits.poll() is runs.poll() is None
     fleet.ww("kill", f"3@{home.peer}", code=0)
     code, _, errors = finish(runs)

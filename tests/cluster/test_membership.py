@@ -7,8 +7,9 @@ import socket
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import FAST_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all, until
+from cluster_of_nodes import FAST_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all
 from ports import reserve_port
+from waiting import until
 
 from wetware.cluster.core.datagrams import HEADER_BYTES, Datagrams
 from wetware.cluster.core.gossip import Gossip

@@ -7,8 +7,9 @@ import sys
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, until
+from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory
 from network_namespaces import Network, unavailable_reason
+from waiting import until
 
 from wetware import connect
 from wetware.capnp.rpc.transport import Options

@@ -4,7 +4,8 @@ import json
 
 import pytest
 from network_namespaces import Network, unavailable_reason
-from node_fleet import HELLO, SLEEP, finish, until
+from node_fleet import HELLO, SLEEP, finish
+from waiting import block_until
 
 WHY_NOT = unavailable_reason()
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
@@ -81,7 +82,7 @@ def test_remote_run_fails_when_the_remote_host_is_cut_off_from_the_network(fleet
     runtime = str(fleet.folder / host.name)
     command = ("cluster", "run", "--on", far.short, str(SLEEP))
     running = fleet.command(*command, prefix=host.prefix, WW_RUNTIME=runtime)
-    until(lambda: json.loads(ww(fleet, host, "ps", "--json").stdout)["processes"])
+    block_until(lambda: json.loads(ww(fleet, host, "ps", "--json").stdout)["processes"])
     far_host.cut()
     code, _, _ = finish(running)
     assert code == 1

@@ -6,9 +6,10 @@ import secrets
 import socket
 
 import pytest
-from cluster_of_nodes import NO_FAILURE_DETECTION, until
+from cluster_of_nodes import NO_FAILURE_DETECTION
 from cluster_simulation import Suspected, peer_number
 from one_way_simulation import OneWayCluster
+from waiting import until
 
 from wetware.cluster.core.datagrams import Datagrams
 from wetware.cluster.core.paths import Paths

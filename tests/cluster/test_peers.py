@@ -4,8 +4,9 @@ import asyncio
 import socket
 
 import pytest
-from cluster_of_nodes import FAST_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all, until
+from cluster_of_nodes import FAST_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all
 from listeners import RecordingProtocol
+from waiting import until
 
 from wetware.cluster.core.messages import Left, Updated
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing

@@ -6,8 +6,9 @@ import socket
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import NodeFactory, all_see_all, until
+from cluster_of_nodes import NodeFactory, all_see_all
 from tenant_cluster import tenant_cluster
+from waiting import until
 
 from wetware.admin.fleet import Fleet
 from wetware.client.failover import RemoteCluster

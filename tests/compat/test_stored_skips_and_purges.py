@@ -10,8 +10,8 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import until
 from versions import FORMATS, opened, restore
+from waiting import until
 
 from wetware import Node
 from wetware.kv.core.revision_skips import SKIP_META_ENTRY

@@ -8,7 +8,8 @@ import urllib.request
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from node_fleet import EXAMPLES, Fleet, until
+from node_fleet import EXAMPLES, Fleet
+from waiting import block_until
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(600)]
 
@@ -90,7 +91,7 @@ def test_application_survives_the_loss_of_a_node(cluster):
     for amount in (True, float("inf"), "5"):
         with pytest.raises(AssertionError, match="must be a number"):
             request(f"{addresses[0]}/refunds/odd", {"amount": amount})
-    until(
+    block_until(
         lambda: (
             [each["state"] for each in ask("function", "ls")["functions"]] == ["waiting", "waiting", "done"]
         )
@@ -101,17 +102,17 @@ def test_application_survives_the_loss_of_a_node(cluster):
     victim.kill()
     api = second["address"]
     if second["process"].endswith(victim.peer):
-        [api, _] = until(lambda: (now := deploy()) and not set(now) & set(addresses) and now)
+        [api, _] = block_until(lambda: (now := deploy()) and not set(now) & set(addresses) and now)
 
-    until(lambda: request(f"{api}/uploads/a", {"csv": "tea,2\n", "script": SCRIPT}))
-    assert until(lambda: request(f"{api}/uploads/a")) == "TEA,2\n"
+    block_until(lambda: request(f"{api}/uploads/a", {"csv": "tea,2\n", "script": SCRIPT}))
+    assert block_until(lambda: request(f"{api}/uploads/a")) == "TEA,2\n"
     for question in ask("approve")["questions"]:
         words = ["no, this is fraud"] if "fraud" in question["what"] else ["yes", "receipt checked"]
         cluster.ww("approve", question["id"], *words, code=0)
     assert ask("function", "show", "refund-large", "--wait")["value"] == "paid"
-    assert until(lambda: request(f"{api}/refunds/fraud")) == "refused: no, this is fraud"
+    assert block_until(lambda: request(f"{api}/refunds/fraud")) == "refused: no, this is fraud"
     python(cluster, "-c", REPORT_NOW)
-    assert until(lambda: request(f"{api}/report")) == "2 refunds, 320.00 in total"
+    assert block_until(lambda: request(f"{api}/report")) == "2 refunds, 320.00 in total"
 
     source = cluster.folder / "twice.py"
     source.write_bytes(b"\xef\xbb\xbfasync def twice(n):\r\n    return n * await expect()\r\n")

@@ -6,7 +6,7 @@ import json
 import struct
 
 import pytest
-from kept_cluster import until
+from waiting import until
 
 from wetware.gateway.e2b import commands
 from wetware.gateway.e2b.connect import frame

@@ -11,9 +11,9 @@ from concurrent.futures import ThreadPoolExecutor
 import httpx2
 import pytest
 from gateways import gateway_process
-from node_fleet import until
 from s3_servers import fake_s3
 from store_voters import wait_for_three_voters
+from waiting import block_until
 
 pytestmark = pytest.mark.slow
 
@@ -52,7 +52,7 @@ def test_gateway_without_options_prints_working_variables_and_replaces_its_token
         assert run_code(second.url, token).json()["run_result"]["stdout"] == "b\n"
         assert ask(fleet, "template", "rm", "default", "none", code=127)["missing"] == ["none"]
         policy.write_text('[login]\npolicy = "deny"')
-        until(lambda: "reloaded the policy" in second.log())
+        block_until(lambda: "reloaded the policy" in second.log())
         assert run_code(second.url, token).is_client_error
 
     with gateway_process(fleet.env) as third:
@@ -82,9 +82,13 @@ def test_gateway_of_a_cluster_outlives_its_node(fleet, tmp_path):
     with gateway_process(fleet.env, "--cluster") as gateway:
         assert run_code(gateway.url, token).json()["status"] == "Success"
         node.kill()
-        until(lambda: httpx2.get(f"{gateway.url}/health", timeout=280, trust_env=False).status_code == 503)
+        block_until(
+            lambda: httpx2.get(f"{gateway.url}/health", timeout=280, trust_env=False).status_code == 503
+        )
         fleet.start("--data", str(tmp_path / "node"))
-        [answer] = until(lambda: [each for each in [run_code(gateway.url, token)] if each.status_code != 503])
+        [answer] = block_until(
+            lambda: [each for each in [run_code(gateway.url, token)] if each.status_code != 503]
+        )
         assert answer.json()["status"] == "Success"
 
 

@@ -9,9 +9,9 @@ import ssl
 import httpx2
 import pytest
 from certificates import make_certificate
-from cluster_of_nodes import until
 from gateways import routes_of, running_gateway
 from starlette.responses import JSONResponse, StreamingResponse
+from waiting import until
 
 from wetware.errors import LocalError
 from wetware.gateway.caller import caller_of

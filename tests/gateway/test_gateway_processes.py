@@ -13,7 +13,8 @@ from pathlib import Path
 import httpx2
 import pytest
 from gateways import gateway_process, running_gateway
-from node_fleet import START, until
+from node_fleet import START
+from waiting import block_until
 
 from wetware.cli.gateway import plan
 from wetware.errors import BrokenError
@@ -93,33 +94,33 @@ def test_processes_act_as_one_gateway_through_kills_and_a_restart(fleet):
         boxes = [client.create() for _ in range(2)]  # one in each process
         for _, access in boxes:
             assert [client.value(access, "n = globals().get('n', 0) + 1; n") for _ in "ab"] == ["1", "2"]
-        until(lambda: client.metric("gateway_request_seconds_count") == client.sent)
+        block_until(lambda: client.metric("gateway_request_seconds_count") == client.sent)
         whole = {"blob_space_max_bytes": 40 << 30, "memory_max_bytes": 4 << 30, "store_voters": 1}
         whole |= {"cluster_sandboxes": 2, "awake_sandboxes": 2}
-        until(lambda: {name: client.metric(name) for name in whole} == whole)
+        block_until(lambda: {name: client.metric(name) for name in whole} == whole)
 
         client.tool("word = 'kept'")
         with ThreadPoolExecutor(1) as pool:
             call = pool.submit(client.tool, "import time; time.sleep(100)")
-            until(lambda: client.metric("gateway_active_requests") == 1)
+            block_until(lambda: client.metric("gateway_active_requests") == 1)
 
             def cancel_through_the_other_process():
                 client.mcp("notifications/cancelled", params={"requestId": 7})
                 client.send("GET", "/health")
                 return call.done()
 
-            until(cancel_through_the_other_process)
+            block_until(cancel_through_the_other_process)
             assert "result" not in call.result()
         assert all("keptkept" in client.tool("word * 2") for _ in "ab")
 
         for sandbox, _ in boxes:
             client.send("POST", f"/sandboxes/{sandbox}/pause").raise_for_status()
-        until(lambda: client.metric("awake_sandboxes") <= 1)  # late metrics repeat earlier figures
+        block_until(lambda: client.metric("awake_sandboxes") <= 1)  # late metrics repeat earlier figures
         counted = client.metric("gateway_request_seconds_count")
         for restarts, number in enumerate((2, 1), 1):
             os.kill(processes_of(gateway)[number], signal.SIGKILL)
-            until(lambda restarts=restarts: client.metric("gateway_process_restarts_total") == restarts)
-            until(lambda: client.metric("gateway_healthy") == 1)
+            block_until(lambda restarts=restarts: client.metric("gateway_process_restarts_total") == restarts)
+            block_until(lambda: client.metric("gateway_healthy") == 1)
         assert client.metric("gateway_request_seconds_count") == counted
         assert [client.value(access, "n += 1; n") for _, access in boxes] == ["3", "3"]
         status = json.loads(fleet.ww("kv", "status", "--ns", "gateway", "--json", code=0).stdout)
@@ -129,7 +130,7 @@ def test_processes_act_as_one_gateway_through_kills_and_a_restart(fleet):
         for pid in *processes_of(gateway).values(), gateway.process.pid:  # as Ctrl-C does
             os.kill(pid, signal.SIGINT)
         assert gateway.process.wait(280) == 0, gateway.log()
-        until(lambda: not any(map(is_running, everyone)))
+        block_until(lambda: not any(map(is_running, everyone)))
         assert "Traceback" not in gateway.log()
 
     with gateway_process(fleet.env, "--no-token") as gateway:
@@ -150,7 +151,7 @@ def test_processes_of_a_cluster_start_no_nodes_see_a_revocation_and_die_with_the
         everyone = descendants(gateway.process.pid)
         assert len(everyone) == 2
         gateway.process.kill()
-        until(lambda: not any(map(is_running, everyone)))
+        block_until(lambda: not any(map(is_running, everyone)))
 
 
 @pytest.mark.slow
@@ -174,9 +175,9 @@ def test_frozen_process_holds_up_neither_new_connections_nor_the_saves_of_the_fi
         assert client.metric("gateway_healthy") == 0
         everyone = descendants(gateway.process.pid)
         gateway.process.terminate()
-        until(lambda: not all(map(is_running, everyone)))  # the worker of the sandbox, after its save
+        block_until(lambda: not all(map(is_running, everyone)))  # the worker of the sandbox, after its save
         gateway.process.kill()
-        until(lambda: not any(map(is_running, everyone)))
+        block_until(lambda: not any(map(is_running, everyone)))
     with gateway_process(fleet.env, "--no-token") as gateway:
         assert Client(gateway, client.token).value(access, "n") == "2"
 
@@ -188,7 +189,9 @@ def test_process_that_stays_frozen_is_replaced(fleet, tmp_path, monkeypatch):
     monkeypatch.setattr("gateways.START", f"{patch}; {START}")
     with gateway_process(fleet.env, "--cluster", "--processes", 2) as gateway:
         os.kill(processes_of(gateway)[2], signal.SIGSTOP)
-        until(lambda: re.search(r"(?s)process 2 has not responded.*process 2 was killed", gateway.log()))
+        block_until(
+            lambda: re.search(r"(?s)process 2 has not responded.*process 2 was killed", gateway.log())
+        )
         gateway.process.kill()
 
 

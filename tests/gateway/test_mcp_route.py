@@ -8,10 +8,11 @@ import re
 
 import httpx2
 import pytest
-from cluster_of_nodes import all_see_all, until
+from cluster_of_nodes import all_see_all
 from gateways import node_project, running_gateway
 from mcp import Client, MCPError
 from mcp.client.streamable_http import streamable_http_client
+from waiting import until
 
 from wetware import Cluster, Node
 from wetware.cluster.keys.identity import PeerId

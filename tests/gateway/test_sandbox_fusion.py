@@ -4,9 +4,9 @@ import asyncio
 import base64
 
 import pytest
-from cluster_of_nodes import until
 from gateways import client_environment, running_gateway
 from pydantic import ValidationError
+from waiting import until
 
 from wetware.cluster.core.policy import Grant, Policy
 from wetware.gateway.sandbox_fusion import RunCodeRequest

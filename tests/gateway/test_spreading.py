@@ -7,8 +7,9 @@ from types import SimpleNamespace
 
 import httpx2
 import pytest
-from cluster_of_nodes import NodeFactory, all_see_all, until
+from cluster_of_nodes import NodeFactory, all_see_all
 from gateways import running_gateway
+from waiting import until
 
 from wetware import Node, Policy, connect
 from wetware.errors import RemoteError

@@ -3,8 +3,8 @@
 import asyncio
 
 import pytest
-from cluster_of_nodes import until
 from gateways import running_gateway
+from waiting import until
 
 from wetware.errors import BrokenError, LimitError, OutcomeUnknownError
 from wetware.gateway import run_queue

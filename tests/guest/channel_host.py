@@ -50,10 +50,3 @@ class Host:
         for start in range(0, len(content), piece):
             if not self.channel.feed(content[start : start + piece]):
                 await self.channel.drain()
-
-
-async def until(condition):
-    """Poll until a condition holds."""
-    async with asyncio.timeout(CAP):
-        while not condition():  # noqa: ASYNC110 - nothing tells of a change of state
-            await asyncio.sleep(0.001)

@@ -6,8 +6,8 @@ import random
 from pathlib import Path
 
 import pytest
-from channel_host import until
 from isolated_node import IN_THE_NODE
+from waiting import until
 
 from wetware import Dir
 from wetware.errors import ClosedError, LocalError

@@ -7,8 +7,8 @@ import time
 from types import SimpleNamespace
 
 import pytest
-from channel_host import until
 from pausing import check_pause_and_resume
+from waiting import until
 
 from wetware import Limits, NotRunnableError
 from wetware.errors import LimitError

@@ -5,8 +5,9 @@ import contextlib
 import json
 
 import pytest
-from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all, until
+from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all
 from memory_cluster import SLEEP
+from waiting import until
 from web_server import WebServer
 
 from wetware import Node, RemoteNode, connect

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from channel_host import until
+from waiting import until
 
 from wetware import Limits, Node
 from wetware.process.reasons import Exited, Killed, Linked

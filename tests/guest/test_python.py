@@ -10,8 +10,8 @@ import zipfile
 from importlib import metadata
 
 import pytest
-from channel_host import until
 from resident_memory import anonymous_bytes
+from waiting import until
 
 from wetware import Dir, Limits, NotRunnableError
 from wetware.errors import LimitError

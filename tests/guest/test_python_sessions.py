@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolated_node import BOTH_WAYS, NODES
+from waiting import until
 
 from wetware.host import guest_connection
 from wetware.process.reasons import Linked
@@ -32,11 +33,6 @@ async def run(node, what, **options):
         reason = await process.monitor()
     errors = process.stderr.read_nowait().decode()
     return reason, process.stdout.read_nowait().decode().splitlines(), errors
-
-
-async def until(condition):
-    while not condition():  # noqa: ASYNC110 - nobody tells
-        await asyncio.sleep(0.001)
 
 
 async def line(process):

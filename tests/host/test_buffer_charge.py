@@ -5,6 +5,7 @@ import struct
 import tracemalloc
 
 import pytest
+from waiting import until
 
 from wetware import Http, Limits, Node
 from wetware.capnp.rpc.core.encode import Encoder
@@ -72,12 +73,6 @@ HOARDS = {
     "pipelined promises": lambda: calls(3, WAIT, promises=3000),
     "queued messages": lambda: calls(300, FETCH) + bytes(8 * 30_000),
 }
-
-
-async def until(condition):
-    async with asyncio.timeout(60):
-        while not condition():  # noqa: ASYNC110 - there is no event to wait for
-            await asyncio.sleep(0.005)
 
 
 @pytest.mark.slow

@@ -6,8 +6,9 @@ import time
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all, until
+from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all
 from virtual_time import skip_ahead
+from waiting import until
 
 from wetware import Node
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing

@@ -4,9 +4,10 @@ import asyncio
 import contextlib
 
 import pytest
-from cluster_of_nodes import TIMEOUT_SECONDS, until
+from cluster_of_nodes import TIMEOUT_SECONDS
 from programs_of_nodes import Program
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
+from waiting import until
 
 from wetware import Limits, connect, exported, leash
 from wetware.capnp import release

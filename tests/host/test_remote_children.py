@@ -7,9 +7,9 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
-from cluster_of_nodes import until
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
+from waiting import until
 
 import wetware
 from wetware.errors import BrokenError, LimitError, RemoteError

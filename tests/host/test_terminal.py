@@ -3,7 +3,8 @@
 import asyncio
 
 import pytest
-from cluster_of_nodes import TIMEOUT_SECONDS, IdleNode, NodeFactory, all_see_all, until
+from cluster_of_nodes import TIMEOUT_SECONDS, IdleNode, NodeFactory, all_see_all
+from waiting import until
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import Vat

@@ -5,8 +5,9 @@ import contextlib
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from kept_cluster import expire_leases, kept_cluster, new_sandbox, sandboxes_of, until
+from kept_cluster import expire_leases, kept_cluster, new_sandbox, sandboxes_of
 from tenant_cluster import TENANT
+from waiting import until
 
 from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.kv.internal_records import InternalRecords

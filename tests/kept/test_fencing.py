@@ -5,7 +5,8 @@ import contextlib
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from kept_cluster import expire_leases, kept_cluster, new_sandbox, sandboxes_of, until
+from kept_cluster import expire_leases, kept_cluster, new_sandbox, sandboxes_of
+from waiting import until
 
 from wetware.agents.async_session import AsyncSession
 from wetware.errors import BrokenError, ClosedError, RemoteError

@@ -4,7 +4,8 @@ import asyncio
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
+from waiting import until
 
 from wetware.errors import BrokenError
 from wetware.gateway.errors import status_of

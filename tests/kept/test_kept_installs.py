@@ -5,9 +5,10 @@ import threading
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 from tenant_cluster import TENANT
 from tiny_wheels import make_wheel
+from waiting import until
 
 from wetware.sandbox import installer
 from wetware.wasm.python.wheels import read_wheel

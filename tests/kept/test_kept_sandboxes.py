@@ -5,8 +5,9 @@ import socket
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 from tenant_cluster import TENANT
+from waiting import until
 
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.kept.client import KeptSandboxes

@@ -5,8 +5,9 @@ import contextlib
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
-from kept_cluster import new_sandbox, until
+from kept_cluster import new_sandbox
 from store_voters import wait_for_three_voters
+from waiting import until
 
 from wetware import RemoteNode, connect
 from wetware.cluster.keys.key_file import ephemeral_key

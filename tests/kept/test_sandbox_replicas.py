@@ -6,8 +6,9 @@ import os
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 from tenant_cluster import TENANT, TenantCluster, tenant_cluster
+from waiting import until
 
 from wetware.base.linux import fill_holes, memfd_create
 from wetware.capnp.client import hook_of

@@ -4,7 +4,8 @@ import asyncio
 import contextlib
 
 import pytest
-from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
+from waiting import until
 
 from wetware.admin.fleet import Fleet
 from wetware.admin.health import ClusterHealth

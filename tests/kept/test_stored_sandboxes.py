@@ -8,8 +8,9 @@ import weakref
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from kept_cluster import kept_cluster, new_sandbox, sandboxes_of, until
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 from tenant_cluster import TENANT
+from waiting import until
 
 from wetware.base.secret_files import write_private
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError

@@ -3,8 +3,8 @@
 import os
 
 import pytest
-from kept_cluster import until
 from tenant_cluster import TENANT, tenant_cluster
+from waiting import until
 
 from wetware.capnp.client import hook_of, release
 from wetware.errors import RemoteError, WetwareError

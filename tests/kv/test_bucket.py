@@ -8,9 +8,10 @@ from unittest.mock import AsyncMock
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
-from kept_cluster import new_sandbox, until
+from kept_cluster import new_sandbox
 from s3_servers import fake_s3
 from tenant_cluster import TENANT, TenantCluster
+from waiting import until
 
 from wetware.admin.fleet import Fleet
 from wetware.admin.health import ClusterHealth
@@ -90,12 +91,6 @@ async def doctor(cluster, check="blob store"):
     health = ClusterHealth(Fleet(cluster.root.client, [], 60.0))
     await health.refresh()
     return (await CLUSTER_CHECKS[check](health))[:2]
-
-
-async def eventually(question, answer):
-    while (found := await question()) != answer:  # noqa: ASYNC110 - there is no event for it
-        await asyncio.sleep(0.05)
-    return found
 
 
 def held(store):
@@ -322,7 +317,9 @@ async def test_restarted_node_moves_its_blobs_to_the_bucket(s3, tmp_path):
         cid = await write(before.root, "key")
         assert await doctor(before) == ("ok", "the nodes replicate the blobs")
     async with cluster_with(tmp_path, URL, like=before) as cluster:
-        await eventually(lambda: doctor(cluster), ("ok", f"all referenced blobs are in {URL}"))
+        await until(
+            lambda: doctor(cluster), lambda found: found == ("ok", f"all referenced blobs are in {URL}")
+        )
         store = await cluster.blob_store()
         await until(lambda: not held(store))
         await lose_local_copies(cluster)
@@ -522,7 +519,9 @@ async def test_stop_during_an_outage_saves_to_the_voters_which_upload_later(s3, 
         assert await cluster.nodes[1].guests.features.kept.keeper().close() == []
         s3.failure = None
         s3.responding.set()
-        await eventually(lambda: doctor(cluster), ("ok", f"all referenced blobs are in {URL}"))
+        await until(
+            lambda: doctor(cluster), lambda found: found == ("ok", f"all referenced blobs are in {URL}")
+        )
         await lose_local_copies(cluster)
         box = (await cluster.login("ada")).node.sandboxes[box.id]
         assert ((await box.run("n")).value, box.notice) == (1, "")
@@ -627,7 +626,7 @@ async def test_jobs_wait_with_the_reason_while_the_bucket_is_down(s3, tmp_path):
         async def reasons():
             return sorted([state.key async for state in jobs.states() if "throttling" in str(state.waiting)])
 
-        await eventually(reasons, ["input", "result"])
+        await until(reasons, lambda found: found == ["input", "result"])
         s3.failure = None
         assert [len(result.value) async for result in jobs.results()] == [400_000] * 2
-        await eventually(jobs.waiting, [])
+        await until(jobs.waiting, lambda found: found == [])

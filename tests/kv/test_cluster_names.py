@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 from store_nodes import Nodes
+from waiting import until
 
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, RemoteError
@@ -218,7 +219,7 @@ async def test_full_embedded_store_restores_and_deletes_names_but_accepts_no_new
         await store.revoke_leases([(await store.get([key]))[0][0].lease])
         await wait_for_state(watch, "live")
         await provider.end()
-        await nodes.until(lambda: not store.own.engine.keyspace.version(key))
+        await until(lambda: not store.own.engine.keyspace.version(key))
         assert await node.cap_store.delete("cluster/stamp")
     finally:
         await nodes.stop("anna")

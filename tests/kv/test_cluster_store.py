@@ -8,6 +8,7 @@ from etcd_server import HAS_ETCD, etcd_server
 from started_nodes import StartedNode
 from store_nodes import Nodes
 from store_voters import until_three_vote
+from waiting import until
 
 from wetware import Cluster, Node, connect
 from wetware.cli.metrics import metrics_server
@@ -107,12 +108,12 @@ async def test_all_nodes_share_one_store(nodes):
 async def test_two_node_cluster_has_one_voter_and_one_learner(nodes):
     one, two = await nodes.start("anna", "bert")
     await one.put("a", "1")
-    await nodes.until(lambda: nodes.status("anna") and nodes.status("bert"))
+    await until(lambda: nodes.status("anna") and nodes.status("bert"))
     assert sorted("ww.voter=1" in cluster._metadata() for _, cluster in nodes.running.values()) == [
         False,
         True,
     ]
-    await nodes.until(lambda: len(nodes.status("anna").learners) == 1)
+    await until(lambda: len(nodes.status("anna").learners) == 1)
     assert len(nodes.status("anna").voters) == 1
     assert (await two.get("a")).value == b"1"
 
@@ -139,7 +140,7 @@ async def test_lost_quorum_is_reported_until_a_voter_returns(nodes, monkeypatch)
     await nodes.voters("anna", "bert", "cleo")
     await nodes.stop("anna")
     await nodes.stop("bert")
-    await nodes.until(lambda: not nodes.status("cleo").leader)
+    await until(lambda: not nodes.status("cleo").leader)
     with pytest.raises(BrokenError, match="1 of the 3 nodes"):
         await stores[2].get("a")
     await nodes.start("anna")
@@ -162,7 +163,7 @@ async def test_former_voters_join_the_recovered_store_when_they_return_after_a_r
     with pytest.raises(CompactedError):
         await stores[2].changes("", 2)
     await nodes.start("anna", "bert")  # a majority of the old store
-    await nodes.until(lambda: all(map(nodes.status, nodes.running)))
+    await until(lambda: all(map(nodes.status, nodes.running)))
     await nodes.voters("anna", "bert", "cleo")
     assert not set(old) & set(nodes.status("cleo").voters)
     for node, _ in nodes.running.values():
@@ -190,8 +191,8 @@ async def test_empty_store_is_replaced_by_a_store_with_data(nodes):
     [second] = await nodes.start("bert")
     await second.put("a", "of bert")
     [first] = await nodes.start("anna")
-    await nodes.until(lambda: nodes.status("anna") and nodes.status("anna").leader)
-    await nodes.until(lambda: len(nodes.status("bert").learners) == 1)
+    await until(lambda: nodes.status("anna") and nodes.status("anna").leader)
+    await until(lambda: len(nodes.status("bert").learners) == 1)
     assert (await first.get("a")).value == b"of bert"
 
 
@@ -223,7 +224,7 @@ async def test_two_stores_with_data_reject_writes_and_do_not_merge(nodes):
             await write_until_error(store)
         assert not any("recover" in problem for problem in (await store.capability.status()).problems)
     await nodes.stop("bert")
-    await nodes.until(lambda: len(nodes.running["anna"][1].members()) == 1)
+    await until(lambda: len(nodes.running["anna"][1].members()) == 1)
     assert (await stores[0].get("a")).value == b"anna"
 
 
@@ -255,7 +256,7 @@ async def test_lease_survives_a_change_of_leader(nodes):
     async with nodes.running[home][0].store.lease(1000) as lease:
         version = await nodes.running[home][0].store.put("held", "x", lease=lease)
         await nodes.stop(leader)  # the new leader takes over the lease
-        await nodes.until(lambda: nodes.status(other).leader in {nodes.status(n).id for n in nodes.running})
+        await until(lambda: nodes.status(other).leader in {nodes.status(n).id for n in nodes.running})
         await asyncio.sleep(1.5)
         assert (await nodes.running[other][0].store.get("held")).version == version
 

@@ -7,6 +7,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 from store_nodes import Nodes
 from store_world import simulated
+from waiting import until
 
 from wetware import connect
 from wetware.cluster.net.dialer import RefusedError
@@ -136,7 +137,7 @@ async def test_refusal_proves_an_exit_only_if_the_node_closed_its_connection(
         if was_removed_first:  # as behind a firewall that rejects all packets
             monkeypatch.setattr(liveness, "on_disconnected", lambda *_: None)
         await nodes.stop("bert")
-        await nodes.until(lambda: not peers.is_member(bert.me))
+        await until(lambda: not peers.is_member(bert.me))
         assert not await liveness.is_running(*run)
         assert await liveness.has_exited(*run) != was_removed_first
     finally:
@@ -182,14 +183,14 @@ async def pair(tmp_path, monkeypatch):
 
 
 async def test_unread_last_heartbeat_does_not_clear_the_suspicion_of_a_lost_node(pair):
-    nodes, home, entry = pair
+    _, home, entry = pair
     detector, [udp] = home.membership.core.detector, home.membership._sockets.values()
-    await nodes.until(lambda: entry.me in detector.watched)
+    await until(lambda: entry.me in detector.watched)
     asyncio.get_running_loop().remove_reader(udp._sock)
     udp.read()
     sent = entry.membership.core.member_list.version
     before = sent(entry.me)
-    await nodes.until(lambda: sent(entry.me) > before and select.select([udp._sock], [], [], 0)[0])
+    await until(lambda: sent(entry.me) > before and select.select([udp._sock], [], [], 0)[0])
     home.membership.connection_lost(entry.me)
     udp.read()
     assert entry.me in detector.suspects
@@ -209,9 +210,9 @@ async def test_lease_through_another_node_outlasts_the_connection_between_the_no
                 resume.side_effect = BrokenError("the network is down")
             cut = asyncio.get_running_loop().time()
             entry.peers.abort_connections(home.me, "the node is dead")
-            await nodes.until(lambda: resume.called)
+            await until(lambda: resume.called)
             if outcome == "stays away":
-                await nodes.until(lambda: lease.number not in items)
+                await until(lambda: lease.number not in items)
                 assert asyncio.get_running_loop().time() - cut >= 0.99
             else:
                 await store.put("after", "a revocation, if there was one")
@@ -219,4 +220,4 @@ async def test_lease_through_another_node_outlasts_the_connection_between_the_no
             if outcome == "exits":
                 await asyncio.gather(*home.peers.liveness.tasks)
                 await nodes.stop("entry")
-        await nodes.until(lambda: lease.number not in items)
+        await until(lambda: lease.number not in items)

@@ -4,6 +4,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 from store_nodes import Nodes
+from waiting import until
 
 from wetware.errors import BrokenError
 from wetware.kv import named_blobs, store_neighbours
@@ -45,7 +46,7 @@ async def test_blob_is_kept_on_every_replica_until_its_key_no_longer_references_
     assert await nodes.running["cleo"][0].blobs.read(cid) == CONTENT
     monkeypatch.setattr(named_blobs, "UNREFERENCED_RETENTION_SECONDS", 0.0)
     await anna.store.put("latest", "nothing")
-    await nodes.until(lambda: not holders(nodes, cid))
+    await until(lambda: not holders(nodes, cid))
     assert [item.key async for item in anna.store.items()] == ["latest"]
 
 
@@ -53,14 +54,14 @@ async def test_blob_is_replicated_again_when_a_node_is_lost(nodes):
     await nodes.start("anna", "bert", "cleo", "dora")
     store = nodes.running["anna"][0].store
     await store.put("a", "1")
-    await nodes.until(lambda: sum(votes(nodes.status(name)) for name in nodes.running) == 3)
+    await until(lambda: sum(votes(nodes.status(name)) for name in nodes.running) == 3)
     cid = await nodes.running["anna"][0].blobs.put(CONTENT, pin=False)
     await store.put("latest", str(cid), blobs=[cid])
     before = holders(nodes, cid)
     assert len(before) == 3
     lost = next(name for name in before if name != "anna")
     await nodes.stop(lost)
-    await nodes.until(lambda: len(holders(nodes, cid)) == 3)
+    await until(lambda: len(holders(nodes, cid)) == 3)
     assert lost not in holders(nodes, cid)
 
 
@@ -73,7 +74,7 @@ async def test_pinned_blob_stays_after_the_key_that_references_it_is_deleted(nod
     await anna.store.put("other", str(other), blobs=[other])
     monkeypatch.setattr(named_blobs, "UNREFERENCED_RETENTION_SECONDS", 0.0)
     await anna.store.delete("latest", "other")
-    await nodes.until(lambda: not holders(nodes, other))
+    await until(lambda: not holders(nodes, other))
     assert {(blob.name, blob.pinned) for blob in await anna.blobs.list()} == {("mine", True), ("", False)}
 
 

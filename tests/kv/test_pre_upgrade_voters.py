@@ -5,6 +5,7 @@ import asyncio
 import pytest
 from store_nodes import Nodes
 from store_world import Host, simulated
+from waiting import until
 
 from wetware.admin.kv_status import read_status
 from wetware.cluster.core.policy import Grant, Policy
@@ -88,13 +89,13 @@ async def test_upgrade_keeps_and_reports_a_voter_that_lacks_the_peering_grant(no
     await nodes.start("cleo", key=keys["cleo"])
     [store] = await nodes.start("anna", key=keys["anna"], policy=policy)
 
-    await nodes.until(lambda: "stays a voter" in caplog.text and nodes.status("anna").leader)
+    await until(lambda: "stays a voter" in caplog.text and nodes.status("anna").leader)
     await store.put("a", "2")
     assert any(f"ww kv remove {keys['cleo'].peer}" in each for each in (await read_status(store)).problems)
 
     cluster, record = nodes.running["anna"][1], nodes.folder / "anna/store/inherited"
     cluster.use_policy(Policy.only([key.peer for key in keys.values()], EVERYTHING))
-    await nodes.until(lambda: not record.read_text())
+    await until(lambda: not record.read_text())
     cluster.use_policy(policy)
     await nodes.running["anna"][0].guests.store.own.check()
     assert any("takes no part" in each for each in (await read_status(store)).problems)

@@ -6,6 +6,7 @@ import random
 import pytest
 from etcd_server import HAS_ETCD, etcd_server
 from store_nodes import Nodes
+from waiting import until
 
 from wetware import Node
 from wetware.errors import LimitError, LocalError
@@ -100,7 +101,7 @@ async def test_leader_opens_the_reserve_for_all_nodes_and_warns(tmp_path, monkey
         await nodes.start("bert")
         await nodes.start("cleo", data=False)
         anna, bert, cleo = (node.guests.store for node, _ in nodes.running.values())
-        await nodes.until(
+        await until(
             lambda: all(each.own.engine and each.own.engine.keyspace.has_reserve for each in (anna, bert))
         )
         assert await cleo.commit(Transaction(puts={"b": bytes(3000)}, space=Space.FINISH))

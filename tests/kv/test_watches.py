@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 
 import pytest
+from waiting import until
 
 from wetware import Node
 from wetware.capnp.rpc.vat import Vat
@@ -19,12 +20,6 @@ def service(embedded):
     service = StoreService(lambda: embedded)
     service.local_engine = lambda: embedded
     return service
-
-
-async def until(condition):
-    async with asyncio.timeout(30):
-        while not condition():  # noqa: ASYNC110 - there is no event for it
-            await asyncio.sleep(0.001)
 
 
 def watches_of(handle):

@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+from waiting import until
+
 from wetware.wasm.wasi import abi
 
 CAP = 60
@@ -107,14 +109,6 @@ class Watcher:
 
     async def _watch(self, process):
         self.told.append(await process.monitor())
-
-
-async def until(holds):
-    """Poll until a condition holds that another thread changes."""
-    async with asyncio.timeout(CAP):
-        while not holds():  # noqa: ASYNC110 - as above
-            # A busy loop would hold the GIL against the runners for 5 ms at a time.
-            await asyncio.sleep(0.001)
 
 
 async def settled(process, *states):

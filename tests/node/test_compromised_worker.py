@@ -9,7 +9,8 @@ import socket
 from types import SimpleNamespace
 
 import pytest
-from node_guests import CAP, until
+from node_guests import CAP
+from waiting import until
 
 from wetware import Limits, exported
 from wetware.host.direct_calls import MAX_OPEN_CALLS, DirectCalls

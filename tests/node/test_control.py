@@ -20,9 +20,9 @@ from node_guests import (
     responsive,
     saying,
     settled,
-    until,
 )
 from pausing import check_pause_and_resume
+from waiting import until
 
 from wetware import Node
 from wetware.errors import BrokenError, ClosedError, LocalError

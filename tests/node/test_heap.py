@@ -4,8 +4,9 @@ import asyncio
 import ctypes
 
 import pytest
-from node_guests import EMPTY, until
+from node_guests import EMPTY
 from resident_memory import anonymous_bytes
+from waiting import until
 
 from wetware.host import heap
 

@@ -26,9 +26,9 @@ from node_guests import (
     run_python,
     saying,
     sleeping,
-    until,
 )
 from resident_memory import anonymous_bytes
+from waiting import until
 
 from wetware import Node
 from wetware.errors import BrokenError, LimitError, LocalError

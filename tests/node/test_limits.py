@@ -18,8 +18,8 @@ from node_guests import (
     responsive,
     saying,
     settled,
-    until,
 )
+from waiting import until
 
 from wetware import Dir, Node
 from wetware.errors import LimitError, LocalError

@@ -4,7 +4,8 @@ import asyncio
 from pathlib import Path
 
 import pytest
-from node_guests import EMPTY, SLEEP_BODY, SLEEPING, TRAP, exiting, guest, saying, until
+from node_guests import EMPTY, SLEEP_BODY, SLEEPING, TRAP, exiting, guest, saying
+from waiting import until
 
 from wetware import Limits, Node
 from wetware.errors import LimitError, LocalError

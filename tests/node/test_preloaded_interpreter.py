@@ -7,7 +7,8 @@ import signal
 from pathlib import Path
 
 import pytest
-from node_guests import SLEEPING, until
+from node_guests import SLEEPING
+from waiting import until
 
 from wetware import Node
 from wetware.base.linux import pidfd_open

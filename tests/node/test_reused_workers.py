@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
-from node_guests import CAP, EMPTY, SLEEPING, exiting, until
+from node_guests import CAP, EMPTY, SLEEPING, exiting
 from tenant_cluster import TENANT, tenant_cluster
+from waiting import until
 
 from wetware import Node, exported
 from wetware.process.reasons import Exited, Killed

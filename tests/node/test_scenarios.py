@@ -27,8 +27,8 @@ from node_guests import (
     guest,
     saying,
     sleeping,
-    until,
 )
+from waiting import until
 
 from wetware import Node
 from wetware.errors import BrokenError, ClosedError, LimitError

@@ -12,7 +12,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from node_guests import FLOODING, READING, SLEEPING, environment, guest, responsive, saying, settled, until
+from node_guests import FLOODING, READING, SLEEPING, environment, guest, responsive, saying, settled
+from waiting import until
 
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.node import Limits

@@ -1,7 +1,8 @@
 """Limits on a whole process subtree: processes, memory and CPU time."""
 
 import pytest
-from node_guests import SLEEP_BODY, SLEEPING, SPIN, guest, settled, until
+from node_guests import SLEEP_BODY, SLEEPING, SPIN, guest, settled
+from waiting import until
 
 from wetware.errors import LimitError
 from wetware.node import Limits

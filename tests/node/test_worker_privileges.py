@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 from isolated_node import IsolatedNode
-from node_guests import SLEEPING, until
+from node_guests import SLEEPING
+from waiting import until
 
 from wetware import Dir
 from wetware.process.reasons import Limit

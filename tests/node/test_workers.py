@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 from isolated_node import IsolatedNode
-from node_guests import EMPTY, SLEEPING, SPIN, exiting, settled, until
+from node_guests import EMPTY, SLEEPING, SPIN, exiting, settled
+from waiting import until
 
 from wetware import Limits
 from wetware.errors import LocalError

@@ -9,9 +9,9 @@ from collections import Counter
 from functools import partial
 
 import pytest
-from cluster_of_nodes import until
 from guests_fixtures import PYTHON_GUESTS
 from started_nodes import StartedNode, started
+from waiting import until
 
 from wetware import Node, Serve
 from wetware.cluster.keys.identity import PeerId

@@ -1,8 +1,7 @@
 """Subprocesses multiply neither their sandbox's allowances nor its share of the CPU."""
 
-import asyncio
-
 import pytest
+from waiting import until
 
 from wetware import Node
 from wetware.wasm.engine import PULLEY_STACK_BYTES, wat_to_wasm
@@ -31,11 +30,6 @@ def program(depth=0, back="", then="", more=""):
       (func (export "_start") (call $down (i32.const {depth})) (drop (call $close (i32.const 1)))
         (drop (call $read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 8))) {then}))"""
     return {"program": wat_to_wasm(text.encode())}
-
-
-async def until(condition):
-    while not condition():  # noqa: ASYNC110 - there is no event for this
-        await asyncio.sleep(0.005)
 
 
 def fibers(node):

@@ -5,6 +5,7 @@ import re
 
 import pytest
 from isolated_node import BOTH_WAYS
+from waiting import until
 
 from wetware import Dir, Limits, Node, Tcp, Usage, leash
 from wetware.errors import LocalError
@@ -34,12 +35,6 @@ except OSError as error:
 async def node():
     async with Node() as node:
         yield node
-
-
-async def until(condition):
-    async with asyncio.timeout(60):
-        while not condition():  # noqa: ASYNC110 - the process table has no event for this
-            await asyncio.sleep(0.01)
 
 
 async def test_subprocess_is_listed_paused_and_ended_with_its_sandbox(node, isolation):

@@ -141,10 +141,3 @@ async def group_of(*ids, machines=None, stores=None, **settings):
         yield group
     finally:
         await group.stop()
-
-
-async def until(condition, cap=30.0):
-    """Wait until a condition holds."""
-    async with asyncio.timeout(cap):
-        while not condition():  # noqa: ASYNC110 - nothing tells when it comes to be
-            await asyncio.sleep(0.005)

@@ -5,8 +5,9 @@ import random
 import threading
 
 import pytest
-from node_group import Group, group_of, until
+from node_group import Group, group_of
 from virtual_time import in_virtual_time
+from waiting import until
 
 from wetware.errors import LocalError
 from wetware.raft.core.errors import ConfChangeError, NoLeaderError, OverloadedError

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 
 import pytest
-from node_group import until
+from waiting import until
 
 from wetware.capnp.client import hook_of
 from wetware.raft.core import Message, MessageType

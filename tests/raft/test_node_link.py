@@ -3,7 +3,7 @@
 import asyncio
 from types import SimpleNamespace
 
-from node_group import until
+from waiting import until
 
 from wetware.errors import BrokenError
 from wetware.raft.node.link import Link

@@ -3,9 +3,10 @@
 import asyncio
 
 import pytest
-from node_group import group_of, until
+from node_group import group_of
 from test_node_rpc import KEEP, site_of
 from virtual_time import in_virtual_time
+from waiting import until
 
 from wetware.capnp.rpc.exceptions import CallError, DisconnectedError, FailedError, UnimplementedError
 from wetware.capnp.rpc.vat import Vat

@@ -3,8 +3,8 @@
 import asyncio
 
 import pytest
-from node_group import until
 from node_processes import processes
+from waiting import until
 
 
 async def write_until(done, client, name, acknowledged):

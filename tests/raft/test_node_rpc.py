@@ -5,7 +5,7 @@ import contextlib
 from pathlib import Path
 
 import pytest
-from node_group import until
+from waiting import until
 
 from wetware.capnp.generate.__main__ import generate
 from wetware.capnp.rpc.exceptions import CallError, DisconnectedError, FailedError, UnimplementedError

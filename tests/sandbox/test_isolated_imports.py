@@ -8,9 +8,9 @@ import struct
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import until
 from guests_fixtures import PYTHON_GUESTS
 from tiny_wheels import make_wheel
+from waiting import until
 
 from wetware import Limits, Node
 from wetware.base.job_protocol import JOB_INFO_VARIABLE

@@ -6,8 +6,8 @@ import select
 import signal
 
 import pytest
-from cluster_of_nodes import until
 from guests_fixtures import PYTHON_GUESTS
+from waiting import until
 
 from wetware import Node
 from wetware.base.deadline import Deadline

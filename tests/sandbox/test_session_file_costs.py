@@ -5,7 +5,7 @@ import stat
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from kept_cluster import until
+from waiting import until
 
 from wetware import Node
 from wetware.errors import LimitError

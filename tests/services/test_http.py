@@ -8,6 +8,7 @@ import weakref
 
 import pytest
 from stream_server import stream_server
+from waiting import until
 from web_server import WebServer, certificate
 
 from wetware.capnp.client import Client, hook_of
@@ -43,11 +44,6 @@ class Body(ByteSource_Server):
     async def pull(self, *, limit, context):
         self.limits.append(limit)
         return {"content": self.pieces.pop(0) if self.pieces else b""}
-
-
-async def until(happened):
-    while not happened():  # noqa: ASYNC110 - there is no event to wait for
-        await asyncio.sleep(0)
 
 
 async def read(response):

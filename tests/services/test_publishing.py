@@ -3,7 +3,8 @@
 import asyncio
 
 import pytest
-from pubsub_nodes import WAIT_SECONDS, PubSubNetwork, until
+from pubsub_nodes import WAIT_SECONDS, PubSubNetwork
+from waiting import until
 
 from wetware.errors import RemoteError
 from wetware.services.pubsub import capabilities, receiver

@@ -5,7 +5,8 @@ import contextlib
 import gc
 
 import pytest
-from pubsub_nodes import WAIT_SECONDS, LossCountingConsumer, PubSubNetwork, RecordingConsumer, key_of, until
+from pubsub_nodes import WAIT_SECONDS, LossCountingConsumer, PubSubNetwork, RecordingConsumer, key_of
+from waiting import until
 
 from wetware.base import quota as quota_module
 from wetware.capnp.client import release

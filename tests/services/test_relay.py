@@ -6,7 +6,8 @@ import contextlib
 import pytest
 from batch_signing import encode_batch
 from cluster_of_nodes import NodeFactory
-from pubsub_nodes import WAIT_SECONDS, PubSubNetwork, until
+from pubsub_nodes import WAIT_SECONDS, PubSubNetwork
+from waiting import until
 
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster_client import connect

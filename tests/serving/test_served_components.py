@@ -9,6 +9,7 @@ import h11
 import pytest
 from http_client import Client, get
 from http_components import FILLER, ISOLATIONS, Code
+from waiting import until
 from web_server import WebServer
 
 from wetware import Dir, Limits, Node, Serve
@@ -28,11 +29,6 @@ async def served(node, program, how=LOCAL, **spec):
     process = await node.spawn(program, serve=how, **spec)
     assert await process.site.ready()
     return process
-
-
-async def until(condition):
-    while not condition():  # noqa: ASYNC110 - nobody tells
-        await asyncio.sleep(0.005)
 
 
 def echoing():

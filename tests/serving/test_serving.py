@@ -10,6 +10,7 @@ import pytest
 from certificates import make_certificate
 from guests_fixtures import PYTHON_GUESTS
 from http_client import Client, Socket, get
+from waiting import until
 from web_server import WebServer
 from wsproto.events import AcceptConnection, BytesMessage, CloseConnection, RejectConnection, TextMessage
 
@@ -39,12 +40,6 @@ async def served(node, how="127.0.0.1:0", **spec):
 @pytest.fixture
 async def url(node):
     return (await served(node)).site.address
-
-
-async def until(condition):
-    """Yield to the loop until a condition holds. The test's timeout bounds the wait."""
-    while not condition():  # noqa: ASYNC110 - nobody tells
-        await asyncio.sleep(0.01)
 
 
 # --- requests and responses ---

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from http_client import Client, get
-from listeners import until
+from waiting import until
 
 import wetware
 from wetware import Limits

@@ -101,10 +101,3 @@ class NodeFactory:
 
 async def all_see_all(clusters):
     await asyncio.gather(*(cluster.wait_for(len(clusters), timeout=TIMEOUT_SECONDS) for cluster in clusters))
-
-
-async def until(condition):
-    """Wait until a condition holds, for at most `TIMEOUT_SECONDS` seconds."""
-    async with asyncio.timeout(TIMEOUT_SECONDS):
-        while not condition():  # noqa: ASYNC110 - conditions of many kinds
-            await asyncio.sleep(0.01)

@@ -16,7 +16,8 @@ from types import SimpleNamespace
 import httpx2
 import pytest
 from fastapi.routing import iter_route_contexts
-from node_fleet import START, WAIT_SECONDS, until
+from node_fleet import START, WAIT_SECONDS
+from waiting import block_until
 
 from wetware import Cluster, Node
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -123,7 +124,9 @@ def gateway_process(env, *words):
     ):
         log = Path(output.name).read_text
         try:
-            until(lambda: process.poll() is not None or re.search(r"(ENDPOINT=.*|create NAME`)\n", log()))
+            block_until(
+                lambda: process.poll() is not None or re.search(r"(ENDPOINT=.*|create NAME`)\n", log())
+            )
             assert process.poll() is None, log()
             exports = re.findall(r"(?m)^export (\w+)=(.*)", log())
             yield SimpleNamespace(

@@ -1,6 +1,5 @@
 """In-process nodes with kept sandboxes, whose templates a test can change."""
 
-import asyncio
 import contextlib
 
 from tenant_cluster import TENANT, tenant_cluster
@@ -39,8 +38,3 @@ async def expire_leases(cluster):
     store = cluster.nodes[0].features.kv.store
     holders, _, _ = await store.page("\0kept/holder/", "", 100)
     await store.revoke_leases([item.lease for item in holders])
-
-
-async def until(condition):
-    while not condition():  # noqa: ASYNC110 - there is no event for it
-        await asyncio.sleep(0.01)

@@ -87,10 +87,3 @@ async def read_until_closed(reader):
             while piece := await reader.read(65536):
                 content += piece
     return content
-
-
-async def until(condition):
-    """Wait until a condition holds, with a timeout."""
-    async with asyncio.timeout(WAIT_SECONDS):
-        while not condition():  # noqa: ASYNC110 - conditions of many kinds
-            await asyncio.sleep(0.01)

@@ -1,8 +1,8 @@
 """Nodes on one event loop, joined by in-memory connections, and clients that log in to them."""
 
-import asyncio
-import gc
-import time
+from functools import partial
+
+import waiting
 
 from wetware import Node
 from wetware.capnp.rpc.vat import Vat
@@ -189,13 +189,5 @@ class Cluster:
             await node.__aexit__(None, None, None)
 
 
-async def until(holds):
-    """Poll until a condition holds.
-
-    Garbage collection is slow after many tests, so the loop gets as much time between collections.
-    """
-    async with asyncio.timeout(WAIT_SECONDS):
-        while not holds():
-            began = time.perf_counter()
-            gc.collect()
-            await asyncio.sleep(time.perf_counter() - began)
+until = partial(waiting.until, collect_garbage=True)
+"""A capability in a reference cycle is released only by a collection."""

@@ -56,19 +56,6 @@ def finish(process):
     return process.returncode, out.decode(), errors.decode()
 
 
-def until(holds):
-    """Poll until a condition holds."""
-    end = time.monotonic() + WAIT_SECONDS
-    while True:
-        started = time.monotonic()
-        if found := holds():
-            return found
-        now = time.monotonic()
-        assert now < end
-        # A condition that runs `ww` would otherwise occupy a core for the whole wait.
-        time.sleep(min(max(now - started, 0.05), 1.0))
-
-
 class JsonLinesProcess:
     """A program that writes JSON lines.
 

@@ -128,10 +128,3 @@ class LossCountingConsumer(RecordingConsumer):
     async def lost(self, *, count, context):
         self.got.append(count)
         self.some.set()
-
-
-async def until(holds):
-    """Poll until a condition holds."""
-    async with asyncio.timeout(WAIT_SECONDS):
-        while not holds():  # noqa: ASYNC110 - conditions of many kinds
-            await asyncio.sleep(0.001)

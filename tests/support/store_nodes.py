@@ -1,7 +1,8 @@
 """In-process cluster nodes that replicate a key-value store."""
 
-import asyncio
 import contextlib
+
+from waiting import until
 
 from wetware import Cluster, Node
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -37,11 +38,6 @@ class Nodes:
         engine = self.running[name][0].guests.store.own.engine
         return None if engine is None else engine.node.status()
 
-    async def until(self, holds):
-        async with asyncio.timeout(60):
-            while not holds():  # noqa: ASYNC110 - nobody tells
-                await asyncio.sleep(0.02)
-
     async def voters(self, *names):
         """Wait until these nodes, and no others, vote. A store in etcd has no voters to wait for."""
         if self.running[names[0]][0].guests.store.replica_state.store == ETCD_STORE_ID:
@@ -54,4 +50,4 @@ class Nodes:
             ids = {status.id for status in found.values()}
             return all(set(status.voters) == ids and status.leader for status in found.values())
 
-        await self.until(agree)
+        await until(agree)

@@ -3,7 +3,8 @@
 import asyncio
 import json
 
-from node_fleet import WAIT_SECONDS, until
+from node_fleet import WAIT_SECONDS
+from waiting import block_until
 
 from wetware.admin.kv_status import read_status
 
@@ -23,7 +24,7 @@ def wait_for_three_voters(fleet, node, max_lag=0, **options):
         done = fleet.ww("kv", "status", "--peer", node.address, "--json", code=0, **options)
         return has_three_voters(json.loads(done.stdout)["nodes"], max_lag=max_lag)
 
-    until(reports_three)
+    block_until(reports_three)
 
 
 async def until_three_vote(store, revision=0):

@@ -7,8 +7,8 @@ import time
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import until
 from tiny_wheels import make_wheel
+from waiting import until
 
 from wetware import Cluster, Node, Policy, connect
 from wetware.base import plain_data

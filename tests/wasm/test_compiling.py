@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 import wasmtime
 from helper_modules import install_for_helpers
+from waiting import until
 
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.wasm.engine import InvalidModuleError, compiler_message
@@ -67,12 +68,6 @@ async def processes():
 async def whose(output, processes):
     """Return the pid of the current compiler process."""
     return int(await run(output, "who", processes=processes))
-
-
-async def until(condition):
-    """Poll until a condition holds. The test's timeout bounds the wait."""
-    while not condition():  # noqa: ASYNC110 - nothing here could set an event
-        await asyncio.sleep(0.01)
 
 
 def gone(pid):

@@ -13,6 +13,7 @@ import virtual_time
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from simulated_store import SimulatedStore
 from store_nodes import Nodes
+from waiting import until
 
 import wetware.capnp.rpc.vat  # it makes capabilities of servers
 from wetware.errors import BrokenError, LimitError, LocalError
@@ -192,7 +193,7 @@ async def test_suspended_functions_are_answered_and_cancelled_in_a_full_store(tm
             await asyncio.sleep(0.1)
         state = nodes.running["anna"][0].guests.store.own.engine.keyspace
         await store.put("a", bytes(LIMIT - state.size - 1000))
-        await nodes.until(lambda: state.has_reserve)
+        await until(lambda: state.has_reserve)
         monkeypatch.setattr(keyspace, "MAX_STORE_BYTES", LIMIT - 4000)
         with pytest.raises(LimitError, match="the store is full"):
             await functions.start(source, name="c")

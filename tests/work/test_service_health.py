@@ -8,6 +8,7 @@ import urllib.request
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from memory_cluster import SLEEP
+from waiting import until
 
 from wetware import Cluster, Node
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -73,12 +74,6 @@ async def get(url):
         response = error
     with response:
         return response.status
-
-
-async def until(service, condition):
-    while not condition(state := await service.state()):  # noqa: ASYNC110
-        await asyncio.sleep(0.02)
-    return state
 
 
 async def test_invalid_health_options_are_refused(web):
@@ -191,10 +186,10 @@ async def test_exit_before_ready_after_rolls_an_update_back(cluster, web):
     await web.run(SLEEP)
     await web.ready()
     await web.update(SLEEP, args=["new"], ready_after="1h")
-    await until(web, lambda _: any(each.args for each in cluster.node.ps()))
+    await until(web.state, lambda _: any(each.args for each in cluster.node.ps()))
     await asyncio.sleep(0.2)  # far beyond the fixture's default
     cluster.node.find(cluster.node.ps()[0].pid).kill()
-    await until(web, lambda state: state.trouble or state.replicas[0].ends)
+    await until(web.state, lambda state: state.trouble or state.replicas[0].ends)
     assert (await web.state()).version == 1
 
 
@@ -214,7 +209,9 @@ async def test_start_timeout_and_health_host_replace_the_defaults(web, app, monk
 @NEEDS_PYTHON_GUESTS
 async def test_first_version_of_a_web_application_must_also_survive_ready_after(web, app):
     await web.run(app, args=["dies"], ready_after="1h", unhealthy_after=1000, **CHECKED)
-    state = await until(web, lambda state: state.replicas[0].ends or "3 times" in state.replicas[0].health)
+    state = await until(
+        web.state, lambda state: state.replicas[0].ends or "3 times" in state.replicas[0].health
+    )
     assert "its application has ended" in state.replicas[0].why
 
 
@@ -225,7 +222,7 @@ async def test_paused_replica_is_reported_but_not_replaced(cluster, web, app):
     address = (await web.ready()).replicas[0].address
     (leader,) = [each for info in cluster.node.ps() if (each := cluster.node.find(info.pid)).site]
     leader.pause()
-    await until(web, lambda state: "it is paused" in state.replicas[0].health)
+    await until(web.state, lambda state: "it is paused" in state.replicas[0].health)
     leader.resume()
     assert await get(address) == 200
 
@@ -281,7 +278,7 @@ async def test_failing_check_rolls_an_update_back_and_restarts_a_replica(web, ap
         await web.ready()
     assert (await web.ready()).replicas == (first,)
     await get(f"{first.address}/?broken")
-    state = await until(web, lambda state: state.settled and state.replicas[0].fence > first.fence)
+    state = await until(web.state, lambda state: state.settled and state.replicas[0].fence > first.fence)
     assert "returned 500" in state.replicas[0].why
     assert await get(state.replicas[0].address) == 200
     await web.update(app, args=["hang"], **{**CHECKED, "health_timeout": 0.1})
@@ -302,7 +299,7 @@ async def test_server_errors_are_reported_until_the_service_recovers(cluster, we
     for path, expected in (("/error", "5xx"), ("/", "ready")):
         for _ in range(20):
             await get(address + path)
-        await until(web, lambda state, expected=expected: expected in str(state))
+        await until(web.state, lambda state, expected=expected: expected in str(state))
 
 
 @pytest.mark.slow
@@ -318,7 +315,7 @@ async def test_replica_keeps_serving_during_the_drain_time(cluster, web, app, ca
             tasks.create_task(cluster.drain(3600))
         else:
             await web.update(app, args=["good"], max_surge=int(cause == "surge"), **SERVED)
-        await until(web, lambda state: old.address not in [each.address for each in state.replicas])
+        await until(web.state, lambda state: old.address not in [each.address for each in state.replicas])
         await asyncio.sleep(0.2)
         assert await get(old.address) == 200
         cluster.node.find(int(old.process.partition("@")[0])).kill()  # an exit ends the drain time
@@ -330,7 +327,7 @@ async def test_replica_keeps_serving_during_the_drain_time(cluster, web, app, ca
 @NEEDS_PYTHON_GUESTS
 async def test_rollback_does_not_take_out_a_replica_while_another_drains(cluster, web, app):
     async def draining(number):
-        state = await until(web, lambda state: state.replicas[number].state == "stopping")
+        state = await until(web.state, lambda state: state.replicas[number].state == "stopping")
         return cluster.node.find(int(state.replicas[number].process.partition("@")[0]))
 
     await web.run(app, args=["good"], replicas=2, drain="1h", **SERVED)

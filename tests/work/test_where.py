@@ -1,12 +1,12 @@
 """`where` for queues and functions, and nodes that decline work."""
 
-import asyncio
 from unittest.mock import Mock
 
 import pytest
 from cluster_of_nodes import all_see_all
 from guests_fixtures import PYTHON_GUESTS
 from tenant_cluster import SLEEPER, TenantCluster
+from waiting import until
 
 from wetware import Node
 from wetware.admin.command_error import CommandError
@@ -52,12 +52,6 @@ async def cluster(tmp_path):
         yield cluster
 
 
-async def eventually(query, holds=bool):
-    while not holds(found := await query()):  # noqa: ASYNC110 - there is no event for it
-        await asyncio.sleep(0.02)
-    return found
-
-
 def nodes_of(*results):
     return {attempt.node for result in results for attempt in result.attempts}
 
@@ -90,7 +84,7 @@ async def test_work_waits_with_a_reason_only_until_a_node_for_it_joins(cluster, 
         await jobs.add(["a", "b"])
     await (await client.reached()).work.put("forged/program", QueueConfig("1", where=[{}]).content())
     for jobs, reason in (plain, "declines work"), (gpu, "where gpu=yes"), (forged, "list of strings"):
-        assert reason in str(await eventually(jobs.waiting))
+        assert reason in str(await until(jobs.waiting))
     assert nodes_of(*[each async for each in named.results()]) == {str(client.node)}
     with pytest.raises(NoNodeError, match="declines work"):
         await client.pool().run("1")
@@ -101,7 +95,7 @@ async def test_work_waits_with_a_reason_only_until_a_node_for_it_joins(cluster, 
         await functions.start("f", where=["name=laptop"])
     for name in "early", "late":
         await functions.start("f", name=name)
-    await eventually(lambda: functions.state("late"), lambda state: "gpu=yes" in str(state.stays))
+    await until(lambda: functions.state("late"), lambda state: "gpu=yes" in str(state.stays))
     await functions.cancel("early")
     assert not (await functions.wait("early")).ok
     assert {each.state for each in (await service.state()).replicas} == {"waiting"}
@@ -109,12 +103,12 @@ async def test_work_waits_with_a_reason_only_until_a_node_for_it_joins(cluster, 
     server = await cluster.join()
     for jobs in plain, gpu:
         assert nodes_of(*[each async for each in jobs.results()]) == {server}
-        await eventually(jobs.waiting, lambda reasons: not reasons)
-    await eventually(lambda: functions.state("late"), lambda state: state.until and not state.stays)
+        await until(jobs.waiting, lambda reasons: not reasons)
+    await until(lambda: functions.state("late"), lambda state: state.until and not state.stays)
     await functions.cancel("late")
     result = await functions.wait("late")
     assert (nodes_of(result), result.stdout) == ({server}, "cleaned\n")
-    await eventually(service.state, lambda state: state.replicas[0].state != "waiting")
+    await until(service.state, lambda state: state.replicas[0].state != "waiting")
 
     fleet = Fleet(client, list(map(NodeRow.of, await client.nodes())), 60)
     assert [row.peer for row in choose_nodes(fleet, None, 2, ())] == [server, server]
@@ -185,7 +179,7 @@ async def test_node_that_does_not_match_reports_mistakes_and_skipped_cleanup(clu
     assert "there is no secret 'mistyped'" in caplog.text
 
     name = await functions.start(CLEANS_UP, where=["gpu=yes"])
-    await eventually(lambda: functions.state(name), lambda state: state.until and not state.stays)
+    await until(lambda: functions.state(name), lambda state: state.until and not state.stays)
     await cluster.server.__aexit__(None, None, None)
     await functions.cancel(name)
     assert "without cleanup" in (await functions.wait(name)).stderr

@@ -4,8 +4,8 @@ import asyncio
 import contextlib
 
 import pytest
-from cluster_of_nodes import until
 from guests_fixtures import PYTHON_GUESTS
+from waiting import until
 from web_server import WebServer
 
 from wetware import Cluster, Http, Node
