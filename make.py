@@ -62,6 +62,12 @@ MERMAID = "11.16.0"  # the version that draws the diagrams of the documentation 
 RELEASE_TOOLS = ("hatchling==1.33.0", "ghp-import==2.1.0")
 
 ENGINE_TESTS = ("tests/wasm", "tests/node", "tests/guest")
+COMPILED_TESTS = (
+    *("base", "capnp", "cluster", "kv", "raft", "services", "serving"),  # the packages with compiled modules
+    "compat",  # modules that earlier versions generated
+    *("client", "host", "sandbox/test_direct_calls.py"),  # compiled code checks the types of their objects
+)
+TEST_COMMANDS = ("test", "integration", "compiled", "coverage", "slow")
 ADVISED_FILE_LINES = 550
 SEED_MINUTES = 30.0  # the default time that `slow` spends on further seeds
 NO_TESTS = 5  # pytest's exit code if it has selected nothing
@@ -298,7 +304,7 @@ def long_files(folder: Path) -> dict[Path, int]:
 def check(*, suites: bool = True) -> int:
     """Run all lint, format and type checks. Return the number that failed.
 
-    With `suites`, also check that every test function belongs to a suite. That check runs beside the others,
+    With `suites`, also check what the suites cover (suite_check.py). That check runs beside the others,
     and caches the tests' bytecode, which each pytest worker would otherwise spend 15 seconds compiling.
     """
     python = str(PYTHON)
@@ -352,17 +358,19 @@ def keeping_bytecode() -> dict[str, str]:
     return {**os.environ, "PYTHONDONTWRITEBYTECODE": ""}
 
 
-def pytest(arguments: list[str]) -> int:
-    """Run pytest, whose last line is its summary."""
+def pytest(arguments: list[str], **environment: str) -> int:
+    """Run pytest. Its last lines are its summary, and then the flaky cases."""
     say(shlex.join(["pytest", *arguments]))
-    return subprocess.call([str(PYTHON), "-m", "pytest", *arguments], cwd=ROOT, env=keeping_bytecode())
+    return subprocess.call(
+        [str(PYTHON), "-m", "pytest", *arguments], cwd=ROOT, env=keeping_bytecode() | environment
+    )
 
 
 def side_by_side(processors: int, *, quick: bool = False) -> list[str]:
     """Return pytest's options for a parallel run: two workers per CPU, as many tests wait.
 
     Quick tests rarely wait, and every worker must first collect all of them, so two CPUs get only three.
-    Files start in the order of collection, in which tests/support/suites.py puts the longest first.
+    Files start in alphabetical order: pytest-xdist would start those with a few long tests last.
     """
     workers = str(min(processors + 1 if quick else 2 * processors, 4))
     return ["-n", workers, "--dist", "loadfile", "--no-loadscope-reorder"] if processors > 1 else []
@@ -400,12 +408,14 @@ def setup() -> int:
 
 
 def test(arguments: list[str]) -> int:
-    """Run the checks and the quick suite. The last line of output is pytest's summary."""
+    """Run the checks and the quick suite, or the tests that `arguments` select."""
+    is_whole = all(each.startswith(("--no-rerun", "--stress=")) for each in arguments)
     # Otherwise all workers would wait for the interpreter together.
     cache = {"WW_CACHE": TEST_CACHE}
-    building = set_up("dev") if arguments else set_up("dev", interpreter=cache) or begin_interpreter(**cache)
-    failed = check(suites=not arguments)
-    code = pytest(arguments or ["--quick", *side_by_side(os.cpu_count() or 1, quick=True)])
+    building = set_up("dev", interpreter=cache) or begin_interpreter(**cache) if is_whole else set_up("dev")
+    failed = check(suites=is_whole)
+    suite = ["--quick", *side_by_side(os.cpu_count() or 1, quick=True)] if is_whole else []
+    code = pytest([*suite, *arguments])
     if building is not None:
         building.wait()  # long finished, unless its tests failed
     if failed:
@@ -430,12 +440,19 @@ def integration(arguments: list[str]) -> int:
     return pytest(["--integration", "-o", "timeout=900", *parallel, *arguments])
 
 
-def durations(paths: list[str]) -> int:
-    """Run the quick and integration suites, and update the record of their CPU times."""
-    prepare_all_tests()
-    options = ["--record-durations", "-o", "timeout=900", *side_by_side(os.cpu_count() or 1), *paths]
-    # In this order, the functions that have left the integration suite count in the quick suite's files.
-    return combined([pytest([suite, *options]) for suite in ("--integration", "--quick")])
+def compiled(arguments: list[str]) -> int:
+    """Build the compiled modules, check that build, and run their packages' quick tests with it."""
+    set_up("dev")
+    begin_interpreter(WW_CACHE=TEST_CACHE).wait()
+    reruns = [each for each in arguments if each == "--no-rerun"]
+    code = pytest(["--slow", "-m", "nightly", "-o", "timeout=3600", *reruns, "tests/test_compiled.py"])
+    package = BUILD / "compiled"
+    options = ["-o", f"pythonpath={package.relative_to(ROOT)} tests/support", "-m", "not interpreted"]
+    is_quick = "--integration" not in arguments
+    options += ["--quick"] if is_quick else ["-o", "timeout=900"]
+    options += side_by_side(os.cpu_count() or 1, quick=is_quick)
+    places = [f"tests/{name}" for name in COMPILED_TESTS]
+    return code or pytest([*options, *places, *arguments], PYTHONPATH=str(package))
 
 
 def combined(codes: list[int]) -> int:
@@ -485,7 +502,7 @@ def newest(arguments: list[str]) -> int:
     for path, text in zip(files, with_engine(version, *texts), strict=True):
         path.write_text(text, encoding="utf-8")
     say(f"testing the engine with wasmtime {version}")
-    chosen = arguments or [*ENGINE_TESTS, *side_by_side(os.cpu_count() or 1)]
+    chosen = arguments or ["--slow", "-m", "not nightly", *ENGINE_TESTS, *side_by_side(os.cpu_count() or 1)]
     return subprocess.call([python, "-m", "pytest", *chosen], cwd=copy)
 
 
@@ -503,14 +520,13 @@ def slow_suites(tests: Path) -> dict[str, Path]:
     return suites
 
 
-def slow(names: list[str], extra: list[str], *, minutes: float = SEED_MINUTES, one_case: bool = False) -> int:
-    """Run the slow suites, all or those named: one case of each function, the other cases, further seeds.
+def slow(names: list[str], extra: list[str], *, minutes: float = SEED_MINUTES) -> int:
+    """Run the slow and nightly tests of all suites or of those named, and then further seeds.
 
     Args:
         names: the suites, or none for all.
         extra: arguments for pytest.
         minutes: the time after which no test with a further seed starts.
-        one_case: stop after one case of each function.
     """
     suites = slow_suites(ROOT / "tests")
     unknown = [name for name in names if name not in suites]
@@ -520,11 +536,7 @@ def slow(names: list[str], extra: list[str], *, minutes: float = SEED_MINUTES, o
     places = [str(suites[name].relative_to(ROOT)) for name in names or suites]
     # The default per-test timeout is sized for quick tests.
     options = ["--slow", "-o", "timeout=3600", *side_by_side(os.cpu_count() or 1), *places, *extra]
-    if one_case:
-        return pytest(["--slow-part=first", *options])
-    # A named suite runs in one part, so that its fixtures, such as the compiled modules, are built once.
-    parts = [["-m", "slow"]] if names else [["--slow-part=first"], ["--slow-part=rest"]]
-    codes = [pytest([*part, *options]) for part in parts]
+    codes = [pytest(["-m", "slow", *options])]
     stop_at, number = time.time() + 60 * minutes, 1
     while time.time() < stop_at:
         codes.append(pytest([f"--seed-round={number}", f"--stop-at={stop_at:.0f}", *options]))
@@ -703,13 +715,11 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     commands.add_parser("gateway", help="serve sandboxes with bash over HTTP; `ww gateway` options follow --")
     commands.add_parser("test", help="lint, types and the quick tests; pytest arguments follow --")
     commands.add_parser("integration", help="the integration suite; pytest arguments follow --")
-    durations_parser = commands.add_parser("durations", help="record the CPU times that decide what is quick")
-    durations_parser.add_argument("names", nargs="*", metavar="PATH", help="a test file or folder")
+    commands.add_parser("compiled", help="quick tests with the compiled modules; pytest arguments follow --")
     commands.add_parser("coverage", help="the tests that are not marked slow, with a coverage report")
     commands.add_parser("check", help="lint, formatting, types, and that every test is in a suite")
     slow_parser = commands.add_parser("slow", help="all slow and nightly tests, or the named suites")
     slow_parser.add_argument("names", nargs="*", metavar="SUITE")
-    slow_parser.add_argument("--one-case", action="store_true", help="only one case of each test function")
     slow_parser.add_argument(
         "--minutes",
         type=float,
@@ -731,10 +741,23 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     )
     data_parser.add_argument("names", nargs="*", metavar="GROUP", help="a group of native/recipes, or all")
     commands.add_parser("clean", help="remove .venv, build, dist and tool caches")
-    parsed = parser.parse_args(arguments, argparse.Namespace(names=[], extra=extra))
-    passing_on = {"test", "integration", "coverage", "slow", "bench", "newest", "data", "gateway", "release"}
+    for name in TEST_COMMANDS:
+        commands.choices[name].add_argument(
+            "--no-rerun", action="store_true", help="fail on any failure, instead of confirming it first"
+        )
+        commands.choices[name].add_argument(
+            "--stress", type=int, metavar="N", help="run each case N times, with random stalls"
+        )
+    parsed = parser.parse_args(
+        arguments, argparse.Namespace(names=[], extra=extra, no_rerun=False, stress=None)
+    )
+    passing_on = {*TEST_COMMANDS, "bench", "newest", "data", "gateway", "release"}
     if extra and parsed.command not in passing_on:
         parser.error(f"{parsed.command} does not accept arguments after --")
+    if parsed.no_rerun:
+        extra.append("--no-rerun")
+    if parsed.stress is not None:
+        extra.append(f"--stress={parsed.stress}")
     return parsed
 
 
@@ -752,10 +775,10 @@ def main(arguments: list[str]) -> int:
         return integration(extra)
     if command == "coverage":
         return coverage(extra)
-    if command == "durations":
-        return durations(names)
+    if command == "compiled":
+        return compiled(extra)
     if command == "slow":
-        return slow(names, extra, minutes=parsed.minutes, one_case=parsed.one_case)
+        return slow(names, extra, minutes=parsed.minutes)
     if command == "bench":
         return bench(names, extra)
     if command == "newest":

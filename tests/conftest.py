@@ -6,13 +6,28 @@ import signal
 from pathlib import Path
 
 import pytest
+from guest_sources import read_guest_sources_once
 from guests_fixtures import c_program, go_module, go_program, py_component, python_extension, wat_program
 from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
 from node_fleet import Fleet
+from timers import GENEROUS_SECONDS, set_timers
+
+from wetware import Node
+from wetware.cli.main import GC_THRESHOLD
 
 __all__ = ["c_program", "go_module", "go_program", "py_component", "python_extension", "wat_program"]
 
-pytest_plugins = ["suites", "both_modes", "wetware.testing"]
+pytest_plugins = [
+    "suites",
+    "suite_check",
+    "reruns",
+    "stress",
+    "leaks",
+    "forking",
+    "shared_nodes",
+    "wetware.testing",
+]
 
 # Cache compiled programs in the repository's build directory, not in the user's cache.
 os.environ["WW_CACHE"] = str(Path(__file__).parent.parent / "build" / "cache")
@@ -36,9 +51,23 @@ def fleet(tmp_path):
 
 
 @pytest.fixture
-def patient(monkeypatch):
-    """Give interruptions as much time as a loaded machine needs."""
-    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
+def node_class():
+    """Provide the default for the parameter of `ON_BOTH_NODES`."""
+    return Node
+
+
+@pytest.fixture(scope="session", autouse=True)
+def generous_timers():
+    """Make the product's timers generous, and provide their real values."""
+    return set_timers(GENEROUS_SECONDS)
+
+
+@pytest.fixture
+def real_timers(generous_timers, real_processes):
+    """Give the product's timers their real values, for a test that is about them."""
+    set_timers(generous_timers)
+    yield
+    set_timers(GENEROUS_SECONDS)
 
 
 def pytest_configure(config):
@@ -49,6 +78,11 @@ def pytest_configure(config):
         signal.signal(signal.SIGHUP, signal.SIG_DFL)
     if config.getoption("--slow"):
         settings.load_profile("slow")
+    else:
+        # Hypothesis would parse all our imported modules for literals. That takes seconds in each worker, and
+        # the examples would depend on which tests ran before.
+        providers.is_local_module_file = lambda _: False
+    gc.set_threshold(GC_THRESHOLD)  # as in `ww`
 
 
 @pytest.hookimpl(wrapper=True)
@@ -64,3 +98,4 @@ def pytest_collection_finish():
     # Collected tests live until the end. Unless frozen, each full garbage collection spends 0.5 s on them.
     gc.collect()
     gc.freeze()
+    read_guest_sources_once()

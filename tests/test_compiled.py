@@ -1,4 +1,4 @@
-"""The compiled modules follow the rules for compilation and pass their packages' tests."""
+"""The compiled modules follow the rules for compilation. `make.py compiled` runs the nightly tests."""
 
 import ast
 import os
@@ -16,11 +16,6 @@ sys.path.insert(0, str(ROOT / "build_hooks"))
 import compiled_modules  # noqa: E402
 from compiled_modules import MODULES  # noqa: E402
 
-# The tests of packages with compiled modules, and of modules that earlier versions generated.
-SUITES = ["compat", *sorted({module.partition("/")[0] for module in MODULES})]
-# Uncompiled code that passes its own objects to compiled code, which checks their types.
-SUITES += ["client", "host", "sandbox/test_direct_calls.py"]
-
 
 def classes(module):
     tree = ast.parse((ROOT / "src" / "wetware" / module).read_text())
@@ -30,6 +25,12 @@ def classes(module):
 def test_listed_modules_exist_and_are_unique():
     assert len(set(MODULES)) == len(MODULES)
     assert [module for module in MODULES if not (ROOT / "src" / "wetware" / module).is_file()] == []
+
+
+@pytest.mark.slow
+def test_every_package_with_compiled_modules_is_tested_with_them():
+    tested = runpy.run_path(str(ROOT / "make.py"))["COMPILED_TESTS"]
+    assert {module.partition("/")[0] for module in MODULES} <= set(tested)
 
 
 @pytest.mark.parametrize("module", MODULES)
@@ -47,6 +48,7 @@ def test_compiled_dataclasses_are_marked_so_that_they_can_be_pickled(module):
             )
 
 
+@pytest.mark.slow
 def test_compiled_base_classes_of_uncompiled_classes_allow_interpreted_subclasses():
     """Otherwise creating an instance of the subclass raises `TypeError`, but only in a compiled build."""
     sealed = {
@@ -156,23 +158,3 @@ def test_weak_references_are_cleared_with_their_objects(package):
         check=False,
     )
     assert (done.returncode, done.stderr) == (0, "")
-
-
-@pytest.mark.nightly
-@pytest.mark.parametrize("part", ["--quick", "--integration"])
-def test_existing_test_suites_also_pass_with_the_compiled_modules(package, part):
-    """Each case runs in parallel: the cases of this file run one after the other."""
-    paths = os.pathsep.join([str(package), str(ROOT / "tests" / "support")])
-    options = ["-o", f"pythonpath={package} tests/support", "-m", "not slow and not interpreted", "-q", part]
-    side_by_side = runpy.run_path(str(ROOT / "make.py"))["side_by_side"]
-    options += side_by_side(os.cpu_count() or 1, quick=part == "--quick")
-    done = subprocess.run(
-        [sys.executable, "-m", "pytest", *options, *(f"tests/{suite}" for suite in SUITES)],
-        cwd=ROOT,
-        env=os.environ | {"PYTHONPATH": paths},
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    assert done.returncode == 0, done.stdout[-20_000:]
-    assert re.search(r"\d+ passed", done.stdout)

@@ -95,6 +95,7 @@ def test_documentation_contains_runnable_examples_in_both_python_and_shell():
     assert {"python", "sh"} <= {param.values[0] for param in RUNNABLE}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
 def test_code_blocks_are_closed_and_name_their_language(document):
     text = document.read_text(encoding="utf-8")
@@ -103,6 +104,7 @@ def test_code_blocks_are_closed_and_name_their_language(document):
         assert found[1] in LANGUAGES, found[0][:40]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
 def test_relative_links_point_to_existing_files(document):
     for target in re.findall(r"\]\(([^)#]+)(?:#[^)]*)?\)", document.read_text(encoding="utf-8")):
@@ -116,6 +118,7 @@ def anchors_of(document):
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
+@pytest.mark.slow
 def test_links_to_sections_point_to_existing_headings():
     links = [
         (document, target, anchor)
@@ -133,6 +136,7 @@ def test_links_to_sections_point_to_existing_headings():
     assert broken == []
 
 
+@pytest.mark.slow
 def test_pages_that_help_texts_errors_and_comments_name_exist():
     patterns = ("src/**/*.py", "examples/**/*.py", "native/*.py", "benchmarks/*.py", "deploy/*.*", "make.py")
     named = {
@@ -148,6 +152,7 @@ def test_pages_that_help_texts_errors_and_comments_name_exist():
     ] == []
 
 
+@pytest.mark.slow
 def test_generated_pages_match_the_code():
     pages = runpy.run_path(str(ROOT / "docs" / "generate.py"))["pages"]()
     stale = [path.name for path, content in pages.items() if path.read_text(encoding="utf-8") != content]
@@ -171,6 +176,7 @@ def page(name):
     return (ROOT / "docs" / name).read_text(encoding="utf-8")
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(400)  # it may have to build the guest interpreter
 @NEEDS_PYTHON_GUESTS
 def test_quickstart_examples_run_in_one_session(shell):

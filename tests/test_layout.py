@@ -5,7 +5,11 @@ from collections import Counter
 from functools import cache
 from pathlib import Path
 
+import pytest
+
 import wetware
+
+pytestmark = pytest.mark.slow
 
 SRC = Path(__file__).parent.parent / "src" / "wetware"
 

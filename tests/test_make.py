@@ -31,7 +31,8 @@ def make():
         ("bench engine -- --quick", "bench", ["engine"], ["--quick"]),
         ("newest -- tests/wasm", "newest", [], ["tests/wasm"]),
         ("slow raft --minutes 5", "slow", ["raft"], []),
-        ("durations tests/cli", "durations", ["tests/cli"], []),
+        ("compiled --no-rerun", "compiled", [], ["--no-rerun"]),
+        ("test --stress 5 -- tests/cli", "test", [], ["tests/cli", "--stress=5"]),
         ("docs", "docs", [], []),
         ("clean", "clean", [], []),
     ],
@@ -203,14 +204,16 @@ def slow_runs(make, monkeypatch):
     return runs
 
 
-def test_slow_runs_one_case_of_each_function_then_the_rest_then_seeds_for_the_stated_time(make, slow_runs):
+def test_slow_runs_the_marked_tests_and_then_seeds_for_the_stated_time(make, slow_runs):
     assert make.slow([], [], minutes=2) == 0
-    assert slow_runs == ["--slow-part=first", "--slow-part=rest", "--seed-round=1", "--seed-round=2"]
+    assert slow_runs == ["-m", "--seed-round=1", "--seed-round=2"]
 
 
-def test_slow_can_stop_after_one_case_of_each_function(make, slow_runs):
-    assert make.slow(["raft"], [], one_case=True) == 0
-    assert slow_runs == ["--slow-part=first"]
+def test_quick_suite_stays_whole_without_reruns(make, slow_runs, monkeypatch):
+    monkeypatch.setattr(make, "set_up", lambda *_, **__: SimpleNamespace(wait=lambda: 0))
+    monkeypatch.setattr(make, "check", lambda suites: not suites)
+    assert make.main(["test", "--no-rerun"]) == 0
+    assert slow_runs == ["--quick"]
 
 
 @pytest.mark.parametrize(("codes", "code"), [([0, 5], 0), ([1, 0, 5], 1), ([5, 5], 5), ([0, -9], -9)])

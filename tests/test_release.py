@@ -45,6 +45,7 @@ def test_contributing_lists_every_name_to_register():
     assert [group for group in GROUPS if f"`wetware-{group}`" not in section] == []
 
 
+@pytest.mark.slow
 def test_no_document_or_source_installs_an_unpublished_name():
     for command in ("pip install 'wetware[data]'", "pip install -U wetware", "pip install '.[mcp,plots]'"):
         assert INSTALLS_BY_NAME.search(command)
@@ -69,6 +70,7 @@ def test_advice_for_missing_etcd_libraries_installs_the_extras_requirement(monke
         import_etcd_libraries()
 
 
+@pytest.mark.slow
 def test_workflow_calls_only_local_commands_and_needs_no_setup():
     workflow = (ROOT / ".github/workflows/release.yml").read_text(encoding="utf-8")
     required, optional = workflow.split("\n  pypi:")

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 SOURCES = Path(__file__).parent.parent / "src"
 # The standard library is imported first, because it would load the other system's modules.
 PRETEND = """
@@ -62,6 +64,7 @@ def test_each_public_name_works_or_raises_the_same_clear_error(tmp_path, system,
     assert ("connect" not in errors) == ("wetware.connect" in message) == has_client
 
 
+@pytest.mark.usefixtures("real_processes")
 @pytest.mark.parametrize(
     ("system", "command"), [("darwin", "run a.wat"), ("darwin", "inspect a.wat"), ("win32", "ps")]
 )

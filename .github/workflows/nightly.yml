@@ -59,9 +59,15 @@ jobs:
           repository: WebAssembly/wasi-testsuite
           ref: prod/testsuite-base
           path: build/wasi-testsuite
-      - run: WASI_TESTSUITE="$PWD/build/wasi-testsuite" python3 make.py slow "$SUITE"
+      - run: WASI_TESTSUITE="$PWD/build/wasi-testsuite" python3 make.py slow "$SUITE" -- --real-processes
         env:
           SUITE: ${{ matrix.suite }}
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: flaky-${{ matrix.suite }}
+          path: build/flaky
+          if-no-files-found: ignore
 
   packages: # these suites skip the tests of every extra that is not installed
     runs-on: ubuntu-24.04

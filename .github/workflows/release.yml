@@ -23,8 +23,10 @@ jobs:
           python-version: "3.11"
       - if: github.event_name == 'push'
         run: python3 make.py release check -- --tag "$GITHUB_REF_NAME"
-      - run: python3 make.py test
-      - run: python3 make.py slow compiled
+      - run: python3 make.py test --no-rerun
+      - run: python3 make.py integration --no-rerun
+      - run: python3 make.py compiled --no-rerun
+      - run: python3 make.py compiled --no-rerun -- --integration
 
   extras:
     strategy:
@@ -38,7 +40,7 @@ jobs:
           python-version: "3.14"
       - run: sudo apt-get update && sudo apt-get install --yes f2c gcc make patch pkg-config
       - run: python3 make.py data all -- --portable
-      - run: python3 make.py slow native --minutes 0 -- -k test_installed_extras
+      - run: python3 make.py slow native --no-rerun --minutes 0 -- -k test_installed_extras
       - uses: actions/upload-artifact@v4
         with:
           name: extras-${{ matrix.runner }}

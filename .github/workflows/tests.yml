@@ -25,6 +25,12 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends etcd-server
       - run: python3 make.py check
       - run: python3 make.py coverage
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: flaky-${{ matrix.python }}
+          path: build/flaky
+          if-no-files-found: ignore
       - uses: actions/upload-artifact@v4
         with:
           name: coverage-${{ matrix.python }}
@@ -52,14 +58,25 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.13"
-      - run: python3 make.py slow compiled
+      - run: python3 make.py compiled
+      - run: python3 make.py compiled -- --integration
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: flaky-compiled
+          path: build/flaky
+          if-no-files-found: ignore
 
   integration:
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.12", "3.13", "3.14"]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     # Debian has chromium as a plain package, and network namespaces need root and these privileges.
     container:
-      image: python:3.13-bookworm
+      image: python:${{ matrix.python }}-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
@@ -74,3 +91,9 @@ jobs:
       - run: apt-get update && apt-get install -y --no-install-recommends chromium etcd-server iproute2 nftables nginx redis-server
       - run: .ci/rust-toolchain build/rust && echo "$PWD/build/rust/bin" >> "$GITHUB_PATH"
       - run: python3 make.py integration
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: flaky-integration-${{ matrix.python }}
+          path: build/flaky
+          if-no-files-found: ignore

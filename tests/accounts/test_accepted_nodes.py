@@ -110,6 +110,7 @@ async def test_every_query_of_a_view_omits_unaccepted_members(world):
         assert found.result.which == "nothing"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("restricted_later", [False, True])
 async def test_failover_keeps_to_the_nodes_that_the_first_node_accepts(world, monkeypatch, restricted_later):
     if restricted_later:

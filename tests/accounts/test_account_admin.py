@@ -24,6 +24,7 @@ async def usage(operator):
     return {entry.name: {each.resource: each.used for each in entry.usage} for entry in entries}
 
 
+@pytest.mark.slow
 async def test_purge_deletes_one_account_and_leaves_the_others(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT, root='grant = ["accounts"]') as cluster:
         ada, bob, root = [await cluster.login(name) for name in cluster.keys]
@@ -40,6 +41,7 @@ async def test_purge_deletes_one_account_and_leaves_the_others(tmp_path):
         assert await ada.blobs.list() == []
 
 
+@pytest.mark.slow
 async def test_policy_change_revokes_only_the_accounts_that_lose_a_grant(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT, cleo='grant = "all"') as cluster:
         ada, bob, cleo = [await cluster.login(name) for name in cluster.keys]

@@ -29,6 +29,7 @@ def ww(tmp_path, monkeypatch, capsys):
     return run
 
 
+@pytest.mark.slow
 async def test_purge_needs_confirmation_and_reaches_every_node(tmp_path, ww):
     cluster = TenantCluster(tmp_path, 2, {"root": 'grant = "all"', "ada": f"{TENANT}\nlimits.blobs = 100"})
     cluster.keys["root"] = account_key()
@@ -105,6 +106,7 @@ async def test_old_cluster_key_cannot_be_dropped_while_a_secret_still_needs_it(t
         assert (await ww("cluster", "key", "rotate", "--drop"))[0] == 0
 
 
+@pytest.mark.slow
 async def test_operator_lists_the_work_and_processes_of_other_accounts(tmp_path, ww):
     cluster = TenantCluster(tmp_path, 2, {"root": 'grant = "all"', "ada": TENANT, "bob": TENANT})
     cluster.keys["root"] = account_key()
@@ -144,6 +146,7 @@ async def test_operator_lists_the_work_and_processes_of_other_accounts(tmp_path,
         assert (code, "cannot list the work of the account bob" in text) == (1, True)
 
 
+@pytest.mark.slow
 async def test_nodes_refuse_the_account_options_to_a_tenant(tmp_path, ww):
     cluster = TenantCluster(tmp_path, 1, {"ada": TENANT, "bob": TENANT})
     cluster.keys["ada"] = account_key()

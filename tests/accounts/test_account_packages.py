@@ -143,6 +143,7 @@ def test_memory_of_pip_is_bounded(index, monkeypatch):
         fetch_index_wheels(["first"])
 
 
+@pytest.mark.slow
 def test_only_the_end_of_long_warnings_from_pip_is_kept(tmp_path, monkeypatch):
     (tmp_path / "pip.py").write_text("raise SystemExit('a' * 10_000_000 + 'the reason')")
     install_for_helpers(monkeypatch, tmp_path, "pip")

@@ -53,6 +53,7 @@ async def test_blob_shared_by_two_accounts_is_deleted_only_after_both_release_it
         assert (await cluster.blob_store()).cids() == []
 
 
+@pytest.mark.slow
 async def test_tenant_can_read_its_own_blobs_on_any_node_but_needs_a_grant_to_read_shared_blobs(tmp_path):
     reader = 'grant = ["tenant", "blobs:read"]'
     async with tenant_cluster(tmp_path, 2, ada=TENANT, bob=reader, root='grant = "all"') as cluster:

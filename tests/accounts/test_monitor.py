@@ -14,6 +14,7 @@ async def queues(monitor, **query):
     return [(row["owner"], row["name"]) for row in rows]
 
 
+@pytest.mark.slow
 async def test_monitoring_shows_all_queues_to_an_operator_and_only_their_own_queues_to_other_accounts(
     tmp_path,
 ):

@@ -105,6 +105,7 @@ async def test_policy_isolates_every_spawn_of_an_account_whatever_it_requests(tm
         assert started == [False, True, True, True, True]
 
 
+@pytest.mark.slow
 async def test_new_requirement_ends_the_accounts_shared_processes(tmp_path, started, caplog):
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
         for name in cluster.keys:

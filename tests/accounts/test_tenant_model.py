@@ -13,6 +13,8 @@ from wetware.schema.capstore_capnp import VersionedStore
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.core.manifest import Entry, Manifest
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("a", "b", "cluster/a")
 CONTENTS = [bytes([number]) * 4000 for number in range(1, 5)]
 CIDS = {c: Manifest([Entry("", len(c), digest_of(c))], directory=False).cid for c in CONTENTS}

@@ -7,18 +7,14 @@ from unittest import mock
 import pytest
 from agent_adapters import ADAPTERS, ASYNC_ADAPTERS
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
 from wetware.wasm.python.wheels import read_wheel
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 every_adapter = pytest.mark.parametrize("adapter", ADAPTERS)
 every_async_adapter = pytest.mark.parametrize("adapter", ASYNC_ADAPTERS)
-
-
-@pytest.fixture(autouse=True)
-def _patient(monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
 
 
 def price(item: str) -> float:
@@ -46,7 +42,6 @@ async def test_session_survives_a_step_that_exceeds_its_limit(adapter, limit, so
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @every_adapter
 async def test_session_that_has_used_its_budget_restarts_with_its_tools(adapter):
     async with adapter({"price": price}, limits={"cpu": 1}) as agent:
@@ -54,6 +49,7 @@ async def test_session_that_has_used_its_budget_restarts_with_its_tools(adapter)
         assert "(2.5, False)" in (await agent.ask(f"{agent.before_tool}price('tea'), 'x' in dir()")).text
 
 
+@pytest.mark.slow
 @every_adapter
 async def test_no_value_breaks_the_host(adapter):
     odd = "type('Odd', (), {'__repr__': lambda _: chr(0xd83d), '_repr_svg_': lambda _: chr(0xd83d)})()"
@@ -164,7 +160,6 @@ async def test_parallel_calls_run_in_order(adapter):
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @every_adapter
 async def test_notebook_line_installs_only_a_listed_package(adapter, tmp_path, monkeypatch):
     wheel = make_wheel(tmp_path, "leaf", files={"leaf.py": "N = 41001"})

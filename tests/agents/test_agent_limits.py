@@ -1,6 +1,7 @@
 """The default limits of agents' sessions and of the gateway's sandboxes, and how a policy lowers them."""
 
 import pytest
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Cluster, Limits, Node, Policy, connect
 from wetware.agents.answers import Attachment, describe_attachments
@@ -11,6 +12,8 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LimitError
 from wetware.sandbox.agent_limits import AGENT_LIMITS, with_agent_defaults
 from wetware.tokens.templates import BUILT_IN_TEMPLATE, Template
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 MIB = 1 << 20
 WRITE = "import os\nwith open('big', 'wb') as f: f.truncate({} << 20)\nos.remove('big')"
@@ -54,6 +57,7 @@ def test_a_template_keeps_the_limits_that_it_names():
     assert limits(named, memory="8GiB") == (256 * MIB, MIB, 64)
 
 
+@pytest.mark.slow
 async def test_a_session_has_room_for_a_repository(tmp_path):
     async with Node(blob_dir=tmp_path) as node, AsyncSession(node) as session:
         assert "2 GiB of memory, 8 MiB of output, 5 m 0 s of elapsed" in session.description

@@ -5,13 +5,16 @@ import sys
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY, SHARED_TOO
 
 from wetware.agents.options import describe_sandbox, limits_of_single_run
 from wetware.agents.session import Session, format_result
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 
+@SHARED_TOO
+@pytest.mark.slow
 def test_session_restarts_after_system_exit_and_keeps_its_tools():
     async def double(number):
         return 2 * number
@@ -55,6 +58,7 @@ def test_tool_can_use_a_second_session():
         assert session.run("evaluate('6 * 7')").value == 42
 
 
+@pytest.mark.slow
 def test_forked_child_can_neither_use_nor_close_an_inherited_session():
     source = """
 import os, wetware

@@ -11,7 +11,7 @@ from memory_cluster import Cluster
 from wetware import Node
 from wetware.agents.async_session import AsyncSession, run_single_step
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.one_mode]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 SPIN = bytes(
     wasmtime.wat2wasm('(module (memory (export "memory") 1) (func (export "_start") (loop (br 0))))')
 )
@@ -53,8 +53,7 @@ async def is_remedy_named(step):
 
 
 @pytest.mark.nightly
-async def test_timeout_names_shared_mode_only_if_isolation_has_slowed_the_step(monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
+async def test_timeout_names_shared_mode_only_if_isolation_has_slowed_the_step():
     async with Cluster() as cluster:
         node = (await cluster.client()).node
         async with node.interpreter(isolation="auto", files={"spin": SPIN}) as python:

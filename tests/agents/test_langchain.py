@@ -2,8 +2,9 @@
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.filterwarnings("ignore")]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.filterwarnings("ignore"), OTHER_MODE_NIGHTLY]
 pytest.importorskip("langchain", reason="needs langchain, which `make.py integration` installs")
 
 
@@ -74,7 +75,7 @@ async def test_config_reaches_a_tool_and_its_tool_exception_reaches_the_model(as
         )
 
 
-def test_parallel_calls_run_in_the_order_of_the_message_even_if_the_first_starts_last(monkeypatch):
+def test_parallel_calls_run_in_the_order_of_the_message_even_if_the_first_starts_last():
     import time
 
     from langchain.agents import create_agent
@@ -87,7 +88,6 @@ def test_parallel_calls_run_in_the_order_of_the_message_even_if_the_first_starts
         time.sleep(0.2 * (2 - int(request.tool_call["id"])))
         return handler(request)
 
-    monkeypatch.setattr("wetware.agents.call_order.PATIENCE_SECONDS", 60)
     model = scripted("x = [0]", "x.append(1)", "x")
     first, *others, last = model.messages
     first.tool_calls += [each.tool_calls[0] for each in others]

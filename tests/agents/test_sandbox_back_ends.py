@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware.wasm.python.command_files import shell_commands
 
@@ -25,6 +26,7 @@ pytestmark = [
         not all(map(find_spec, ("deepagents", "langchain_tests", "inspect_ai"))),
         reason="needs the frameworks that `make.py integration` installs",
     ),
+    OTHER_MODE_NIGHTLY,
 ]
 
 FAIL_WITH_NATIVE_BASH = {

@@ -2,8 +2,14 @@
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.filterwarnings("ignore::DeprecationWarning")]
+pytestmark = [
+    *PYTHON_GUESTS,
+    pytest.mark.slow,
+    pytest.mark.filterwarnings("ignore::DeprecationWarning"),
+    OTHER_MODE_NIGHTLY,
+]
 smolagents = pytest.importorskip(
     "smolagents", reason="needs smolagents, which `make.py integration` installs"
 )

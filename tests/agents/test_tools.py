@@ -11,13 +11,14 @@ from decimal import Decimal
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY, SHARED_TOO
 
 from wetware import Node
 from wetware.agents import tools as tools_module
 from wetware.agents.tools import Tools
 from wetware.base.plain_values import pack_image
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 PLACES = """
 import asyncio
@@ -32,8 +33,8 @@ found + [await asyncio.to_thread(size, "abcde")]
 
 
 @pytest.fixture
-async def node():
-    async with Node() as running:
+async def node(shared_node):
+    async with shared_node(Node) as running:
         yield running
 
 
@@ -52,15 +53,16 @@ def call(tool, *args, **named):
     return tools.capabilities["_call_tool"]("tool", list(args), named)
 
 
+@pytest.mark.slow
 async def test_tool_is_callable_after_await_in_coroutines_and_in_threads(node):
     async with interpreter(node, {"size": len}) as python:
         result = await python.run(PLACES)
     assert (result.stderr, result.value) == ("", [1, 2, 300_000, 3, 4, 5])
 
 
+@SHARED_TOO
 @pytest.mark.slow
 @pytest.mark.parametrize("before", ["", "import asyncio\nawait asyncio.sleep(0)\n"])
-@pytest.mark.usefixtures("patient")
 async def test_interrupt_cancels_an_async_tool_and_keeps_the_session(node, before, monkeypatch):
     cancelled, limit, loop = threading.Event(), asyncio.timeout(None), asyncio.get_running_loop()
 
@@ -80,6 +82,7 @@ async def test_interrupt_cancels_an_async_tool_and_keeps_the_session(node, befor
         assert (await python.run("size('ab')")).value == 2
 
 
+@pytest.mark.slow
 async def test_model_sees_wrong_arguments_and_reported_errors_but_no_others(node):
     def orders(customer: str, key="secret"):
         raise {"ada": TimeoutError("try later \ud800"), "bob": TypeError(key)}[customer.lower()]
@@ -117,6 +120,7 @@ async def test_tool_gets_all_annotated_types_only_with_call_in(call_in, expected
     assert await tools.capabilities["_call_tool"]("kind", [["a"]], {}) == expected
 
 
+@SHARED_TOO
 async def test_tool_runs_in_the_context_of_each_step():
     user, tools = contextvars.ContextVar("user"), Tools()
     tools.define({"who": lambda: [user.get(), tools.is_calling]})
@@ -130,6 +134,7 @@ def invoice(day: date, prices: list[Decimal]):
     return {day.replace(day=9): sum(prices)}
 
 
+@pytest.mark.slow
 async def test_dates_and_decimals_cross_tools_capabilities_and_variables_alike(node):
     start = "from decimal import Decimal\n"
     use, given = "invoice(day, [Decimal('0.10')] * 3)", {"day": date(2030, 1, 2)}
@@ -140,6 +145,7 @@ async def test_dates_and_decimals_cross_tools_capabilities_and_variables_alike(n
         assert (await python.run(start + use)).value == direct.value == {"2030-01-09": "0.30"}
 
 
+@SHARED_TOO
 @pytest.mark.parametrize("price", ["1e999999999", "NaN", "cheap"])
 async def test_unreasonable_decimal_is_not_restored(price):
     with pytest.raises(TypeError, match="prices must be a Decimal"):
@@ -157,6 +163,7 @@ async def test_only_numeric_arrays_are_restored():
         await call(transpose, ["text"])
 
 
+@pytest.mark.slow
 async def test_image_arrives_as_an_image_or_without_pillow_as_a_png_file(node, tmp_path):
     pillow = pytest.importorskip("PIL.Image")
     assert await call(lambda image: image.getpixel((1, 0)), pack_image("RGB", 2, 1, b"abcdef")) == [*b"def"]
@@ -166,6 +173,7 @@ async def test_image_arrives_as_an_image_or_without_pillow_as_a_png_file(node, t
         assert image.tobytes() == b"abcd"
 
 
+@SHARED_TOO
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
@@ -195,6 +203,7 @@ async def test_images_share_a_limit_until_their_call_ends(monkeypatch):
     assert await send(2) == await send(2) == 2
 
 
+@SHARED_TOO
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("framework", ["langchain_core.tools", "smolagents"])
@@ -218,6 +227,7 @@ async def test_tool_of_a_framework_is_described_and_checked(framework):
         await call(tool, "a", times=3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "use", ["gather(echo(1))", "gather(echo({}))", "create_task(echo(1))", "wait_for(echo(1), 9)"]
 )

@@ -22,11 +22,6 @@ SESSIONS = pytest.mark.parametrize("place", ["local", "session"])
 EXIT = "import os; os._exit(3)"
 
 
-@pytest.fixture(autouse=True)
-def patient(monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
-
-
 @pytest.fixture
 def name():
     return f"test-{secrets.token_hex(8)}"

@@ -116,8 +116,7 @@ def test_closing_does_not_wait_for_a_function_that_uses_the_sandbox():
 
 
 @pytest.mark.slow
-async def test_async_functions_run_on_the_callers_loop_and_cancelling_keeps_the_state(monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
+async def test_async_functions_run_on_the_callers_loop_and_cancelling_keeps_the_state():
     started = asyncio.Event()
 
     async def begin():

@@ -18,6 +18,7 @@ async def collected(pieces):
     return [line async for line in lines(read)]
 
 
+@pytest.mark.slow
 @given(st.lists(st.text("a\r\n\x0b", min_size=1).map(str.encode)))
 def test_chunks_are_split_into_the_same_lines_as_a_binary_file(pieces):
     import asyncio

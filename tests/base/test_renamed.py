@@ -60,6 +60,7 @@ def test_policy_is_rejected_if_it_sets_a_leash_rule_under_both_its_old_and_its_n
         Policy.parse("[login.leash.http]\nmost = 5\nmax_calls = 6")
 
 
+@pytest.mark.slow
 def test_documentation_lists_every_renamed_keyword():
     used = {
         pair

@@ -72,6 +72,7 @@ def test_packaged_guests_match_their_sources():
 SMALL = {"counting": 1000, "sieve": 1000, "matrix": 12, "nbody": 50, "json": 1, "sha256": 3}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("guest", ["c.wasm", "rust.wasm"])
 async def test_guests_produce_the_same_output_as_the_python_program(guest):
     assert SMALL.keys() == KERNELS.keys()
@@ -123,6 +124,7 @@ def test_numbers_are_rounded_to_significant_digits():
     ]
 
 
+@pytest.mark.slow
 def test_html_report_is_self_contained():
     pytest.importorskip("matplotlib")
     text = page({"python": "3.11", "load": 0.1, "processors": 2}, [section()])
@@ -210,6 +212,7 @@ def test_observer_records_event_loop_callbacks(tmp_path, monkeypatch):
 # --- the guard
 
 
+@pytest.mark.slow
 async def test_no_performance_counter_exceeds_the_committed_baseline():
     committed = json.loads(guard.BASELINE_PATH.read_text()).get(guard.interpreter_description())
     if committed is None:

@@ -91,6 +91,7 @@ async def test_large_call_and_its_results_are_forwarded_in_steps_and_in_order(mo
             await echo.any(value=pointers(10_001, shape))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["eof", "lost", "malformed"])
 async def test_messages_behind_a_forwarded_one_are_handled_after_the_stream_ends(end, monkeypatch):
     monkeypatch.setattr(steps, "STEP_NS", 0)
@@ -112,6 +113,7 @@ async def test_messages_behind_a_forwarded_one_are_handled_after_the_stream_ends
     assert order == [14, 14, 0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["recv", "take", "select"])
 async def test_channel_copies_large_values_in_steps_and_in_order(way, monkeypatch):
     monkeypatch.setattr(steps, "STEP_NS", 0)

@@ -309,6 +309,7 @@ def test_connection_survives_the_fuzzed_messages_that_once_found_bugs():
     attack(random.Random(9561613983959384306))
 
 
+@pytest.mark.slow
 def test_connection_survives_three_thousand_fuzzed_messages():
     run(3_000, seed=7)
 
@@ -319,6 +320,7 @@ def test_connection_survives_a_million_fuzzed_messages():
     run(1_000_000, seed=None)
 
 
+@pytest.mark.slow
 def test_describing_a_mutated_message_never_raises_an_error():
     chance = random.Random(3)
     for _ in range(3000):

@@ -36,6 +36,7 @@ def test_error_propagates_along_a_long_promise_chain_without_overflowing_the_sta
     assert all(isinstance(outcome(answer), FailedError) for answer in answers)
 
 
+@pytest.mark.slow
 def test_long_promise_chain_is_cancelled_without_recursion():
     vat = SimVat("a")
     _target, answers = chain(vat, 3_000)

@@ -6,6 +6,8 @@ import random
 import pytest
 import simulation
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def _no_collector():

@@ -228,6 +228,7 @@ def _no_collector():
     gc.enable()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
 def test_transcript_matches_recorded_output(path):
     story = Story()

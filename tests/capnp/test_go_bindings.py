@@ -3,9 +3,13 @@
 import re
 from pathlib import Path
 
+import pytest
+
 from wetware.capnp.generate.compiler import compile_schemas
 from wetware.capnp.schema.decode import decode_request
 from wetware.capnp.schema.model import EnumNode, InterfaceNode, StructNode
+
+pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
 BINDINGS = sorted((ROOT / "sdk" / "go" / "api").glob("*.capnp.go"))

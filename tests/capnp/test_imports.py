@@ -5,6 +5,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 import wetware.capnp
 
 ROOM = Path(wetware.capnp.__file__).parent
@@ -55,6 +57,7 @@ def test_cycle_detector_finds_cycles():
     assert circles({"a": {"b"}, "b": {"c"}, "c": {"b"}, "d": {"a"}}) == {frozenset("bc")}
 
 
+@pytest.mark.slow
 def test_package_has_no_import_cycles():
     links = {
         name: set(imported(ast.parse(path.read_text()))) & set(MODULES) for name, path in MODULES.items()
@@ -63,6 +66,7 @@ def test_package_has_no_import_cycles():
     assert not circles(links)
 
 
+@pytest.mark.slow
 def test_all_public_names_are_loaded_lazily():
     code = (
         "import sys, wetware.capnp as c; before = set(sys.modules); "

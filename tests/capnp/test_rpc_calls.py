@@ -501,6 +501,7 @@ async def test_repeated_failures_are_counted_instead_of_logged(caplog):
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("turns", range(6))
 async def test_cancelled_call_releases_its_arguments(turns):
     """This must not need the garbage collector, because a capability can keep a whole process alive."""

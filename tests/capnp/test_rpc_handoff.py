@@ -384,6 +384,7 @@ def simulate(seeds, steps):
     return handoffs
 
 
+@pytest.mark.slow
 def test_handoff_simulation_passes_with_12_seeds():
     assert simulate(range(12), 200) > 50
 
@@ -399,6 +400,7 @@ def test_handoff_simulation_passes_with_thousands_of_seeds(first):
     simulate([*range(first, first + 100), *random.SystemRandom().sample(range(1 << 60), 10)], 300)
 
 
+@pytest.mark.slow
 def test_corrupted_handoff_messages_cause_no_exceptions_and_no_leaks():
     chance, token = random.Random(0), bytes(handoff.TOKEN_BYTES)
     encoder = Encoder(1 << 20, lambda: None, lambda: None)

@@ -12,6 +12,8 @@ from waiting import until
 
 from wetware.capnp.rpc.exceptions import FailedError
 
+pytestmark = pytest.mark.slow
+
 
 async def batch(echo, me, count):
     """Make `count` calls of all kinds, 100 at a time."""

@@ -56,6 +56,7 @@ async def their_server():
 # --- our client, pycapnp's server
 
 
+@pytest.mark.slow
 async def test_our_client_can_exchange_calls_and_capabilities_with_a_pycapnp_server(their_server):
     connection = their_server.connection
     echo = connection.bootstrap(Echo)
@@ -82,6 +83,7 @@ async def test_our_client_can_exchange_calls_and_capabilities_with_a_pycapnp_ser
     await until(lambda: not tables(connection))  # empty tables
 
 
+@pytest.mark.slow
 async def test_calls_keep_their_order_when_a_pycapnp_server_resolves_a_promise_to_our_own_object(
     their_server,
 ):
@@ -102,6 +104,7 @@ async def test_calls_keep_their_order_when_a_pycapnp_server_resolves_a_promise_t
         await until(lambda promised=promised, me=me: local(promised) is me)  # the promise came home
 
 
+@pytest.mark.slow
 async def test_errors_from_a_pycapnp_server_reach_the_client(their_server):
     echo = their_server.connection.bootstrap(Echo)
     with pytest.raises(FailedError, match="boom"):
@@ -112,6 +115,7 @@ async def test_errors_from_a_pycapnp_server_reach_the_client(their_server):
         await as_echo(echo.held().cap).ping(n=1)
 
 
+@pytest.mark.slow
 async def test_call_to_a_pycapnp_server_can_be_cancelled(their_server):
     echo = their_server.connection.bootstrap(Echo)
     for _ in range(20):
@@ -127,6 +131,7 @@ async def test_call_to_a_pycapnp_server_can_be_cancelled(their_server):
         raise AssertionError("not every handler was cancelled")
 
 
+@pytest.mark.slow
 async def test_streaming_works_against_a_pycapnp_server(their_server):
     echo = their_server.connection.bootstrap(Echo)
     for _ in range(100):
@@ -136,12 +141,14 @@ async def test_streaming_works_against_a_pycapnp_server(their_server):
     assert (done.bytes, done.calls) == (1_000_000, 100)
 
 
+@pytest.mark.slow
 async def test_pycapnp_server_can_receive_and_return_thirty_megabytes(their_server):
     echo = their_server.connection.bootstrap(Echo)
     data = b"0123456789" * 3_000_000
     assert bytes((await echo.blob(data=data)).data) == data
 
 
+@pytest.mark.slow
 async def test_many_concurrent_calls_to_a_pycapnp_server_complete(their_server):
     echo = their_server.connection.bootstrap(Echo)
     calls = [echo.ping(n=n) for n in range(3000)]
@@ -159,6 +166,7 @@ async def test_killing_the_server_fails_calls_in_flight(their_server):
         await child.ping(n=1)
 
 
+@pytest.mark.slow
 async def test_keep_alive_ping_is_answered_by_a_pycapnp_server(their_server):
     connection = their_server.connection
     await connection.bootstrap(Echo).ping(n=1)
@@ -286,6 +294,7 @@ def test_pycapnp_client_can_cancel_a_call():
     with_their_client(test)
 
 
+@pytest.mark.slow
 def test_pycapnp_client_can_send_and_receive_thirty_megabytes():
     async def test(echo, lab, connection):
         data = b"0123456789" * 3_000_000
@@ -294,6 +303,7 @@ def test_pycapnp_client_can_send_and_receive_thirty_megabytes():
     with_their_client(test)
 
 
+@pytest.mark.slow
 def test_many_concurrent_calls_from_a_pycapnp_client_complete():
     async def test(echo, lab, connection):
         calls = [echo.ping(n) for n in range(3000)]

@@ -85,6 +85,7 @@ async def connected(kind, lab, tmp_path, certificate=None, options=None, server_
         yield connection, next(iter(server.connections))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["tcp", "unix", "tls", "socketpair", "memory"])
 async def test_calls_work_over_every_transport(kind, tmp_path, certificate):
     lab = Lab()
@@ -104,6 +105,7 @@ async def test_calls_work_over_every_transport(kind, tmp_path, certificate):
         assert not tables(theirs)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["tcp", "unix", "tls", "memory"])
 async def test_answers_that_are_ready_are_delivered_before_the_connection_closes(kind, tmp_path, certificate):
     big = bytes(3 << 20)
@@ -244,6 +246,7 @@ async def holding_relay(port):
         yield relay.sockets[0].getsockname()[1], waiting, pass_on
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="needs the SO_RCVLOWAT behaviour of Linux")
 async def test_small_replies_are_coalesced_without_being_delayed():
     async with Vat(Lab()) as server, Vat() as vat:
@@ -427,6 +430,7 @@ async def test_peer_that_does_not_complete_its_message_is_disconnected(tmp_path)
         assert not server.connections
 
 
+@pytest.mark.slow
 async def test_peer_that_never_reads_is_paused_then_disconnected_with_bounded_memory(tmp_path):
     options = Options(
         keep_alive=0.2,
@@ -494,6 +498,7 @@ async def test_garbage_input_closes_only_the_connection_that_sent_it(tmp_path):
         await until(lambda: len(server.connections) == 1)
 
 
+@pytest.mark.slow
 async def test_one_connection_cannot_starve_another(tmp_path):
     options = Options(messages_per_turn=16)
     async with serving(Lab(), tmp_path, options), Vat() as vat:

@@ -204,6 +204,7 @@ async def test_data_handed_over_from_another_protocol_is_delivered_first():
         assert told.heard == b"x" * 3000 + b"y"
 
 
+@pytest.mark.slow
 async def test_abort_closes_the_descriptor_without_resource_warnings(met):
     """Neither this transport nor the socket's previous one may cause a ResourceWarning."""
     transport, told, _ = await met()

@@ -153,6 +153,7 @@ def test_enums_are_set_by_name():
             from_dict(e.Lists if "colors" in wrong else e.Scalars, wrong)
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(6), quick=2)
 def test_json_conversion_agrees_with_the_capnp_tool(seed):
     """Converts random structs of the test schema in both directions."""

@@ -53,6 +53,7 @@ def test_nested_struct_can_be_framed_as_its_own_message():
     assert e.Person.read(frame(e.Person.read(bytes(8)))).name == ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("segments", [None, 32, 40])
 @pytest.mark.parametrize("piece", [1, 3, 8, 64, 1 << 20])
 def test_framer_reassembles_messages_from_chunks(segments, piece):

@@ -218,6 +218,7 @@ def run_block(seed, count, loader, corpus):
     assert count * 0.1 < refused < count * 0.95
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(10), quick=2)
 def test_fuzzed_messages_raise_only_library_errors(seed, loader, corpus):
     run_block(seed, 2000, loader, corpus)
@@ -229,6 +230,7 @@ def test_long_fuzz_run_raises_only_library_errors(seed, loader, corpus):
     run_block(seed, 50_000, loader, corpus)
 
 
+@pytest.mark.slow
 def test_mutated_schemas_raise_only_library_errors():
     request = compile_schemas([Path(__file__).parent / "common.capnp"])
     source = random.Random(7)

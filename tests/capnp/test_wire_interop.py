@@ -77,6 +77,7 @@ def both(loader, enums, theirs, name, seed):
     return value, there, here
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("block", range(5))
 def test_random_messages_agree_with_pycapnp(name, block, loader, enums, theirs):
@@ -114,6 +115,7 @@ def convert(source, target, name, data):
     return done.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 def test_canonical_form_matches_capnp_convert(name, loader, enums, theirs):
     for seed in range(100, 105):
@@ -121,6 +123,7 @@ def test_canonical_form_matches_capnp_convert(name, loader, enums, theirs):
         assert convert("binary", "canonical", name, their_bytes(there)) == canonical(here)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 def test_packed_stream_from_the_reference_implementation_is_read(name, loader, enums, theirs):
     stream, forms = b"", []

@@ -60,6 +60,7 @@ def test_millions_of_zero_size_elements_are_rejected():
     assert len(e.Lists.read(frame(e.Lists.new(voids=[None] * 10_000))).voids) == 10_000
 
 
+@pytest.mark.slow
 def test_conversion_of_aliased_pointers_hits_the_traversal_limit():
     """In 12,000 bytes, a thousand pointers to one list of a thousand numbers expand to a million."""
     count = 1000

@@ -57,6 +57,7 @@ def reread(builder, limit=None):
     return type(builder).__mro__[1].read(bytes(frame(builder)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", VALUES)
 @pytest.mark.parametrize("limit", [None, 32, 100])
 def test_every_list_type_round_trips(name, limit):

@@ -65,6 +65,7 @@ def test_every_listed_command_has_a_summary_and_help(name):
     assert command.help
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "says"),
     [
@@ -226,6 +227,7 @@ def test_broken_stdout_pipe_prints_no_error():
     assert done.returncode == ExitCode.FAILED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-"])
 @pytest.mark.parametrize(
     ("arguments", "code"), [("--version", 0), ("nonsense", 2), ("inspect /dev/null", 126)]
@@ -239,6 +241,7 @@ def test_closed_streams_do_not_change_the_exit_code(closed, arguments, code):
     assert b"Traceback" not in done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
 def test_completion_prints_a_shell_script(ww, shell):
     done = ww("completion", shell)
@@ -246,6 +249,7 @@ def test_completion_prints_a_shell_script(ww, shell):
     assert b"_WW_COMPLETE" in done.stdout
 
 
+@pytest.mark.slow
 def test_completion_offers_commands_and_options(ww):
     done = ww(env={"_WW_COMPLETE": "bash_complete", "COMP_WORDS": "ww in", "COMP_CWORD": "1"})
     assert done.stdout == b"plain,inspect\nplain,install\n"
@@ -288,6 +292,7 @@ def test_json_option_after_the_command_name_selects_json_output(command, capsys)
     assert json.loads(capsys.readouterr().out) == {}
 
 
+@pytest.mark.usefixtures("real_processes")
 def test_python_m_wetware_runs_the_cli():
     shown = subprocess.run(
         [sys.executable, "-m", "wetware", "--version"],

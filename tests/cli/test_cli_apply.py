@@ -336,7 +336,6 @@ async def test_damaged_component_is_refused(apply, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize("command", ["job use q", "function register", "service run s --replicas 0"])
 def test_commands_replace_nothing_with_a_program_that_does_not_compile(cluster, tmp_path, command):
     (program := tmp_path / "a.py").write_text("def f(): pass")

@@ -25,6 +25,8 @@ from wetware.cli.start import start
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
+pytestmark = pytest.mark.usefixtures("real_processes")
+
 DEPLOY = Path(__file__).parents[2] / "deploy"
 
 
@@ -57,6 +59,7 @@ def detached(fleet):
             continue
 
 
+@pytest.mark.slow
 def test_background_nodes_can_be_stopped_and_their_logs_can_be_read_afterwards(fleet, detached):
     one = detached("--meta", "name=anna")
     other = detached()
@@ -75,6 +78,7 @@ def test_background_nodes_can_be_stopped_and_their_logs_can_be_read_afterwards(f
     assert b"no nodes running" in fleet.ww("stop", code=127).stderr
 
 
+@pytest.mark.slow
 def test_ww_stop_waits_until_the_node_has_exited(fleet, monkeypatch, tmp_path):
     """The node leaves the cluster, and then closes its store only once `ww stop` has kept waiting."""
     os.mkfifo(gate := tmp_path / "gate")
@@ -99,6 +103,7 @@ def test_ww_stop_waits_until_the_node_has_exited(fleet, monkeypatch, tmp_path):
     assert node.process.wait(WAIT_SECONDS) == 0
 
 
+@pytest.mark.slow
 def test_ww_stop_explains_a_frozen_node_and_another_namespace(fleet, monkeypatch, capsys, tmp_path):
     anna = fleet.start("--meta", "name=anna")
     anna.send(signal.SIGSTOP)
@@ -132,6 +137,7 @@ def test_log_is_found_by_node_name(logs):
         find_log("gone")
 
 
+@pytest.mark.slow
 def test_text_log_lines_have_timestamps(fleet):
     peer = fleet.ww("start", "-d", code=0).stdout.decode().strip()
     fleet.ww("stop", "--all", code=0)
@@ -139,6 +145,7 @@ def test_text_log_lines_have_timestamps(fleet):
     assert re.match(rf"ww: \d{{4}}-\d\d-\d\dT[\d:.+]+ {peer} listens on ", first)
 
 
+@pytest.mark.slow
 def test_failed_start_reports_the_cause_and_leaves_no_log(fleet):
     done = fleet.ww("start", "--detach", "--policy", "/no/such/file", code=1)
     assert done.stderr.decode().startswith("ww: error: cannot read the policy /no/such/file")

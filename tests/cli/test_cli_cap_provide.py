@@ -98,6 +98,7 @@ async def test_ww_cap_provide_keeps_a_capability_available_while_nodes_join_and_
         assert await second.list() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("given", [[], ["--http", "site.test", "--connect", "site.test:1"]])
 async def test_provide_requires_exactly_one_capability_kind(place, given):
     command = await place.ww("cap", "provide", "web", *given)

@@ -19,6 +19,7 @@ def here(tmp_path, monkeypatch):
     return tmp_path
 
 
+@pytest.mark.slow
 def test_working_machine_is_reported_as_healthy(ww, here):
     env = {"WW_RUNTIME": str(here / "run"), "WW_DATA": str(here / "data")}
     done = ww("doctor", "--json", env=env)
@@ -29,6 +30,7 @@ def test_working_machine_is_reported_as_healthy(ww, here):
     assert {"engine", "cache", "network"} <= {c["what"] for c in told["checks"] if c["state"] == "ok"}
 
 
+@pytest.mark.slow
 def test_key_readable_by_other_users_is_reported(ww, here):
     env = {"WW_RUNTIME": str(here / "run"), "WW_DATA": str(here / "data")}
     assert ww("cluster", "key", "create", env=env).returncode == 0

@@ -24,6 +24,7 @@ def contexts(context):
 ALL = {context.command_path: context for context in contexts(click.Context(app, info_name="ww"))}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ALL)
 def test_every_help_text_has_a_valid_example(path):
     example = re.search(r"\n  Example: (.+)\Z", " ".join(ALL[path].get_help().split("\n    ")))
@@ -57,11 +58,13 @@ def test_help_states_the_actual_default_limits():
         assert (None if said == "no limit" else parse_size(said)) == value, (name, format_size(value or 0))
 
 
+@pytest.mark.slow
 def test_help_command_matches_the_help_option(ww):
     for words in ([], ["run"], ["cluster", "key", "rotate"]):
         assert ww("help", *words).stdout == ww(*words, "--help").stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("typed", "meant"),
     [
@@ -86,6 +89,7 @@ def test_unknown_command_without_a_close_match_gets_no_suggestion(ww):
     assert done.stderr.decode().splitlines()[1] == "ww: hint: ww --help lists the commands"
 
 
+@pytest.mark.slow
 def test_shell_completion_offers_command_names_after_ww_help(ww):
     def completed(words):
         variables = {

@@ -124,6 +124,7 @@ def test_inspecting_a_binary_does_not_import_the_engine(python, tmp_path):
     assert printed.splitlines()[-1] == "set()"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("result", "problems"), [("u64", 0), ("u32", 1)])
 def test_import_types_of_a_component_are_checked(result, problems):
     text = f"""(component

@@ -70,6 +70,7 @@ def test_extra_is_installed_once_with_its_dependency_and_without_package_metadat
     assert any(prebuilt_extras.ROOT.rglob("LICENSE"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("damage", "message"),
     [
@@ -85,6 +86,7 @@ def test_wrong_wheel_is_refused_and_nothing_is_installed(publish, capsys, damage
     assert not any(prebuilt_extras.ROOT.rglob("*.whl"))
 
 
+@pytest.mark.slow
 def test_extra_of_another_release_is_ignored_and_replaced_from_a_folder(publish, monkeypatch):
     publish()
     assert run_command_line(["install", "data"]) == 0

@@ -2,6 +2,8 @@
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 
 def test_isolated_program_gets_stdin_and_stdout(ww, c_program):
     done = ww("run", "--isolated", "--stdin", c_program("cat"), input=b"a\nb\n")

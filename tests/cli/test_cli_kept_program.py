@@ -39,6 +39,7 @@ def test_program_that_a_node_has_stored_can_be_run_by_its_cid(fleet):
         assert f"no node of the cluster has the program {ABSENT}" in done.stderr.decode()
 
 
+@pytest.mark.slow
 def test_running_a_cid_exits_with_127_if_no_node_is_reachable(fleet):
     done = fleet.ww("run", ABSENT, "--json", code=127)
     assert b"no node could be reached to look it up as a CID" in done.stderr

@@ -15,6 +15,7 @@ from wetware.cli.new import go_sdk_directory, project_files, project_name
 LANGUAGES = ["python", "go", "c"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_ww_new_creates_a_project_from_a_template(ww, tmp_path, language):
     done = ww("new", language, "first try", cwd=tmp_path)
@@ -29,6 +30,7 @@ def test_ww_new_creates_a_project_from_a_template(ww, tmp_path, language):
         assert "@NAME@" not in (path.read_text() if path.is_file() else "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_json_output_of_ww_new_lists_the_files_and_the_next_steps(ww, tmp_path, language):
     done = ww("new", "--json", language, tmp_path / "x")
@@ -38,6 +40,7 @@ def test_json_output_of_ww_new_lists_the_files_and_the_next_steps(ww, tmp_path, 
     assert any(step.startswith("ww run") for step in made["steps"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "offers"),
     [("ww n", "new"), ("ww new p", "python"), ("ww build --f", "--find-links"), ("ww build -", "--output")],
@@ -47,6 +50,7 @@ def test_shell_completion_offers_the_arguments_of_ww_new(ww, words, offers):
     assert offers in ww(env=variables).stdout.decode()
 
 
+@pytest.mark.slow
 def test_existing_files_are_never_overwritten(ww, tmp_path):
     (tmp_path / "x").mkdir()
     (tmp_path / "x" / "notes").write_text("mine")

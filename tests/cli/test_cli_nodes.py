@@ -104,6 +104,7 @@ def test_unknown_node_name_is_an_error(name):
         find_node(name, ROWS)
 
 
+@pytest.mark.slow
 @given(st.lists(st.text("abAB1", min_size=8, max_size=12), min_size=1, max_size=30, unique=True))
 def test_shortened_node_name_resolves_to_the_same_node(tails):
     """Each short name is the shortest unique prefix with at least six characters."""
@@ -164,6 +165,7 @@ def test_tree_spans_nodes_and_shows_restart_counts():
     ]
 
 
+@pytest.mark.slow
 @given(st.dictionaries(st.integers(2, 40), st.integers(0, 45), max_size=40))
 def test_tree_shows_each_process_once_despite_parent_cycles(parents):
     """A node may report any parents, including cycles."""

@@ -199,6 +199,7 @@ def test_json_summary_reports_a_load_failure(ww, tmp_path):
     assert "absent.wasm" in told["error"]
 
 
+@pytest.mark.usefixtures("real_processes")
 @pytest.mark.parametrize(
     ("number", "code"),
     [(signal.SIGINT, ExitCode.INTERRUPTED), (signal.SIGTERM, ExitCode.TERMINATED), (signal.SIGHUP, 129)],
@@ -213,6 +214,7 @@ def test_signal_kills_the_guest(start, c_program, tmp_path, number, code):
     assert json.loads(summary.read_text())["reason"]["kind"] == "killed"
 
 
+@pytest.mark.usefixtures("real_processes")
 def test_signal_ends_a_guest_blocked_on_input(start, c_program):
     process = start("--stdin", c_program("cat"), stdin=subprocess.PIPE)
     process.stdin.write(b"echo\n")
@@ -222,6 +224,7 @@ def test_signal_ends_a_guest_blocked_on_input(start, c_program):
     assert process.wait(CAP) == ExitCode.INTERRUPTED
 
 
+@pytest.mark.usefixtures("real_processes")
 @pytest.mark.parametrize("options", [[], ["--isolated"]], ids=["shared", "isolated"])
 def test_ctrl_c_leaves_no_child_processes(start, c_program, options):
     process = start(*options, c_program("spin"), start_new_session=True)
@@ -232,6 +235,7 @@ def test_ctrl_c_leaves_no_child_processes(start, c_program, options):
         os.killpg(process.pid, 0)
 
 
+@pytest.mark.usefixtures("real_processes")
 def test_signal_that_was_ignored_when_ww_started_does_not_kill_the_guest(start, c_program):
     process = start(c_program("spin"), preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_IGN))
     assert process.stdout.readline() == b"spinning\n"
@@ -277,6 +281,7 @@ wetware.cli.interrupts.EXIT_TIMEOUT_SECONDS = 0.1
 """
 
 
+@pytest.mark.usefixtures("real_processes")
 @pytest.mark.parametrize(
     ("patch", "first_line", "signals"),
     [
@@ -300,6 +305,7 @@ def test_ctrl_c_always_exits_130(c_program, patch, first_line, signals):
         assert process.wait(CAP) == ExitCode.INTERRUPTED
 
 
+@pytest.mark.usefixtures("real_processes")
 def test_ctrl_c_during_compilation_stops_the_compiler(tmp_path):
     """The shutdown timeout is disabled here, so only an orderly shutdown can pass."""
     bomb = tmp_path / "bomb.wasm"
@@ -324,6 +330,7 @@ def test_ctrl_c_during_compilation_stops_the_compiler(tmp_path):
     assert not Path(f"/proc/{compiler[0]}").exists()
 
 
+@pytest.mark.usefixtures("real_processes")
 def test_guest_notices_when_the_reader_of_its_stdout_closes_the_pipe(start, wat_program):
     process = start("--deadline", "60s", wat_program("flood"))
     process.stdout.read(10)

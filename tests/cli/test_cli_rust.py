@@ -45,6 +45,7 @@ def compilers(tmp_path, monkeypatch):
     return install
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("targets", "taken"),
     [
@@ -91,6 +92,7 @@ if "--message-format=json" in sys.argv:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("home", "flags"),
     [("/home/ada/.cargo", "-g --remap-path-prefix=/home/ada/.cargo=cargo"), ("/home/ada b/.cargo", "-g")],
@@ -103,6 +105,7 @@ def test_build_uses_the_artifact_that_cargo_reports(compilers, tmp_path, monkeyp
     assert (tmp_path / "out").read_text() == flags
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("names", "says"), [([], "has no program"), (["b", "a"], "has 2 programs: a, b")])
 def test_build_requires_exactly_one_binary(compilers, tmp_path, names, says):
     compilers(["wasm32-wasip1"], cargo=CARGO.format(names=names))
@@ -111,6 +114,7 @@ def test_build_requires_exactly_one_binary(compilers, tmp_path, names, says):
     assert told.value.exit_code == 126
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("says", "hint"),
     [
@@ -134,6 +138,7 @@ def test_python_entry_point_takes_precedence_over_cargo_toml(tmp_path):
     assert find_source(tmp_path).language == "python"
 
 
+@pytest.mark.slow
 def test_ww_new_creates_a_rust_project(ww, tmp_path):
     made = json.loads(ww("new", "--json", "--no-sdk", "rust", tmp_path / "3 d").stdout)
     assert set(made["files"]) == {
@@ -151,6 +156,7 @@ def test_ww_new_creates_a_rust_project(ww, tmp_path):
         assert "@" not in (tmp_path / "3 d" / path).read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("version", "sdk", "included"), [("1.63", None, False), ("1.63", True, True), ("1.100", None, True)]
 )

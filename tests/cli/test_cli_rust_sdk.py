@@ -46,12 +46,11 @@ def guest(ww, project):
 
 
 @pytest.fixture
-async def node():
-    async with wetware.Node() as node:
+async def node(shared_node):
+    async with shared_node(wetware.Node) as node:
         yield node
 
 
-@pytest.mark.one_case
 @pytest.mark.parametrize("isolation", [{"isolation": "process"}, {}])
 async def test_provided_interface_answers_concurrent_and_large_calls(guest, node, isolation):
     process = await node.spawn(guest, **isolation)

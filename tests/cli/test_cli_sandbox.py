@@ -89,6 +89,7 @@ def test_exec_passes_binary_streams_and_the_exit_code(shared):
     assert b"there is no sandbox" in python(shared, "0" * 20, "", code=127).stderr
 
 
+@pytest.mark.usefixtures("real_processes")
 @SLOW
 def test_ctrl_c_kills_a_command_whose_output_is_not_read(shared):
     box = create(shared)

@@ -72,6 +72,7 @@ def test_invalid_option_value_is_a_usage_error(options, problem):
     assert problem in caught.value.message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "problem"),
     [
@@ -91,6 +92,7 @@ def _with_marks(test):
     return test
 
 
+@pytest.mark.slow
 @_with_marks
 def test_sigterm_stops_the_server_after_in_flight_requests(tmp_path):
     app = tmp_path / "app.py"
@@ -121,6 +123,7 @@ def test_sigterm_stops_the_server_after_in_flight_requests(tmp_path):
         assert ww.stderr.read() == ""
 
 
+@pytest.mark.slow
 @_with_marks
 def test_program_without_an_asgi_application_fails(ww, tmp_path):
     (tmp_path / "app.py").write_text("application = None\n")

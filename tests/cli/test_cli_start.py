@@ -17,6 +17,8 @@ from ww_process import START, environment
 from wetware.admin.nodes import NodeRow, matches_conditions, parse_condition
 from wetware.base.secret_files import write_private
 
+pytestmark = pytest.mark.usefixtures("real_processes")
+
 CAP = 60
 
 
@@ -116,6 +118,7 @@ def test_unconfigured_nodes_discover_each_other_and_stop_cleanly(start, ls, ww, 
     assert b"start one with `ww start`" in done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("abstract", [False, True])
 def test_service_manager_is_notified_when_the_node_is_ready_and_when_it_stops(start, tmp_path, abstract):
     path = str(tmp_path / "notify")
@@ -142,6 +145,7 @@ def test_second_node_with_the_same_key_is_refused(start, tmp_path):
     assert start(*data).event("started")["peer"] == peer
 
 
+@pytest.mark.slow
 def test_running_node_picks_up_a_key_rotation(fleet, tmp_path):
     """The first change to the key file happens before the node has finished starting."""
     fleet.ww("cluster", "key", "create", code=0)
@@ -163,6 +167,7 @@ def test_running_node_picks_up_a_key_rotation(fleet, tmp_path):
     assert node.stop() == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "story"),
     [
@@ -183,6 +188,7 @@ def test_startup_error_exits_1_without_a_traceback(ww, env, words, story):
     assert b"Traceback" not in done.stderr
 
 
+@pytest.mark.slow
 def test_invalid_policy_prevents_startup(ww, env, tmp_path):
     path = tmp_path / "policy.toml"
     path.write_text("[login]\npolicy = 'perhaps'\n")
@@ -191,6 +197,7 @@ def test_invalid_policy_prevents_startup(ww, env, tmp_path):
     assert b"use one of allow, only, deny" in done.stderr
 
 
+@pytest.mark.slow
 def test_node_rejects_logins_if_its_login_policy_is_deny(start, ww, env, tmp_path):
     path = tmp_path / "policy.toml"
     path.write_text("[login]\npolicy = 'deny'\n")
@@ -211,12 +218,14 @@ def test_killed_node_is_no_longer_listed(start, ls, ww, env):
     assert [row["peer"] for row in ls()] == [again["peer"]]
 
 
+@pytest.mark.slow
 def test_unreachable_peer_is_reported_with_its_cause(ww, env):
     done = ww("ls", "--peer", "127.0.0.1:1", "--timeout", "2s", env=env)
     assert done.returncode == 1
     assert b"could not reach any node within 2 s: 127.0.0.1:1: connection refused" in done.stderr
 
 
+@pytest.mark.slow
 def test_ww_run_does_not_import_the_cluster_modules(python):
     """`ww run` does not need `cryptography`, which is slow to import."""
     loaded = python(
@@ -227,6 +236,7 @@ def test_ww_run_does_not_import_the_cluster_modules(python):
     assert loaded.strip() == "[]"
 
 
+@pytest.mark.slow
 def test_plain_run_does_not_import_click(python):
     loaded = python(
         "import os, sys\n"
@@ -272,6 +282,7 @@ def test_invalid_condition_is_a_usage_error(ww, env):
     assert b"use KEY=VALUE" in done.stderr
 
 
+@pytest.mark.slow
 def test_node_reports_its_pid_when_it_starts(start):
     node = start()
     fact = node.event("started")

@@ -16,6 +16,8 @@ from waiting import block_until
 
 from wetware.wasm.streams.inputs import InheritedInput
 
+pytestmark = pytest.mark.usefixtures("real_processes")
+
 CAT = Path(__file__).parents[1] / "guests" / "wat" / "cat.wat"
 WW = ["-c", START]
 PREPARED = "import sys\nfrom wetware.cli.main import prepare_streams\nprepare_streams()\n"
@@ -79,6 +81,7 @@ def test_non_blocking_stdin_is_read_to_its_end(tmp_path, read):
     assert first_line_after_slow_input(environment(tmp_path), words, b"a", b"b") == b"ab\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "unbuffered"), [("stdout", ""), ("stderr", "1")])
 def test_non_blocking_output_arrives_whole(tmp_path, name, unbuffered):
     source = f"{PREPARED}print(list(range(50_000)), *range(20_000), file=sys.{name})"

@@ -4,12 +4,15 @@ import asyncio
 import os
 import sys
 
+import pytest
 from started_nodes import SOURCE, START, WAIT_SECONDS, StartedNode
 
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
 from wetware.services.pubsub.topic import join, router_of
+
+pytestmark = pytest.mark.slow
 
 
 async def test_subscription_continues_after_its_node_is_lost(tmp_path):

@@ -92,6 +92,7 @@ def test_non_utf8_terminal_gets_only_ascii():
     assert shown("仛[31m".encode(), encoding="latin-1") == b"?[31m"
 
 
+@pytest.mark.slow
 @given(
     st.lists(
         st.binary(max_size=40) | st.sampled_from([b"\x1b", b"[", b"]0;", b"\x07", b"\x1b\\", b"\xc2\x9b"])
@@ -101,12 +102,14 @@ def test_output_never_contains_control_sequences(pieces):
     assert not FORBIDDEN.search(shown(*pieces).decode())
 
 
+@pytest.mark.slow
 @given(st.text(st.characters(blacklist_categories=["Cc", "Cs"])), st.integers(0, 100))
 def test_text_without_control_characters_is_unchanged(text, cut):
     data = text.encode()
     assert shown(data[:cut], data[cut:]) == data
 
 
+@pytest.mark.slow
 @given(st.text())
 def test_escaping_any_name_produces_one_printable_line(name):
     text = escape_controls(name)

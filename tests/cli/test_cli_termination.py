@@ -4,6 +4,8 @@ import signal
 
 import pytest
 
+pytestmark = pytest.mark.usefixtures("real_processes")
+
 PRELUDE = """
     import asyncio, signal, sys
     from wetware.cli import termination
@@ -62,6 +64,7 @@ PRELUDE = """
 COMMAND_MODULE = "wetware.cli.completion"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("place", "module", "number"),
     [

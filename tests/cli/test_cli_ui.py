@@ -40,11 +40,6 @@ GIVEN = ("authorization", f"Bearer {TOKEN}")
 SCRIPT = "<img src=x onerror=document.title='harmed'>"
 
 
-@pytest.fixture(autouse=True)
-def long_load_timeout(monkeypatch):
-    monkeypatch.setattr("wetware.work.monitor.follower.LOAD_TIMEOUT_SECONDS", 60.0)
-
-
 @pytest.fixture
 async def node(tmp_path):
     async with Node(data=tmp_path / "data") as node:
@@ -139,6 +134,7 @@ async def post(page, **fields):
     return await ask(page, "/act", method="POST", body=body, headers=[GIVEN, ("origin", page)])
 
 
+@pytest.mark.slow
 async def test_ended_function_shows_its_arguments_and_history_and_can_be_restarted(page, client):
     await client.functions.start("def f(order): pass", 4711, name="f", dirs={"/data": "missing"})
     await client.functions.cancel("f")
@@ -156,6 +152,7 @@ async def test_failed_function_is_counted_in_the_work_summary(page, client):
     assert [row["state"] for row in (await ask(page, "/work"))[1]["work"]] == ["1 failed"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("text", "value"), [('{"total": 12}', {"total": 12}), ("paid", "paid")])
 async def test_durable_function_shows_its_warnings_and_accepts_an_answer(page, client, text, value):
     work, asks = (await client.reached()).work, {"1": ["", "the invoice", 1.0]}
@@ -216,6 +213,7 @@ async def test_output_files_of_a_job_are_served_only_at_a_signed_url_and_with_re
     assert (await get(page, view["files"][0]["url"])).status == 404
 
 
+@pytest.mark.slow
 async def test_page_restricted_to_approvals_accepts_answers_and_rejects_other_actions(
     client, node, tmp_path, monkeypatch
 ):
@@ -284,6 +282,7 @@ async def test_approval_requests_and_leashes_work_without_a_cluster(tmp_path, mo
         assert (await act(what="kill", process="2@anna"))[0] == 409
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("headers", "status"),
     [
@@ -311,6 +310,7 @@ async def test_unexpected_host_header_is_rejected(page):
         assert (await client.ask("/", headers=[GIVEN])).status == 421
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "body", [b"", b"[]", b'{"what": "kill"}', b'{"what": "buy", "process": "2"}', b"\xff"]
 )

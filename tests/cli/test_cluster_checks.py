@@ -27,11 +27,6 @@ from wetware.kv.metrics import store_metrics
 from wetware.schema.core_capnp import Session
 
 
-@pytest.fixture(autouse=True)
-def long_load_timeout(monkeypatch):
-    monkeypatch.setattr("wetware.work.monitor.follower.LOAD_TIMEOUT_SECONDS", 60.0)
-
-
 @pytest.fixture
 async def health(tmp_path):
     async with tenant_cluster(tmp_path, ada='grant = "all"') as cluster:
@@ -202,6 +197,7 @@ async def test_quorum_ignores_a_replica_that_an_unaccepted_member_claims(tmp_pat
     assert quorum == {"ada": False, "bob": True}
 
 
+@pytest.mark.slow
 async def test_pair_of_nodes_that_cannot_call_each_other_is_named(tmp_path, monkeypatch):
     async with tenant_cluster(tmp_path, 3, ada='grant = "all"') as cluster:
         client = (await cluster.login("ada")).client

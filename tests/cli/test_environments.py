@@ -20,6 +20,8 @@ from wetware.base.private_directory import UnsafeDirectoryError, private_directo
 from wetware.base.process_group import process_group
 from wetware.base.secret_files import write_private
 
+pytestmark = pytest.mark.usefixtures("real_processes")
+
 WRITER = """(module
  (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
  (import "wasi_snapshot_preview1" "proc_exit" (func $exit (param i32)))
@@ -93,6 +95,7 @@ MOUNTS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [*ENVIRONMENTS, *MOUNTS])
 def test_program_runs_in_each_environment(sh, name, program, tmp_path):
     (tmp_path / "empty").mkdir()
@@ -103,7 +106,6 @@ def test_program_runs_in_each_environment(sh, name, program, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize(
     "prepare",
     [
@@ -131,6 +133,7 @@ def test_node_starts_and_stops_in_each_environment(sh, prepare, tmp_path):
     assert done.stdout.count('"peer"') == 1, done.stderr
 
 
+@pytest.mark.slow
 def test_commands_work_with_closed_standard_descriptors(sh, program):
     """Daemons start programs with closed standard streams."""
     assert sh(f"ww run {program} 2>&-").stdout == "line\n"
@@ -139,6 +142,7 @@ def test_commands_work_with_closed_standard_descriptors(sh, program):
     assert sh(f"ww inspect {program} >&-").returncode == 0
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full on this system")
 def test_unwritable_output_is_reported_and_fails_the_command(sh, program, tmp_path):
     """The program gets a write error, the user gets a message, and the exit code is nonzero."""
@@ -157,6 +161,7 @@ def test_unwritable_output_is_reported_and_fails_the_command(sh, program, tmp_pa
     assert "the result cannot be written: No space left on device" in done.stderr
 
 
+@pytest.mark.slow
 def test_unrelated_ww_variables_do_not_affect_commands(sh, program):
     """Container images set such variables. Variables for a command's options still apply."""
     done = sh(f"ww run {program}", WW_VERSION="0.1.0", WW_HELP="1", WW_RUN_HELP="1")

@@ -108,6 +108,7 @@ async def test_address_in_use_is_reported(port):
             pass
 
 
+@pytest.mark.slow
 async def test_metrics_and_health_endpoints_report_the_node_state(tmp_path):
     draining = False
     async with (

@@ -23,11 +23,6 @@ from wetware.host.extension import Extension
 NAME = re.compile(r"\bwetware_\w+")
 
 
-@pytest.fixture(autouse=True)
-def long_load_timeout(monkeypatch):
-    monkeypatch.setattr("wetware.work.monitor.follower.LOAD_TIMEOUT_SECONDS", 60.0)
-
-
 @pytest.fixture
 async def node(tmp_path):
     async with Node(data=tmp_path / "data") as node:

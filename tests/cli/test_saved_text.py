@@ -177,6 +177,7 @@ def test_utf16_python_source_is_converted_to_utf8(tmp_path):
     assert read_program_files(script)[MAIN_FILE_NAME] == "print('你好')\n".encode()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mark", [b"", codecs.BOM_UTF8])
 def test_key_is_imported_from_any_text_encoding(ww, tmp_path, mark):
     shown = ClusterKey(bytes(range(32))).show()

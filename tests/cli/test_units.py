@@ -83,6 +83,7 @@ def test_parsing_a_formatted_size_gives_approximately_the_original_size(size):
     assert parse_size(format_size(size)) == pytest.approx(size, rel=0.05)
 
 
+@pytest.mark.slow
 @given(st.text(max_size=12))
 def test_arbitrary_text_parses_or_raises_value_error(text):
     for parse in (parse_size, parse_duration):

@@ -48,6 +48,7 @@ async def test_process_restarts_on_another_node_when_its_node_is_killed(tmp_path
             assert (await second.info()).state in ("waiting", "running", "runnable")
 
 
+@pytest.mark.slow
 async def test_process_ends_with_the_reason_shutdown_when_its_node_stops_gracefully(tmp_path):
     async with started(tmp_path, "role=entry", "role=leaver") as (nodes, client):
         seen = RemoteCluster(RemoteNode(client.session))

@@ -96,6 +96,7 @@ def test_spreading_processes_takes_earlier_placements_into_account():
         spread(NODES, -1)
 
 
+@pytest.mark.slow
 @given(st.integers(1, 9), st.integers(0, 50), st.lists(st.integers(0, 8), max_size=9))
 def test_spreading_gives_each_node_nearly_the_same_number_of_processes(count, things, loads):
     nodes = [Candidate(f"n{number}", meta=(f"ww.load={load}",)) for number, load in enumerate(loads)]

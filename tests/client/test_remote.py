@@ -253,6 +253,7 @@ async def test_preparing_a_program_uploads_and_compiles_it_without_spawning_it(t
 
 
 # --- exits ---
+@pytest.mark.slow
 @pytest.mark.parametrize("detached", [False, True])
 async def test_cancelled_spawn_leaves_no_process(there, here, detached):
     """The spawn is cancelled at every point, while the session stays open."""
@@ -274,6 +275,7 @@ async def test_cancelled_spawn_leaves_no_process(there, here, detached):
     await until(lambda: [row.pid for row in here.ps()] == [running.pid])
 
 
+@pytest.mark.slow
 async def test_concurrent_waits_for_one_remote_process_use_a_single_monitor_on_the_node(cluster, there, here):
     process = await there.spawn(SLEEP)
     waits = [asyncio.ensure_future(process.wait()) for _ in range(50)]

@@ -13,6 +13,7 @@ EXIT_7 = b"""(module (import "wasi_snapshot_preview1" "proc_exit" (func $exit (p
     (memory (export "memory") 1) (func (export "_start") (call $exit (i32.const 7))))"""
 
 
+@pytest.mark.slow
 async def test_every_kind_of_node_offers_the_work_and_data_apis(tmp_path):
     async with tenant_cluster(tmp_path, ada='grant = "all"', bob='grant = "tenant"') as cluster:
         ada, bob = await cluster.login("ada"), await cluster.login("bob")

@@ -30,6 +30,7 @@ async def run(node, program, *words, **dirs):
     return code, (await process.stdout.read()).decode().strip()
 
 
+@pytest.mark.slow
 async def test_remote_program_can_read_but_not_modify_an_uploaded_directory(tmp_path, data, c_program):
     files = c_program("files")
     async with blob_nodes(tmp_path, 1) as world:
@@ -50,6 +51,7 @@ async def test_remote_program_can_read_but_not_modify_an_uploaded_directory(tmp_
             await there.spawn(SLEEP, dirs={"/data": data / "a.txt"})
 
 
+@pytest.mark.slow
 async def test_each_byte_is_uploaded_once_for_three_nodes(tmp_path, data):
     async with blob_nodes(tmp_path, 3) as world:
         nodes = [await world.client(number) for number in range(3)]
@@ -69,6 +71,7 @@ async def test_each_byte_is_uploaded_once_for_three_nodes(tmp_path, data):
         assert await again.missing_data_fraction(nodes[0]) == 7 / again.blob.manifest.size
 
 
+@pytest.mark.slow
 async def test_concurrent_uploads_to_three_nodes_send_each_byte_once(tmp_path, monkeypatch):
     """The nodes fetch from each other while the upload is in progress."""
     monkeypatch.setattr(
@@ -95,6 +98,7 @@ async def test_nodes_that_cannot_reach_each_other_get_the_directory_from_the_cli
             assert (await world.store(number)).cids() == [sent.blob.cid]
 
 
+@pytest.mark.slow
 async def test_process_is_placed_on_the_node_that_has_its_files(tmp_path, data):
     async with blob_nodes(tmp_path, 3) as world:
         seen = RemoteCluster(await world.client())

@@ -170,6 +170,7 @@ def calls(work):
     return count
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("strategy", ["one-for-one", "one-for-all", "rest-for-one"])
 def test_cost_of_supervision_grows_linearly_with_the_number_of_children(strategy):
     """Starting and stopping ten times as many children takes about ten times as many calls."""

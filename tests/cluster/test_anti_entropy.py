@@ -1,5 +1,6 @@
 """Per-bucket hashes of the member list."""
 
+import pytest
 from heartbeats import peer
 from hypothesis import given
 from hypothesis import strategies as st
@@ -14,6 +15,7 @@ def parts(members):
     return made
 
 
+@pytest.mark.slow
 @given(st.dictionaries(st.integers(0, 200), st.integers(0, 3), max_size=20), st.randoms())
 def test_membership_digest_depends_only_on_current_members(members, chance):
     """Earlier members and the order of changes have no effect."""

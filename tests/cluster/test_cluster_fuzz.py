@@ -139,6 +139,7 @@ def test_each_parser_accepts_the_valid_samples_that_fuzzing_starts_from(name):
         parse(content)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PARSERS)
 @settings(max_examples=60, deadline=None)
 @given(data=st.data())
@@ -186,6 +187,7 @@ def test_signatures_are_not_checked_for_heartbeats_that_are_already_known(monkey
     assert checked == []
 
 
+@pytest.mark.slow
 def test_oversized_messages_are_rejected():
     with pytest.raises(WetwareError, match="too long"):
         read_gossip(bytes(1 << 20), core())

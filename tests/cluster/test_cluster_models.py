@@ -1,11 +1,14 @@
 """The routing table and its queries, compared with naive models on generated histories."""
 
+import pytest
 from heartbeats import beat, peer
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from wetware.cluster.core.query import AllNodes, FromKey, Index, Limit, Match, UpToKey, query
 from wetware.cluster.core.routing_table import Table, TableFullError
+
+pytestmark = pytest.mark.slow
 
 TEXTS = st.text(alphabet="ab=", max_size=3)
 ENTRIES = st.builds("{}={}".format, st.sampled_from("ab"), st.text(alphabet="ab", max_size=2))

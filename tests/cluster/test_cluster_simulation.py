@@ -79,6 +79,7 @@ def history(seed):
     return joined, died
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_random_histories_converge(seed):
     history(seed)
@@ -103,6 +104,7 @@ def test_same_seed_replays_the_same_history():
     assert play() == play()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(5))
 def test_one_way_partition_removes_only_the_cut_off_node(seed):
     """One node receives nothing and removes all others. They may remove it, but not each other."""
@@ -118,6 +120,7 @@ def test_one_way_partition_removes_only_the_cut_off_node(seed):
     world.until(world.agree, 15)
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(3), quick=2)
 @pytest.mark.parametrize(
     ("count", "cut_off", "crashed", "seconds"),
@@ -140,7 +143,8 @@ def test_nodes_rejoin_quickly_after_a_partition_heals(seed, count, cut_off, cras
     assert world.until(world.agree, 60) < 1.5 * world.settings.interval
 
 
-@pytest.mark.seeds(range(5))
+@pytest.mark.slow
+@pytest.mark.seeds(range(5), quick=5)
 def test_no_member_is_removed_if_only_two_nodes_cannot_reach_each_other(seed):
     """Two nodes cannot reach each other, and indirect probes through the others keep both alive."""
     world = SimulatedCluster(seed, loss=0.05)
@@ -199,6 +203,7 @@ def test_node_is_removed_during_a_long_stall_and_rejoins_when_it_recovers():
     assert {event.peer for _, _, event in world.removals()} == {peers[1]}
 
 
+@pytest.mark.slow
 def test_stalls_below_the_threshold_remove_no_member():
     """Every node stalls repeatedly, for up to `dead_after - interval - tick`."""
     world = SimulatedCluster(4, loss=0.02)
@@ -240,6 +245,7 @@ def overload(seed, count, cost, seconds):
     world.until(world.agree, 5)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("count", "cost"), [(3, 0.1), (10, 0.05), (20, 0.05)])
 def test_no_member_is_removed_during_a_minute_of_overload(count, cost):
     overload(count, count, cost, 60)
@@ -252,6 +258,7 @@ def test_no_member_is_removed_during_ten_minutes_of_overload(seed):
     overload(seed, chance.randint(10, 50), chance.uniform(0.02, 0.08), 600)
 
 
+@pytest.mark.slow
 def test_slow_node_gets_longer_timeouts_while_other_failures_are_still_detected_quickly():
     """Only the slow node gets longer timeouts."""
     world = SimulatedCluster(8)
@@ -302,6 +309,7 @@ def big(seed, count, seconds):
     return sum(cost.values()), died, joined
 
 
+@pytest.mark.slow
 def test_100_nodes_stay_within_cost_and_latency_bounds():
     cost, died, joined = big(1, 100, 20)
     assert cost < 25

@@ -206,7 +206,7 @@ def test_logs_show_the_exit_reason_on_a_line_of_its_own(fleet, tmp_path):
     assert fleet.ww("logs", "--follow", name, code=0).stderr.startswith(b"hi\nww: process")
 
 
-@pytest.mark.one_case
+@pytest.mark.usefixtures("real_processes")
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
 def test_interrupt_kills_the_remote_process(fleet, number, code):
     _, other = fleet.start_many(2)

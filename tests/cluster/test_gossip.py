@@ -196,6 +196,7 @@ def test_probe_is_answered_if_a_newer_heartbeat_is_known_and_is_relayed_otherwis
     assert made.receive(peer(1), Probe(peer(2), (1, 9), peer(7)), 1.1) == []
 
 
+@pytest.mark.slow
 def test_work_caused_by_probe_requests_is_bounded():
     made = core(*range(1, 40))
     seqs = made._own.seq

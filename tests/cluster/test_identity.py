@@ -132,6 +132,7 @@ def test_base58_decoding_reverses_encoding(data):
     assert b58decode(b58encode(data)) == data
 
 
+@pytest.mark.slow
 @given(st.text(alphabet="123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz", max_size=60))
 def test_base58_encoding_is_canonical(text):
     assert b58encode(b58decode(text)) == text

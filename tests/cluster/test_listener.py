@@ -80,6 +80,7 @@ async def test_connection_that_a_stopping_node_refuses_is_closed(monkeypatch):
             assert refused[0].is_closing()
 
 
+@pytest.mark.slow
 async def test_listener_identifies_every_peer_when_many_connect_at_once():
     """The handshakes are queued behind a concurrency limit."""
     async with start_listener(max_handshakes=2) as (_, address, came):

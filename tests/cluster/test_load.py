@@ -1,9 +1,12 @@
 """The load that a node publishes."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from wetware.cluster.core.load import MAX_LOAD, MIN_PUBLISHED_LOAD_CHANGE, coarse_load
+
+pytestmark = pytest.mark.slow
 
 
 @given(st.lists(st.floats(-1, 1000), min_size=1))

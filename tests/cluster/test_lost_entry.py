@@ -44,6 +44,7 @@ def test_commands_fail_over_to_another_node(fleet, speaks_and_stays):
     assert (line, finish(follows)) == (b"hello, world\n", (0, "", ""))  # each byte once
 
 
+@pytest.mark.slow
 def test_following_the_logs_of_a_process_fails_when_its_node_dies(fleet, speaks_and_stays):
     home, other = fleet.start_many(2)
     there = ("--on", home.short, "--detach", speaks_and_stays)

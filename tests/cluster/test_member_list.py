@@ -2,6 +2,7 @@
 
 import random
 
+import pytest
 from heartbeats import beat, peer
 
 from wetware.cluster.core.anti_entropy import MemberBuckets
@@ -34,6 +35,7 @@ def agrees(made):
     assert made._reported_dead <= others
 
 
+@pytest.mark.slow
 def test_member_list_stays_internally_consistent_under_random_events():
     chance = random.Random(3)
     made = member_list()

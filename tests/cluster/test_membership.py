@@ -128,6 +128,7 @@ async def test_duplicate_node_key_is_logged(place, caplog):
     assert f"another node uses the same key as this node ({key.peer})" in caplog.text
 
 
+@pytest.mark.slow
 async def test_membership_converges_after_a_partition_heals(place):
     options = alone(settings=FAST_FAILURE_DETECTION)
     clusters = [await place.start(**options)]
@@ -140,6 +141,7 @@ async def test_membership_converges_after_a_partition_heals(place):
     await all_see_all(clusters)
 
 
+@pytest.mark.slow
 async def test_nodes_converge_despite_packet_loss(place, monkeypatch):
     """A third of all datagrams is lost, and no member is removed permanently."""
     # Nodes on loopback do not fall back to TCP, and all twelve greetings of a minute can be lost.
@@ -170,6 +172,7 @@ async def test_suspected_node_recovers_when_heard_again(place):
     await all_see_all([first, second])
 
 
+@pytest.mark.slow
 async def test_foreign_and_replayed_datagrams_change_nothing(place):
     """Covers noise, foreign keys, replays and floods."""
     clusters = await place.start_nodes(3)
@@ -218,6 +221,7 @@ async def test_foreign_and_replayed_datagrams_change_nothing(place):
     assert target.membership.member_at(stranger) is None
 
 
+@pytest.mark.slow
 async def test_malformed_messages_from_a_member_remove_no_member(place):
     """A key holder can seal arbitrary content, which must not crash a node either."""
     clusters = [await place.start(**alone())]
@@ -333,6 +337,7 @@ def test_gossip_is_split_to_fit_packets_without_loss():
     assert len(_encode_packets(me, MembershipUpdates(((large, 0.0),) * 3))) == 3
 
 
+@pytest.mark.slow
 async def test_idle_node_does_not_wake_up_for_each_incoming_datagram(place):
     """While idle, the node does not wake for datagrams. Once active, it reads them immediately."""
     one = await place.start(**alone())

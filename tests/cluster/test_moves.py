@@ -25,6 +25,7 @@ def drop_incoming_packets(sock):
     sock.setsockopt(socket.IPPROTO_IP, IP_MINTTL, 255)
 
 
+@pytest.mark.slow
 async def test_check_replaces_a_dead_connection_and_keeps_that_of_a_frozen_peer(tmp_path, monkeypatch):
     monkeypatch.setattr("wetware.cluster.net.dialer.connect_locally", lambda _: None)
     monkeypatch.setattr("wetware.cluster.net.connection_checks.CHECK_SECONDS", 0.5)
@@ -68,6 +69,7 @@ async def test_check_keeps_an_upload_to_a_peer_that_is_not_reading(tmp_path, mon
         await asyncio.gather(upload, return_exceptions=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_own_move", [True, False])
 async def test_client_leaves_a_dead_path_without_waiting_for_the_keep_alive(
     tmp_path, monkeypatch, is_own_move

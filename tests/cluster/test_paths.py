@@ -28,6 +28,7 @@ def suspicions(world, since=0.0):
     return [event for at, _, event in world.events if at >= since and isinstance(event, Suspected)]
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(200), quick=3)
 def test_membership_is_stable_with_one_way_reachability(seed):
     world = OneWayCluster(seed, delay=(0.001, 0.1))

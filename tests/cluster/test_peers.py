@@ -209,6 +209,7 @@ async def test_local_connection_limit_raises_limit_error(place, monkeypatch):
         await session(one, other)
 
 
+@pytest.mark.slow
 async def test_nodes_stay_connected_throughout_a_key_rotation(place):
     """The key ring changes from [old, new] to [new, old], and then to [new]."""
     old, new, wrong = (ClusterKey(bytes([n]) * 32) for n in (1, 2, 3))

@@ -84,12 +84,14 @@ async def test_all_directions_work_and_the_relay_sees_only_ciphertext(network, m
     assert not await bert.peers.liveness.has_exited(anna.me.text, anna.server)
 
 
+@pytest.mark.slow
 async def test_flat_cluster_keeps_no_connections_after_its_checks(network, monkeypatch):
     monkeypatch.setattr(relay_links, "IDLE_LINK_SECONDS", 0.3)
     nodes = await network.build(3, 0)
     await until(lambda: not any(node.peers._connections for node in nodes))
 
 
+@pytest.mark.slow
 async def test_reachable_pair_is_relayed_only_until_its_direct_path_works(network):
     server, one, other = await network.build(3, 0)
     network.apart.append({one.me, other.me})
@@ -106,12 +108,14 @@ async def test_reachable_pair_is_relayed_only_until_its_direct_path_works(networ
     await until(lambda: not stream_count(server))
 
 
+@pytest.mark.slow
 async def test_node_gives_up_its_relays_when_it_can_be_dialled(network):
     server, laptop = await network.build(1, 1)
     network.hidden.clear()
     await until(lambda: facts(server, laptop) == (Reach.DIRECT, 0))
 
 
+@pytest.mark.slow
 async def test_calls_move_to_the_second_relay(network):
     *servers, anna, bert = await network.build(2, 2)
     await anna.peers.session(bert.me)
@@ -125,6 +129,7 @@ async def test_calls_move_to_the_second_relay(network):
     assert stream_count(spare) == 1
 
 
+@pytest.mark.slow
 async def test_replacement_of_a_silent_link_makes_both_ends_check_their_connections(network):
     server, laptop = await network.build(1, 1)
     checked = set()
@@ -164,6 +169,7 @@ async def test_link_ends_if_a_node_that_never_logged_in_here_loses_peering(netwo
     await until(lambda: link.connection.is_closed)
 
 
+@pytest.mark.slow
 async def test_dial_backs_are_limited_and_malformed_requests_are_refused(network, monkeypatch, caplog):
     server, laptop = await network.build(1, 1)
     remote, now = (await link_between(laptop, server)).remote, relaying.time.monotonic()
@@ -179,6 +185,7 @@ async def test_dial_backs_are_limited_and_malformed_requests_are_refused(network
     assert sum("too many requests" in str(reply) for reply in replies) >= 12
 
 
+@pytest.mark.slow
 async def test_reach_changes_only_with_evidence(network, monkeypatch):
     answers, published = [None, None, None, None, True, False, True, False, False], []
 
@@ -201,6 +208,7 @@ async def test_reach_changes_only_with_evidence(network, monkeypatch):
     assert published[:10] == [Reach.CHECKING] * 5 + [Reach.DIRECT] * 4 + [Reach.RELAYED]
 
 
+@pytest.mark.slow
 async def test_streams_are_limited_per_member_and_tickets_work_once(network, monkeypatch):
     monkeypatch.setattr(relay_streams, "MAX_STREAMS_PER_MEMBER", 1)
     server, anna, bert = await network.build(1, 2)
@@ -270,6 +278,7 @@ def test_heartbeat_has_at_most_two_relays_and_none_if_metadata_fills_it():
         assert read_heartbeat(beat.signed).verify().relays == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("recovers", [False, True])
 async def test_silent_link_is_replaced_and_keeps_its_streams_only_if_it_recovers(network, recovers):
     server, anna, bert = await network.build(1, 2)
@@ -302,6 +311,7 @@ async def test_silent_link_ends_sooner_if_its_peer_is_suspected(network):
     assert laptop._relaying.links._is_dead(link)
 
 
+@pytest.mark.slow
 async def test_long_lived_client_queries_a_node_again_after_its_entry_node_lost_the_connection(tmp_path):
     async with tenant_cluster(tmp_path, 2, ada='grant = "all"') as cluster:
         ada, (one, other) = await cluster.login("ada"), cluster.clusters

@@ -2,6 +2,7 @@
 
 import random
 
+import pytest
 from heartbeats import peer
 from hypothesis import given
 from hypothesis import strategies as st
@@ -31,6 +32,7 @@ def test_successors_and_predecessors_wrap_around_the_ends_of_the_ring():
     assert made.is_among_successors(peer(4), 1, peer(1)) or made.is_among_successors(peer(4), 2, peer(1))
 
 
+@pytest.mark.slow
 @given(st.sets(st.integers(0, 60), min_size=1, max_size=30), st.integers(1, 8))
 def test_successor_and_predecessor_relations_in_the_ring_are_inverses(members, count):
     """With the same members, A is a successor of B exactly if B is a predecessor of A."""

@@ -125,6 +125,7 @@ def test_only_running_members_with_peering_lower_the_version(monkeypatch):
     simulated(monkeypatch, 1, 3, run)
 
 
+@pytest.mark.slow
 def test_voter_among_outdated_ones_names_the_remedies_and_cannot_recover(monkeypatch):
     async def run(world):
         await three_voters(world)
@@ -141,6 +142,7 @@ def test_voter_among_outdated_ones_names_the_remedies_and_cannot_recover(monkeyp
     simulated(monkeypatch, 1, 3, run)
 
 
+@pytest.mark.slow
 def test_outdated_voters_without_peering_prevent_a_recovery(monkeypatch):
     async def run(world):
         await three_voters(world)

@@ -66,6 +66,7 @@ async def test_huge_body_is_truncated_without_reading_it_all(web, fetcher):
     assert page.sent < BUFFERS
 
 
+@pytest.mark.slow
 async def test_compression_bomb_uses_bounded_memory(web, fetcher):
     web.answers["/"] = 200, {"Content-Encoding": "gzip"}, gzip.compress(bytes(256 * MIB), 1)
     tracemalloc.start()

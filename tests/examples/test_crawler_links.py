@@ -62,6 +62,7 @@ async def test_links_are_extracted_despite_a_wrong_charset():
         assert await links_of(PAGE, kind, body, lambda host: True) == ["http://a.test/b"]
 
 
+@pytest.mark.slow
 @read_in_runs
 async def test_links_of_every_site_page_are_extracted():
     site = Site(300, 12)
@@ -92,6 +93,7 @@ BREAKS = (
 )
 
 
+@pytest.mark.slow
 @read_in_runs
 def test_fast_link_scanner_matches_the_html_parser():
     choose = random.Random(1)
@@ -149,6 +151,7 @@ def test_fast_path_recognizes_ordinary_urls():
     assert seen > 500
 
 
+@pytest.mark.slow
 def test_fast_url_normalization_matches_full_canonicalization():
     choose = random.Random(2)
     seen = 0

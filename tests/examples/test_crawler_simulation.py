@@ -17,6 +17,8 @@ from peer_workers import PeerWorkers
 
 from wetware.errors import BrokenError
 
+pytestmark = pytest.mark.slow
+
 ROOT = "http://h0.test/"
 
 

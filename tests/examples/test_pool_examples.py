@@ -13,7 +13,7 @@ from guests_fixtures import PYTHON_GUESTS
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 
 async def example(*words):

@@ -16,7 +16,7 @@ from wetware import Serve
 EXAMPLE = Path(__file__).parent.parent.parent / "examples" / "serving" / "app.py"
 PACKAGES = ("starlette", "anyio", "idna", "typing_extensions")
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 
 @pytest.fixture(scope="module")
@@ -54,7 +54,6 @@ async def test_example_server_gives_the_expected_response_on_each_route(url):
     assert (await get(url, "/hello", method="DELETE")).status == 405
 
 
-@pytest.mark.slow
 @NEEDS_BROWSER
 async def test_browser_shows_the_json_the_stream_and_the_websocket_reply_on_the_example_page(url, tmp_path):
     async with opened(url, tmp_path) as browser:

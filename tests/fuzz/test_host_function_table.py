@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from component_guests import ComponentGuest, InstanceType, first_slot, interpreter_image
 from guest_machine import COPY, END, FILL, FIRST_CALL, GROW, HEAP, RESULT, SPARE, Script, Slot
+from isolated_node import ON_BOTH_NODES
 from module_guests import ModuleGuest
 
 import wetware
@@ -108,8 +109,8 @@ def guest():
 
 
 @pytest.fixture
-async def node():
-    async with Node(runners=1, features=False) as node:
+async def node(shared_node, node_class):
+    async with shared_node(node_class, runners=1, features=False) as node:
         yield node
 
 
@@ -122,12 +123,14 @@ async def test_component_with_a_wrong_import_is_refused_and_an_unknown_function_
     assert await process.monitor() == Exited(0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["(future)", "(stream u8)", "error-context"])
 async def test_types_on_which_the_c_api_would_panic_are_refused(node, kind):
     with pytest.raises(NotRunnableError):
         await node.load(importing(FILES, "newer-function", types.Signature((types.ValueType(kind),))))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("instances", "functions"), [(1, MAX_IMPORTED_ITEMS), (50, 50)])
 async def test_component_with_too_many_imports_is_refused(node, instances, functions):
     kind = " ".join(f'(export "f{n}" (func))' for n in range(functions))
@@ -171,6 +174,7 @@ async def test_interpreter_of_a_saved_session_is_checked_like_any_component(node
         await sent_program(node, tiny_interpreter(0, wrong), tmp_path / "wrong")
 
 
+@pytest.mark.slow
 async def test_isolated_process_runs_on_its_own_interpreter_and_not_on_another_sessions(node, tmp_path):
     programs = [await sent_program(node, tiny_interpreter(code), tmp_path / str(code)) for code in (3, 4)]
     assert programs[0].cid == programs[1].cid
@@ -209,6 +213,7 @@ class Calls(Script):
         return await (await node.spawn(self.guest.text.encode(), stdin=self.assemble(), dirs=dirs)).monitor()
 
 
+@ON_BOTH_NODES
 @pytest.mark.parametrize(("fill", "marker", "written"), [("a", ".", b"a"), ("f", "x", b"\xff")])
 async def test_huge_file_write_is_shortened_by_the_host(node, guest, tmp_path, fill, marker, written):
     calls = Calls(guest)
@@ -218,6 +223,7 @@ async def test_huge_file_write_is_shortened_by_the_host(node, guest, tmp_path, f
     assert (tmp_path / "out").read_bytes() == written * (256 << 10)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", [b"", b"text", b"0x"])
 async def test_file_write_in_an_unknown_encoding_ends_the_process(node, guest, tmp_path, text):
     calls = Calls(guest)
@@ -278,6 +284,7 @@ PRINTS_AND_GROWS = """(module
     (call $print)))"""
 
 
+@ON_BOTH_NODES
 @pytest.mark.parametrize("item", ["memory 0", "func 0", "global 0"])
 async def test_programs_own_export_is_never_used_as_the_hosts_output_buffer(node, item):
     text = PRINTS_AND_GROWS.format(index="i32", pages=1000, export=f'(export "ww:written" ({item}))')
@@ -296,6 +303,7 @@ async def test_program_can_print_before_its_instance_exists(node):
     assert await process.stdout.read() == b"a\n" * 20 + b"b\n" * 10
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_host_calls_follow_a_64_bit_memory_that_moves(isolation):
     text = PRINTS_AND_GROWS.format(index="i64", pages=70_000, export="")

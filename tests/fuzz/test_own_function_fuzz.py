@@ -16,6 +16,8 @@ from wetware import NotRunnableError
 from wetware.errors import BrokenError, RemoteError
 from wetware.wasm.unsafe.reflection import _PLAIN_KINDS
 
+pytestmark = pytest.mark.slow
+
 COMPOUND = ("list", "record", "tuple", "variant", "option", "result")
 STRANGERS = [None, True, -1, 256, 1 << 64, 1 << 2000, 0.5, 1e300, math.inf, "", "a", "\ud800", b"x", [], [[]]]
 STRANGERS += [{}, {1: 2}, {"tag": []}, {"tag": "ok"}, {"tag": "n0", "value": {}}, {"n0": None}, ["n0", "n0"]]

@@ -15,6 +15,8 @@ from wetware.kept.node.ledger import Address, Record
 from wetware.kept.records import SandboxInfo
 from wetware.kv.internal_records import InternalRecords
 
+pytestmark = pytest.mark.slow
+
 SHARED = {"accounts": "all", "isolation": "shared"}
 GRANTS = """
 import contextlib, socket, urllib.request
@@ -48,7 +50,6 @@ async def value(http, sandbox, source):
     return (await execute(http, sandbox, source))[-1]["text"]
 
 
-@pytest.mark.slow
 async def test_sandbox_without_internet_gets_no_grant_after_any_start(tmp_path, monkeypatch):
     monkeypatch.setenv("PIP_NO_INDEX", "1")
     monkeypatch.setenv("PIP_FIND_LINKS", str(make_wheel(tmp_path, "leaf", files={"leaf.py": ""})))
@@ -83,7 +84,6 @@ async def test_sandbox_without_internet_gets_no_grant_after_any_start(tmp_path, 
         assert "belongs to a sandbox with internet" in refused.text
 
 
-@pytest.mark.slow
 async def test_variable_of_the_client_overrides_the_template_but_not_a_secret(gateway):
     source = "import os; ' '.join(map(os.getenv, ['MODE', 'TOKEN', 'HOME', 'USER']))"
     table = {**SHARED, "env": {"MODE": "template", "HOME": "/tmp"}, "secrets": {"TOKEN": "mail"}}
@@ -110,7 +110,6 @@ async def test_variable_of_the_client_overrides_the_template_but_not_a_secret(ga
         assert [await token_after_waking(each) for each in ("third", "third")] == ["third", "own"]
 
 
-@pytest.mark.slow
 async def test_forks_have_one_state_and_their_own_timeout(gateway):
     async with gateway.client() as http:
         sandbox = await create(http, timeout=1000)

@@ -28,6 +28,7 @@ async def execute(http, access, source, **fields):
     return [json.loads(line) for line in response.text.splitlines()]
 
 
+@pytest.mark.slow
 async def test_tracebacks_are_errors_and_not_logs(gateway):
     logged = "import traceback\ntry: 1 / 0\nexcept Exception: traceback.print_exc()\n"
     cases = {
@@ -61,6 +62,7 @@ async def test_tracebacks_are_errors_and_not_logs(gateway):
         assert (result["text"], result["json"]) == ("(3, 1)", [3, 1])
 
 
+@pytest.mark.slow
 async def test_stderr_is_streamed_after_a_traceback_and_a_kill_breaks_the_response(gateway):
     source = (
         "import sys, time\nprint('Traceback (most recent call last):', file=sys.stderr)\ntime.sleep(1000)"
@@ -75,6 +77,7 @@ async def test_stderr_is_streamed_after_a_traceback_and_a_kill_breaks_the_respon
                 await anext(lines)
 
 
+@pytest.mark.slow
 async def test_revocation_gives_its_reason_and_breaks_the_response(gateway, monkeypatch):
     monkeypatch.setattr("wetware.gateway.exchange.Exchange.end.__defaults__", (60.0,))  # for the last message
     body = {"code": "import time; print(flush=True); time.sleep(1000)"}
@@ -90,8 +93,7 @@ async def test_revocation_gives_its_reason_and_breaks_the_response(gateway, monk
 
 
 @pytest.mark.slow
-async def test_variables_reach_no_other_call_command_or_saved_state(gateway, monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
+async def test_variables_reach_no_other_call_command_or_saved_state(gateway):
     show, secret = "import os; print(os.getenv('KEY'))", {"KEY": "hunter2"}
     async with gateway.client() as http:
         sandbox, access = await create(http)
@@ -127,6 +129,7 @@ async def test_variables_reach_no_other_call_command_or_saved_state(gateway, mon
         assert "hunter2" not in str(await execute(http, access, "globals()"))
 
 
+@pytest.mark.slow
 async def test_variables_of_one_execution_end_with_it(gateway):
     source = "import os; [os.getenv('A'), os.getenv('B'), os.getcwd()]"
     async with gateway.client() as http:
@@ -138,6 +141,7 @@ async def test_variables_of_one_execution_end_with_it(gateway):
     assert (during["json"], after["json"]) == (["2", "'", "/home/user"], ["1", None, "/home/user"])
 
 
+@pytest.mark.slow
 async def test_disconnecting_interrupts_the_code_and_keeps_the_variables(gateway):
     source = "import time; x = 5; print('begun', flush=True); time.sleep(1000)"
     async with gateway.client() as http:
@@ -148,6 +152,7 @@ async def test_disconnecting_interrupts_the_code_and_keeps_the_variables(gateway
         assert (await execute(http, access, "x"))[-1]["text"] == "5"
 
 
+@pytest.mark.slow
 async def test_what_is_outside_the_subset_is_refused(gateway):
     async with gateway.client() as http:
         sandbox, access = await create(http, allow_internet_access=False)
@@ -168,6 +173,7 @@ async def test_what_is_outside_the_subset_is_refused(gateway):
     assert [(each.status_code, "not supported" in each.text) for each in responses] == [(501, True)] * 12
 
 
+@pytest.mark.slow
 async def test_compressed_upload_is_bounded_and_checked(tmp_path):
     async with running_gateway(tmp_path, max_upload=1 << 20) as gateway, gateway.client() as http:
         _, access = await create(http)
@@ -180,6 +186,7 @@ async def test_compressed_upload_is_bounded_and_checked(tmp_path):
         assert (await http.get("/files?path=~/a", headers=access)).content == bytes(1 << 20)
 
 
+@pytest.mark.slow
 async def test_listing_is_filtered_and_paged_by_age(gateway):
     async with gateway.client() as http:
         made = [(await create(http, metadata={"k": value}))[0] for value in ("a b", "other", "a b")]
@@ -214,6 +221,7 @@ async def test_no_e2b_route_reaches_the_sandbox_of_another_account(gateway):
         assert (await own.get("/files?path=a", headers={"host": f"49983-{sandbox}.localhost"})).text == "mine"
 
 
+@pytest.mark.slow
 async def test_form_is_written_only_if_it_is_complete_and_needs_no_disk(gateway, monkeypatch):
     content = bytes(2 << 20)
     part = b'--b\r\ncontent-disposition: form-data; name="file"; filename="a"\r\n\r\n' + content
@@ -226,6 +234,7 @@ async def test_form_is_written_only_if_it_is_complete_and_needs_no_disk(gateway,
         assert (await http.get("/files?path=a", headers=access)).content == content
 
 
+@pytest.mark.slow
 async def test_link_is_described_by_its_target_but_not_entered(gateway):
     source = "import os; os.mkdir('d'); os.symlink('..', 'd/up'); os.symlink('/none', 'broken')"
     async with gateway.client() as http:
@@ -245,6 +254,7 @@ async def test_link_is_described_by_its_target_but_not_entered(gateway):
         assert (await call("Move", source="broken", destination="b"))["entry"]["symlinkTarget"] == "/none"
 
 
+@pytest.mark.slow
 async def test_silent_code_keeps_its_connection_alive(gateway, monkeypatch):
     for name in "_HEADERS_SECONDS", "KEEP_ALIVE_SECONDS":
         monkeypatch.setattr(code, name, 0.01)
@@ -256,6 +266,7 @@ async def test_silent_code_keeps_its_connection_alive(gateway, monkeypatch):
             assert json.loads(await anext(lines)) == {"type": "keepalive"}
 
 
+@pytest.mark.slow
 async def test_displayed_json_is_decoded_if_every_client_can_parse_it(gateway):
     source = "for each in [1], [float('nan')]: display({'application/json': each}, raw=True)"
     async with gateway.client() as http:
@@ -263,6 +274,7 @@ async def test_displayed_json_is_decoded_if_every_client_can_parse_it(gateway):
     assert [each["json"] for each in shown if "json" in each] == [[1]]
 
 
+@pytest.mark.slow
 async def test_template_of_another_account_is_not_found(gateway):
     await gateway.admin.set_template("default", {"accounts": []})
     async with gateway.client() as http:
@@ -278,6 +290,7 @@ async def test_validation_of_a_large_body_stops_at_its_first_problem(gateway):
         assert "too many fields" in (await http.post("/v1/answers", json=fields)).text
 
 
+@pytest.mark.slow
 async def test_lost_state_is_reported_once_by_files_and_by_commands(gateway):
     async with gateway.client() as http:
         sandbox, access = await create(http)

@@ -55,7 +55,6 @@ class Box:
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize("isolation", ["process", "shared"])
 async def test_failed_upload_changes_nothing(gateway, isolation):
     table = {"accounts": "all", "isolation": isolation, "limits": {"files": "8MiB"}}
@@ -267,6 +266,7 @@ async def test_form_has_many_files_up_to_a_limit(monkeypatch):
         await uploads.form_files("multipart/form-data", body)
 
 
+@pytest.mark.slow
 async def test_move_from_tmp_keeps_the_mode_and_spares_the_target_of_a_link(gateway):
     async with gateway.client() as http:
         box = Box(http, await http.post("/sandboxes"))
@@ -280,6 +280,7 @@ async def test_move_from_tmp_keeps_the_mode_and_spares_the_target_of_a_link(gate
         assert await box.value(state) == repr(["old", "new", 0o100755, "folder", "link", "real"])
 
 
+@pytest.mark.slow
 async def test_errors_of_paths_have_the_codes_that_adapters_expect(gateway):
     async with gateway.client() as http:
         box = Box(http, await http.post("/sandboxes"))

@@ -157,6 +157,7 @@ async def test_large_bodies_and_headers_are_refused_before_they_are_complete(tmp
                 assert (await reader.readline()).split()[1] == status
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tls", [False, True])
 async def test_refusal_reaches_a_client_that_sends_its_whole_body_before_it_reads(tmp_path, tls):
     certificate, key = make_certificate()
@@ -181,6 +182,7 @@ async def test_refusal_reaches_a_client_that_sends_its_whole_body_before_it_read
             assert await asyncio.to_thread(send, request) == status
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("connection", ["close", "keep-alive"])
 @pytest.mark.parametrize("end", ["bytes", "time", "malformed", "new connection"])
 async def test_discarding_the_body_of_a_stranger_ends(tmp_path, monkeypatch, caplog, connection, end):

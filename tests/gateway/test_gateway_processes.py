@@ -22,6 +22,8 @@ from wetware.gateway import handover, sessions
 from wetware.tokens.service import TokenService
 from wetware.wasm.memory import node_memory
 
+pytestmark = pytest.mark.usefixtures("real_processes")
+
 
 class Client:
     def __init__(self, gateway, token=None):

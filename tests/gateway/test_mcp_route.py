@@ -66,6 +66,7 @@ def awake(gateway):
     return list(gateway.node.features.kept.keeper().awake.values())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["auto", "legacy"])
 async def test_only_a_named_session_keeps_its_state_and_reports_its_loss(gateway, mode):
     async with connected(gateway, mode=mode) as client, gateway.client() as http:
@@ -84,6 +85,7 @@ async def test_only_a_named_session_keeps_its_state_and_reports_its_loss(gateway
         assert (refused.is_error, "invalid session" in refused.content[0].text) == (True, True)
 
 
+@pytest.mark.slow
 async def test_tools_describe_their_template_without_its_private_values(gateway):
     table = {"accounts": "all", "limits": {"memory": "99MiB"}, "step_limits": {"deadline": 7}}
     table |= {"packages": ["jinja2"], "installable": ["six"], "network": True, "env": {"A": "hidden"}}
@@ -106,6 +108,7 @@ async def test_tools_describe_their_template_without_its_private_values(gateway)
     assert "hidden" not in tool.description
 
 
+@pytest.mark.slow
 async def test_response_names_the_arguments_that_a_tool_does_not_have(gateway):
     async with connected(gateway) as client:
         answer = await client.call_tool("run_python", {"source": "6 * 7", "timeout": 5})
@@ -145,6 +148,7 @@ async def test_mcp_reaches_only_the_sessions_resources_and_templates_of_its_acco
                 await read(client, tried)
 
 
+@pytest.mark.slow
 async def test_resource_that_is_read_counts_against_the_bytes_of_its_token(tmp_path):
     async with (
         running_gateway(tmp_path, max_body=2000, max_upload=2000) as gateway,
@@ -155,6 +159,7 @@ async def test_resource_that_is_read_counts_against_the_bytes_of_its_token(tmp_p
             await read(client, uri)
 
 
+@pytest.mark.slow
 async def test_output_is_returned_if_its_resources_cannot_be_stored(gateway, monkeypatch):
     async def refuse(_self, content):
         raise LimitError("the disk is full", limit="blobs")
@@ -185,8 +190,8 @@ async def test_sessions_and_resources_are_reached_through_another_gateway_and_no
         assert content == bytes([int(name[:2]), 255]) * 15_000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", [LEGACY, MODERN])
-@pytest.mark.usefixtures("patient")
 async def test_disconnecting_stops_the_code_and_keeps_only_a_named_session(gateway, version, caplog):
     async with gateway.client() as http:
         request = post(http, version, "run_python", source=SLEEP)
@@ -202,7 +207,7 @@ async def test_disconnecting_stops_the_code_and_keeps_only_a_named_session(gatew
     assert not caplog.records
 
 
-@pytest.mark.usefixtures("patient")
+@pytest.mark.slow
 async def test_notification_cancels_only_the_call_of_its_own_client(gateway, caplog):
     async def send(http, method, params, headers=None, **fields):
         return await http.post(
@@ -230,6 +235,7 @@ async def test_notification_cancels_only_the_call_of_its_own_client(gateway, cap
     assert not caplog.records
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("version", "tool"), [(MODERN, "run_python"), pytest.param(LEGACY, "run_shell", marks=needs_shell)]
 )

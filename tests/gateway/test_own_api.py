@@ -26,6 +26,7 @@ async def field(http, path, name):
     return found
 
 
+@pytest.mark.slow
 async def test_repeated_requests_create_one_fork_and_one_job(gateway, owner):
     await (await owner.jobs("q")).use("[item, b'\\xff', float('nan'), '\\ud800', 10**9000]")
     async with gateway.client() as http:
@@ -41,6 +42,7 @@ async def test_repeated_requests_create_one_fork_and_one_job(gateway, owner):
         assert ran.json()["text"] == "5"
 
 
+@pytest.mark.slow
 async def test_result_has_a_repr_only_if_json_hides_its_type(gateway, owner):
     await (await owner.jobs("q")).use("eval(item)")
     cases = {"[3, 1]": ([3, 1], ""), "(3, 1)": ([3, 1], "(3, 1)"), "int": (None, "<class 'int'>")}

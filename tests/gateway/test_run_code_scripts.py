@@ -114,6 +114,7 @@ async def test_scripts_have_the_output_and_status_of_native_python(gateway, tmp_
     assert ours == native
 
 
+@pytest.mark.slow
 async def test_tracebacks_show_only_the_lines_of_the_script(gateway):
     async with gateway.client() as http:
         lines = (await run_code(http, "\f\ninput()"))["stderr"].splitlines()
@@ -122,6 +123,7 @@ async def test_tracebacks_show_only_the_lines_of_the_script(gateway):
         assert "None" not in (await run_code(http, "def f():"))["stderr"]
 
 
+@pytest.mark.slow
 async def test_maxsize_is_wide_in_the_files_of_a_request_but_not_in_libraries(gateway):
     files = encoded(**{"script.py": "import sys\nINF = sys.maxsize\nPARTS = 'a b'.split(' ', INF)"})
     code = "import script, platform; print(script.INF, script.PARTS, __file__)\n"
@@ -133,6 +135,7 @@ async def test_maxsize_is_wide_in_the_files_of_a_request_but_not_in_libraries(ga
             assert "32 bits" in (await run_code(http, code))["message"]
 
 
+@pytest.mark.slow
 async def test_files_of_a_request_replace_standard_modules(gateway):
     names = "csv", "random", "json/__init__", "json/decoder", "token", "os"
     files = encoded(**{f"{name}.py": "OWN = 1" for name in names})
@@ -144,6 +147,7 @@ async def test_files_of_a_request_replace_standard_modules(gateway):
     assert ("ZeroDivisionError" in run["stderr"], list(run["files"])) == (True, ["csv.py"]), run
 
 
+@pytest.mark.slow
 async def test_large_response_is_encoded_in_pieces(gateway):
     code = "import os; text = '€\\0\"' * 250_000; print(text, end='', flush=True); os.write(1, b'\\xe2')\n"
     code += "open('a', 'w').write(text); open('\"', 'w')"
@@ -153,6 +157,7 @@ async def test_large_response_is_encoded_in_pieces(gateway):
     assert (run["stdout"] == f"{text}\ufffd", run["files"] == encoded(**{"a": text, '"': ""})) == (True, True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", PATHS)
 async def test_every_requested_file_that_exists_is_returned(gateway, path):
     code = "import os; os.mkdir('d'); os.chdir('d'); os.remove('/gone'); os.symlink('/same', '/link')\n"
@@ -239,6 +244,7 @@ async def test_a_million_numbers_are_read_and_printed(gateway, path):
         assert (run["return_code"], run["stdout"] == numbers[: 19 * 50_000]) == (0, True), run["message"]
 
 
+@pytest.mark.slow
 async def test_only_input_and_files_may_exceed_the_limit_on_bodies(tmp_path):
     """Parsing costs time and memory for each value, and far less for the content of a string."""
     async with running_gateway(tmp_path, max_body=1000, max_upload=5000) as gateway, gateway.client() as http:

@@ -44,6 +44,7 @@ async def test_ping_is_answered_below_every_endpoint(gateway):
             assert (await http.get(f"{endpoint}/v1/ping")).json() == "pong"
 
 
+@pytest.mark.slow
 async def test_failures_of_the_code_are_results(gateway):
     small = {"accounts": "all", "isolation": "shared", "step_limits": {"output": 100}}
     await gateway.admin.set_template("small", small)

@@ -53,7 +53,6 @@ async def world(tmp_path, monkeypatch):
     """Node 0 holds the store. The gateway and the client are connected to node 1."""
     monkeypatch.setattr("os.getloadavg", lambda: (0, 0, 0))
     monkeypatch.setattr("wetware.client.routing._OFFER_TIMEOUT_SECONDS", 200)
-    monkeypatch.setattr("wetware.cluster_client.DIRECT_CONNECT_TIMEOUT_SECONDS", 200)
     monkeypatch.setattr("wetware.tokens.service.MAX_UNCONFIRMED_SECONDS", 200)
     monkeypatch.setattr("wetware.client.routing._PROBE_SECONDS", 200)
     monkeypatch.setattr("wetware.client.routing._AWAKE_SECONDS", 3000)
@@ -152,7 +151,6 @@ async def test_requests_leave_a_stopping_node_and_each_runs_once(world, monkeypa
     assert world.awake() == [3, 0]
 
 
-@pytest.mark.one_case
 @pytest.mark.parametrize("template", ["isolated", "default"])
 async def test_idle_sandboxes_of_any_account_sleep_for_one_that_grows(tmp_path, template):
     async with running_gateway(tmp_path) as gateway, gateway.client() as ada:

@@ -6,12 +6,10 @@ import pytest
 from channel_host import Host
 from isolated_node import BOTH_WAYS, NODES
 
-from wetware.host import guest_connection
-
 
 @pytest.fixture(params=BOTH_WAYS)
-async def node(request):
-    async with NODES[request.param](runners=2) as running:
+async def node(request, shared_node):
+    async with shared_node(NODES[request.param], runners=2) as running:
         yield running
 
 
@@ -43,9 +41,3 @@ def run_python(node, tmp_path):
 @pytest.fixture
 def host():
     return Host
-
-
-@pytest.fixture(autouse=True)
-def patient_pause(monkeypatch):
-    """Let a guest's own handler take as long as a loaded machine needs."""
-    monkeypatch.setattr(guest_connection, "PAUSE_GRACE_SECONDS", 600.0)

@@ -59,8 +59,8 @@ class Asked(BytecodeCache_Server):
 
 
 @pytest.fixture
-async def node():
-    async with Node() as running:
+async def node(shared_node):
+    async with shared_node(Node) as running:
         yield running
 
 
@@ -105,6 +105,7 @@ async def test_spawning_a_guest_during_the_time_slice_of_another_guest_restores_
     assert nested == [True] * 5
 
 
+@pytest.mark.slow
 async def test_handler_cpu_time_is_not_charged_to_the_caller(node, tmp_path):
     spent = 0.0
 

@@ -50,6 +50,7 @@ async def test_guest_echoes_bytes_sent_by_the_host(node, channel_c, host, mode):
     assert await process.monitor() == Exited(0)
 
 
+@pytest.mark.slow
 async def test_small_writes_are_coalesced(node, channel_c, host):
     """The loop is woken once for everything that was written while it was busy."""
     process = await spawn(node, channel_c, "drip", "20000")

@@ -27,6 +27,7 @@ async def ended(node, source, limits=SMALL):
     return await process.monitor()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("then", "result", "how"),
     [

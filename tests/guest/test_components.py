@@ -50,12 +50,14 @@ async def ran(node, program, *args, **options):
 # --- a command ---
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("body", "code"), [("(i32.const 0)", 0), ("(i32.const 1)", 1)])
 async def test_result_of_the_run_export_becomes_the_exit_code(node, body, code):
     process = await node.spawn(returning(body))
     assert await process.monitor() == Exited(code)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "message"),
     [
@@ -209,6 +211,7 @@ async def test_unsupported_wasi_version_is_refused(node):
         await node.load(text)
 
 
+@pytest.mark.slow
 async def test_component_without_functions_is_refused_with_an_error_that_lists_its_exports(node):
     text = b"""(component (core module $m (func (export "f"))) (export "serve" (core module $m)))"""
     with pytest.raises(NotRunnableError, match="exports serve") as refused:
@@ -216,6 +219,7 @@ async def test_component_without_functions_is_refused_with_an_error_that_lists_i
     assert isinstance(refused.value.problems[0], WrongWorldError)
 
 
+@pytest.mark.slow
 async def test_truncated_component_is_refused(node):
     whole = wat_to_wasm(returning("(i32.const 0)"))
     with pytest.raises(NotRunnableError):
@@ -224,6 +228,7 @@ async def test_truncated_component_is_refused(node):
         await node.load(whole[:8])
 
 
+@pytest.mark.slow
 def test_corrupted_component_parses_or_raises_a_library_error():
     whole = wat_to_wasm(returning("(i32.const 0)"))
     rng = random.Random(7)
@@ -253,6 +258,7 @@ WITH_CLOCK = """(core instance $host (export "subscribe" (func $subscribe')))
   (core instance $i (instantiate $m (with "host" (instance $host))))"""
 
 
+@pytest.mark.slow
 async def test_too_many_resources_hit_the_handle_limit(node):
     core = """(import "host" "subscribe" (func $subscribe (param i64) (result i32)))
         (func (export "run") (result i32)
@@ -285,6 +291,7 @@ async def test_polling_two_timers_returns_the_earlier_one(node):
     assert await process.monitor() == Exited(0)
 
 
+@pytest.mark.slow
 async def test_dropped_resources_do_not_count_toward_the_handle_limit(node):
     core = """(import "host" "subscribe" (func $subscribe (param i64) (result i32)))
         (import "host" "drop" (func $drop (param i32)))
@@ -320,6 +327,7 @@ async def test_requesting_more_random_bytes_than_fit_in_memory_traps(node):
     assert "exceeds limit" in reason.message
 
 
+@pytest.mark.slow
 async def test_component_can_request_60_megabytes_of_random_bytes(node):
     core = """(import "host" "random" (func $random (param i64 i32)))
         (import "host" "memory" (memory 1))

@@ -38,6 +38,7 @@ def python(*arguments):
     return done
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_python_supervisor_example_runs():
     done = python("-c", START, "run", "--grant", "executor", "examples/python/supervisor")
@@ -58,6 +59,7 @@ def test_python_supervisor_example_runs():
         assert said in done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_capability_delegation_example_runs():
     done = python("examples/python/embedding/run.py")

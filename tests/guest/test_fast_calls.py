@@ -100,6 +100,7 @@ def contents():
         yield chosen.randbytes(size)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("length", "most"), [(5000, 1 << 20), (1, 100), (2**63, 1 << 16)])
 async def test_component_copies_arbitrary_bytes_from_stdin_to_stdout_unchanged(node, length, most):
     program = await node.load(echo(length))
@@ -139,6 +140,7 @@ def test_unrecognized_calls_are_left_unchanged(old, new):
     assert b"ww-blocking-read" not in quick or b"ww-blocking-write-and-flush" not in quick
 
 
+@pytest.mark.slow
 def test_rewriting_a_corrupted_component_raises_no_error():
     source, chosen = echo(), random.Random(7)
     for _ in range(300):

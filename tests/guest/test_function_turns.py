@@ -34,6 +34,7 @@ async def node(tmp_path):
         assert running.ps() == [], "something was left running"
 
 
+@pytest.mark.slow
 async def test_function_resumes_from_each_suspension_point(node):
     async with node.interpreter() as python:
         told = (await python.run(BEGIN)).value

@@ -16,7 +16,10 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.schema.core_capnp import Session
 from wetware.services.http.capability import Http
 
-pytestmark = pytest.mark.timeout(900)  # on a busy machine, compiling the guest takes minutes
+pytestmark = [
+    pytest.mark.timeout(900),
+    pytest.mark.slow,
+]  # on a busy machine, compiling the guest takes minutes
 
 LINKS = {
     "/": ["/a", "/b", "/c"],

@@ -54,8 +54,8 @@ class Gate(CapStore_Server):
 
 
 @pytest.fixture
-async def node():
-    async with Node() as running:
+async def node(shared_node):
+    async with shared_node(Node) as running:
         yield running
 
 
@@ -149,6 +149,7 @@ HELD_UP = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("who", HELD_UP)
 async def test_blocking_call_inside_a_task_does_not_block_other_tasks(node, tmp_path, who):
     assert await told(node, tmp_path, HELD_UP[who]) == ["done"]
@@ -172,6 +173,7 @@ async def test_standard_input_is_read_while_a_task_waits(node, tmp_path):
     assert await told(node, tmp_path, source, stdin=b"word") == ["word", "done"]
 
 
+@pytest.mark.slow
 async def test_handler_of_an_incoming_call_does_not_inherit_the_context_of_a_waiting_task(node, tmp_path):
     source = """
         mine = contextvars.ContextVar("mine", default="none")

@@ -33,6 +33,7 @@ def place(tmp_path_factory):
     return folder
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("index", range(len(BLOCKS)))
 def test_each_shell_example_prints_the_documented_output(place, index):
     command, said = BLOCKS[index]

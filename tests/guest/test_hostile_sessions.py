@@ -46,7 +46,8 @@ async def test_guest_survives_closing_its_connection(hostile):
     assert await ends_well(await hostile("shut")) == "lives on\n"
 
 
-@pytest.mark.seeds(range(5))
+@pytest.mark.slow
+@pytest.mark.seeds(range(5), quick=5)
 async def test_garbage_bytes_close_the_connection_or_hit_a_limit(hostile, seed):
     process = await hostile("noise", str(seed), executor=True)
     text = await process.stdout.read()
@@ -63,6 +64,7 @@ async def test_oversized_message_terminates_the_guest(hostile, mode, which, used
     assert await process.monitor() == Limit(which, used, getattr(GUEST_CONNECTION_OPTIONS.limits, which))
 
 
+@pytest.mark.slow
 async def test_host_stops_reading_from_a_guest_that_does_not_read_its_answers(hostile):
     """Once the pending answers reach a limit, the host stops reading the guest's calls."""
     process = await hostile("deaf")
@@ -85,6 +87,7 @@ async def test_host_stops_reading_from_a_guest_that_does_not_read_its_answers(ho
     await process.monitor()
 
 
+@pytest.mark.slow
 async def test_guest_that_never_reads_the_replies_to_its_unknown_messages_is_terminated(hostile):
     """Messages of an unknown type are echoed. A guest that never reads them is terminated."""
     process = await hostile("echo")
@@ -94,11 +97,13 @@ async def test_guest_that_never_reads_the_replies_to_its_unknown_messages_is_ter
     assert reason.used <= 2 * GUEST_CONNECTION_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES
 
 
+@pytest.mark.slow
 async def test_number_of_calls_without_a_finish_message_is_limited(hostile):
     process = await hostile("keep", "3000", executor=True)
     assert await ends_well(process) == "answered refused\n"
 
 
+@pytest.mark.slow
 async def test_calls_no_longer_count_toward_the_limits_once_they_are_finished(hostile):
     assert await ends_well(await hostile("churn", "5000", executor=True)) == "done\n"
 
@@ -115,6 +120,7 @@ async def test_guest_with_an_empty_session_cannot_use_any_capability(hostile, no
     assert node.ps() == []
 
 
+@pytest.mark.slow
 async def test_concurrent_hostile_guests_leave_nothing_behind(node, c_program):
     modes = ["noise", "echo", "imports", "huge", "keep", "shut", "half", "forged"] * 3
     processes = [await node.spawn(c_program("hostile"), args=[mode, "500"], stdout="null") for mode in modes]

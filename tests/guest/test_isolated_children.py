@@ -7,7 +7,7 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Node
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 PARENT = """
 import asyncio, sys

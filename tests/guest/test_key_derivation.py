@@ -52,8 +52,7 @@ async def test_key_derivation_matches_openssl(source):
 
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_state_survives_a_timeout_during_a_hash(isolation, monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
+async def test_state_survives_a_timeout_during_a_hash(isolation):
     async with Node() as node, node.interpreter(isolation=isolation) as session:
         await session.run("import hashlib; kept = 7")
         for call in (

@@ -29,8 +29,8 @@ def python_guest(test):
 
 
 @pytest.fixture(params=BOTH_WAYS)
-async def node(request):
-    async with NODES[request.param]() as running:
+async def node(request, shared_node):
+    async with shared_node(NODES[request.param]) as running:
         yield running
 
 
@@ -83,6 +83,7 @@ async def test_urllib_reaches_only_granted_hosts(node, web):
     ]
 
 
+@pytest.mark.slow
 @python_guest
 async def test_host_performs_tls_for_the_https_requests_of_a_guest(node, web, tmp_path):
     serves, trusts = certificate(tmp_path, "secure.test")
@@ -114,6 +115,7 @@ async def test_sockets_reach_only_granted_addresses(node, echo):
     assert lines == ["True 7", "PermissionError", "PermissionError", "ConnectionRefusedError"]
 
 
+@pytest.mark.slow
 @python_guest
 async def test_guest_can_exchange_data_with_a_granted_host_through_asyncio_streams(node, web, echo):
     lines = await run(
@@ -141,6 +143,7 @@ async def redis_server(tmp_path):
         await process.communicate()
 
 
+@pytest.mark.slow
 @python_guest
 async def test_redis_client_talks_to_a_real_server(node, redis_server, tmp_path):
     """Uses the standard client library from PyPI."""
@@ -183,6 +186,7 @@ ends
 """
 
 
+@pytest.mark.slow
 @python_guest
 @pytest.mark.parametrize("ending", ["reset", "revoked", "closed"])
 async def test_lost_connection_never_reads_as_finished(node, ending):

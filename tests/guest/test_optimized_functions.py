@@ -124,12 +124,14 @@ for damaged in (packed[1:], packed[:-9], packed[:-4] + bytes(4), packed[:2] + by
 """
 
 
+@pytest.mark.slow
 async def test_zlib_matches_that_of_the_host(run_python):
     with contextlib.redirect_stdout(io.StringIO()) as expected:
         exec(ZLIB, {})
     assert (await run_python(ZLIB))[1:] == (expected.getvalue(), "")
 
 
+@pytest.mark.slow
 async def test_interpreter_has_the_optimized_bodies(node, tmp_path):
     (tmp_path / "app.py").write_text("pass")
     module = CoreModule((await node.load(tmp_path / "app.py")).runner.parts.source.read())

@@ -54,6 +54,7 @@ async def test_workers_get_packaged_code_only_if_they_can_run_it(tmp_path, monke
     assert [file.name for file in files] == ([] if obstacle else list(map(str, for_workers)))
 
 
+@pytest.mark.slow
 async def test_packaged_interpreter_runs_programs_without_a_build(run_python, tmp_path, monkeypatch):
     assert (await run_python("print(1)"))[:2] == (Exited(0), "1\n")
     package = tmp_path / "package"

@@ -71,6 +71,7 @@ async def test_guest_can_read_stdin_and_write_to_stdout_and_stderr(run):
     assert await run(source, stdin="é\n".encode()) == (Exited(0), "É\n\n", "warn\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "code", "said"),
     [
@@ -123,6 +124,7 @@ async def test_large_output_is_captured_without_loss(run):
     assert await run(source) == (Exited(0), "é" * 400_000, "")
 
 
+@pytest.mark.slow
 async def test_huge_write_to_stdout_needs_no_copy_of_its_own_size(node):
     source = b"import sys; sys.stdout.buffer.write(bytes([255]) * 30_000_000)"
     process = await node.spawn(
@@ -166,6 +168,7 @@ async def test_guest_can_import_the_wetware_sdk(run):
     assert await run(source) == (Exited(0), "all\n", "")
 
 
+@pytest.mark.slow
 async def test_folder_with_packages_and_data_runs(run):
     files = {
         "__main__.py": """
@@ -423,6 +426,7 @@ async def test_uncaught_memory_error_is_attributed_to_the_memory_limit(run):
     assert said.endswith("MemoryError\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("limits", "which"),
     [(Limits(deadline=0.3), "deadline"), (Limits(cpu=0.2), "cpu"), (Limits(output=1000), "output")],
@@ -433,6 +437,7 @@ async def test_limits_terminate_the_program(run, limits, which):
     assert reason.which == which
 
 
+@pytest.mark.slow
 async def test_deep_recursion_raises_recursion_error(run):
     reason, _, said = await run("def f(): return f()\nf()")
     assert reason == Exited(1)
@@ -486,6 +491,7 @@ def test_archive_with_one_corrupt_byte_is_refused_or_unpacks_correctly(method):
             assert unbundle(bytes(damaged)) == files
 
 
+@pytest.mark.slow
 def test_zip_bomb_is_refused():
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as made:
@@ -524,6 +530,7 @@ FILES = """
 """
 
 
+@pytest.mark.slow
 async def test_a_granted_directory_is_read_and_written(run, tmp_path):
     (tmp_path / "data").mkdir()
     (tmp_path / "data" / "in.txt").write_text("line 1\nline 2\n")
@@ -565,6 +572,7 @@ async def test_a_granted_directory_is_read_and_written(run, tmp_path):
     assert written == (bytes(range(256)) * 4)[:5] + b"#" + (bytes(range(256)) * 4)[6:1000]
 
 
+@pytest.mark.slow
 async def test_modules_are_imported_from_a_granted_directory(run, tmp_path):
     (tmp_path / "lib").mkdir()
     (tmp_path / "lib" / "granted.py").write_text("value = 'imported'")
@@ -572,6 +580,7 @@ async def test_modules_are_imported_from_a_granted_directory(run, tmp_path):
     assert await run(source, dirs=[Dir(tmp_path / "lib", "/lib")]) == (Exited(0), "imported\n", "")
 
 
+@pytest.mark.slow
 async def test_paths_outside_a_grant_are_inaccessible(run, tmp_path):
     (tmp_path / "data" / "sub").mkdir(parents=True)
     (tmp_path / "data" / "file").write_text("x")
@@ -609,6 +618,7 @@ async def test_paths_outside_a_grant_are_inaccessible(run, tmp_path):
     ]
 
 
+@pytest.mark.slow
 async def test_number_of_open_files_is_limited(run, tmp_path):
     source = textwrap.dedent(FILES) + "files = [open(f'/data/{i}', 'w') for i in range(100)]"
     grant = Dir(tmp_path, "/data", writable=True)
@@ -620,6 +630,8 @@ async def test_number_of_open_files_is_limited(run, tmp_path):
     assert (await run(source, dirs=[grant], limits=Limits(descriptors=20)))[0] == Exited(0)
 
 
+@pytest.mark.usefixtures("fresh_node")
+@pytest.mark.slow
 async def test_process_is_not_charged_for_the_memory_of_the_shared_interpreter_image(node, tmp_path):
     """A thousand guests should fit into 4 GB, so each is charged only for the pages that it modifies."""
     (tmp_path / "app.py").write_text("print('up')\nimport asyncio\nasyncio.run(asyncio.sleep(1e6))\n")

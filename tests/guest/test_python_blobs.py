@@ -4,6 +4,7 @@ import asyncio
 import json
 from pathlib import Path
 
+import pytest
 from blob_files import write_files
 from guests_fixtures import PYTHON_GUESTS
 from node_fleet import Fleet
@@ -13,7 +14,7 @@ from wetware.services.blobs.local_files import scan
 
 PROGRAM = Path(__file__).parent.parent / "guests" / "py" / "blobs.py"
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 TIMEOUT_SECONDS = 280.0
 """Timeout in seconds. It is long because the interpreter may have to be built first."""
 

@@ -13,7 +13,7 @@ try:
 except metadata.PackageNotFoundError:
     pytest.skip("cannot build the interpreter: pip install componentize-py", allow_module_level=True)
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.timeout(600), pytest.mark.slow]
 
 SRC = Path(__file__).parent.parent.parent / "src"
 START = "from wetware.cli.main import main; main()"

@@ -43,6 +43,7 @@ async def run(node, source, name="app"):
     return reason, (await process.stdout.read()).decode(), (await process.stderr.read()).decode()
 
 
+@pytest.mark.slow
 async def test_cached_modules_behave_like_freshly_compiled_ones(compiled):
     source = program(
         {
@@ -75,6 +76,7 @@ async def test_cached_modules_behave_like_freshly_compiled_ones(compiled):
     assert renamed == (first[0], *(text.replace("app/", "other/") for text in first[1:]))
 
 
+@pytest.mark.slow
 async def test_source_errors_and_warnings_are_shown_on_every_run(compiled):
     source = program(
         {
@@ -115,6 +117,7 @@ async def test_compromised_process_cannot_poison_the_code_cache(compiled):
     assert compiled[-1] == b"print('good')\n"
 
 
+@pytest.mark.slow
 async def test_bytecode_compilation_runs_only_for_large_programs_and_does_not_use_up_a_pid(compiled):
     async with Node() as node:
         process = await node.spawn(program({"__main__.py": "import padding"}))
@@ -127,6 +130,7 @@ async def test_bytecode_compilation_runs_only_for_large_programs_and_does_not_us
     assert len(compiled) == 2
 
 
+@pytest.mark.slow
 async def test_process_can_be_killed_while_its_modules_are_being_compiled(monkeypatch):
     asked = asyncio.Event()
 

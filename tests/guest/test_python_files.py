@@ -143,6 +143,7 @@ async def test_single_file_program_can_read_its_own_source(run_python):
     assert await run_python("print(open(__file__).read(5))") == (Exited(0), "print\n", "")
 
 
+@pytest.mark.slow
 async def test_a_built_archive_finds_its_files_and_those_of_its_packages(node, tmp_path):
     (tmp_path / "app").mkdir()
     (tmp_path / "app" / "__main__.py").write_text(
@@ -158,6 +159,7 @@ async def test_a_built_archive_finds_its_files_and_those_of_its_packages(node, t
     assert await process.stdout.read() == b"its mine app.pyz/tiny/__init__.py\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["open", "open_code"])
 async def test_patched_open_function_still_works_when_it_is_stored_as_a_class_attribute(run_python, way):
     source = f"""

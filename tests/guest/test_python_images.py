@@ -1,5 +1,6 @@
 """Repeated runs of a Python program start from a memory image taken after loading."""
 
+import pytest
 from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Dir, Node
@@ -26,6 +27,7 @@ async def test_each_process_has_its_own_arguments_and_environment(run_python):
     assert len(drawn) == TIMES
 
 
+@pytest.mark.slow
 async def test_changes_that_a_process_makes_to_a_module_are_invisible_to_later_processes(run_python):
     source = """
     import json, sys

@@ -10,12 +10,12 @@ from wetware import Node
 
 PROGRAM = Path(__file__).parent.parent / "guests" / "py" / "services.py"
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 
 @pytest.fixture
-async def node():
-    async with Node() as running:
+async def node(shared_node):
+    async with shared_node(Node) as running:
         yield running
 
 

@@ -20,8 +20,8 @@ pytestmark = PYTHON_GUESTS
 
 
 @pytest.fixture(params=BOTH_WAYS)
-async def node(request):
-    async with NODES[request.param]() as running:
+async def node(request, shared_node):
+    async with shared_node(NODES[request.param]) as running:
         yield running
 
 
@@ -49,6 +49,7 @@ async def test_empty_session_grants_no_capabilities(node):
     assert lines == ["[False, False, False, 0, 'refused']"]
 
 
+@pytest.mark.slow
 async def test_guest_can_spawn_children_and_control_them(node):
     reason, lines, errors = await run(node, "children", executor=True)
     assert lines == ["I am the child", "4 exited with code 4", "2"], errors
@@ -56,6 +57,7 @@ async def test_guest_can_spawn_children_and_control_them(node):
     assert node.ps() == []
 
 
+@pytest.mark.slow
 async def test_guest_calls_a_granted_capability(node):
     class Store(CapStore_Server):
         def __init__(self):
@@ -72,6 +74,7 @@ async def test_guest_calls_a_granted_capability(node):
     assert lines == ["True", "FailedError"]
 
 
+@pytest.mark.slow
 async def test_a_guest_serves_a_capability(node):
     process = await node.spawn(PROGRAMS / "session.py", args=["serve"], stdout="capture")
     async with asyncio.timeout(CAP):
@@ -81,6 +84,7 @@ async def test_a_guest_serves_a_capability(node):
     process.kill()
 
 
+@pytest.mark.slow
 async def test_guest_can_control_the_streams_limits_and_grants_of_its_children_through_the_sdk(node):
     process = await node.spawn(PROGRAMS / "family.py", stdout="capture", stderr="capture", executor=True)
     async with asyncio.timeout(CAP):
@@ -103,6 +107,7 @@ async def test_guest_can_control_the_streams_limits_and_grants_of_its_children_t
     assert node.ps() == []
 
 
+@pytest.mark.slow
 async def test_parent_attenuates_and_revokes_a_capability(node):
     process = await node.spawn(
         PROGRAMS / "family.py", args=["lend"], stdout="capture", stderr="capture", executor=True
@@ -118,6 +123,7 @@ async def test_parent_attenuates_and_revokes_a_capability(node):
     ]
 
 
+@pytest.mark.slow
 async def test_parent_passes_its_directories_to_a_child(node, tmp_path):
     process = await node.spawn(
         PROGRAMS / "family.py",
@@ -134,6 +140,7 @@ async def test_parent_passes_its_directories_to_a_child(node, tmp_path):
     assert (tmp_path / "inner" / "file").read_text() == "some"
 
 
+@pytest.mark.slow
 async def test_a_cancelled_spawn_leaves_no_child(node):
     process = await node.spawn(PROGRAMS / "family.py", args=["cancels"], stdout="capture", executor=True)
     async with asyncio.timeout(CAP):
@@ -141,6 +148,7 @@ async def test_a_cancelled_spawn_leaves_no_child(node):
     assert await process.stdout.read() == b"alone\n"
 
 
+@pytest.mark.slow
 async def test_a_parent_pauses_its_child(node):
     process = await node.spawn(
         PROGRAMS / "family.py", args=["pauses"], stdout="capture", stderr="capture", executor=True
@@ -155,6 +163,7 @@ async def test_a_parent_pauses_its_child(node):
     ]
 
 
+@pytest.mark.slow
 async def test_guest_answers_other_calls_while_one_of_its_handlers_is_waiting(node):
     process = await node.spawn(PROGRAMS / "family.py", args=["waiter"])
     async with asyncio.timeout(CAP):
@@ -171,6 +180,7 @@ async def get(store, name):
     return (await store.get(id=name)).cap
 
 
+@pytest.mark.slow
 async def test_events_reach_the_guests_handler(node):
     process = await node.spawn(PROGRAMS / "session.py", args=["events"], stdout="capture")
     async with asyncio.timeout(CAP):
@@ -183,6 +193,7 @@ async def test_events_reach_the_guests_handler(node):
         assert await process.stdout.read() == b"['pause', 'resume']\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("why", ["deaf", "undecided"])
 async def test_busy_guest_can_be_paused(node, monkeypatch, why):
     monkeypatch.setattr(guest_connection, "PAUSE_GRACE_SECONDS", 0.01)
@@ -197,8 +208,8 @@ async def test_busy_guest_can_be_paused(node, monkeypatch, why):
     process.kill()
 
 
-async def test_guest_that_pauses_itself_on_the_pause_event_is_not_suspended_by_the_node(node, monkeypatch):
-    monkeypatch.setattr(guest_connection, "PAUSE_GRACE_SECONDS", CAP)
+@pytest.mark.slow
+async def test_guest_that_pauses_itself_on_the_pause_event_is_not_suspended_by_the_node(node):
     process = await node.spawn(PROGRAMS / "family.py", args=["worker"], stdout="capture")
     async with asyncio.timeout(CAP):
         assert await line(process) == b"working\n"
@@ -210,6 +221,7 @@ async def test_guest_that_pauses_itself_on_the_pause_event_is_not_suspended_by_t
     process.kill()
 
 
+@pytest.mark.slow
 async def test_raft_core_runs_in_a_guest(node):
     process = await node.spawn(PROGRAMS / "raft_core.py", stdout="capture", stderr="capture")
     async with asyncio.timeout(CAP):

@@ -14,6 +14,7 @@ IMPORTABLE = (
 ABSENT = "curses syslog _uuid"
 
 
+@pytest.mark.slow
 async def test_stub_modules_can_be_imported_and_absent_modules_cannot(run_python):
     source = f"""
         import importlib.util
@@ -29,6 +30,7 @@ async def test_stub_modules_can_be_imported_and_absent_modules_cannot(run_python
     assert await run_python(source) == (Exited(0), "\n".join([*ABSENT.split(), ""]), "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("use", "said"),
     [

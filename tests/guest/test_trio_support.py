@@ -43,8 +43,7 @@ async def test_only_trio_sees_epoll_and_sendmsg(node, where):
     assert result.ok, result.stderr
 
 
-async def test_timeout_of_a_snippet_reaches_trio_while_it_waits(node, monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
+async def test_timeout_of_a_snippet_reaches_trio_while_it_waits(node):
     wait = """
 from types import SimpleNamespace
 trio._core._run.GLOBAL_RUN_CONTEXT = SimpleNamespace(runner=SimpleNamespace(deliver_ki=lambda: print("told")))

@@ -14,8 +14,8 @@ pytestmark = PYTHON_GUESTS
 
 
 @pytest.fixture
-async def node():
-    async with Node() as running:
+async def node(shared_node):
+    async with shared_node(Node) as running:
         yield running
 
 
@@ -31,6 +31,7 @@ async def run_function(node, body, answers=None):
         return begun.stdout, await python.run("result()")
 
 
+@pytest.mark.slow
 async def test_pending_approval_raises_when_it_is_tested_for_truth(node):
     for test in ("approve('ada', '?')", "not approve('ada', '?')", "all([approve('ada', '?')])"):
         printed, result = await run_function(node, f"print('yes' if {test} else 'no')")
@@ -49,6 +50,7 @@ return [bool(each) for each in await asyncio.gather(*calls)]"""
     assert result.value == [True, False, True], result
 
 
+@pytest.mark.slow
 async def test_function_fails_with_the_line_that_never_ran(node):
     for body in ("pay()", "approve('ada', '?')", "global kept; kept = sleep(1)", "return pay()"):
         _, result = await run_function(node, body)
@@ -60,6 +62,7 @@ async def test_function_fails_with_the_line_that_never_ran(node):
     assert "generator, which nothing runs: return a list instead; see line 2 of work" in result.stderr
 
 
+@pytest.mark.slow
 async def test_job_fails_with_the_line_that_never_ran_but_a_plain_run_only_warns(node):
     given = {"capabilities": {"pay": lambda: None}}
     for source in (
@@ -84,6 +87,7 @@ class Door:
 GUARDS = {"allowed": lambda user: False, "door": Door()}
 
 
+@pytest.mark.slow
 async def test_host_call_as_a_condition_raises_in_runs_and_sessions(node):
     async with node.interpreter(capabilities=GUARDS) as python:
         for line in (
@@ -149,6 +153,7 @@ async def run_as_function_and_job(node, body):
     return (await run_function(node, HELPERS + body))[1], job
 
 
+@pytest.mark.slow
 async def test_interrupted_and_background_coroutines_need_not_start_their_calls(node):
     body = """
 asyncio.create_task(asyncio.wait_for(later(pay()), 99)).cancel()
@@ -166,6 +171,7 @@ asyncio.gather(pay()).cancel()"""
         assert result.ok, result.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "body",
     [
@@ -180,6 +186,7 @@ async def test_missing_await_fails_around_other_calls_and_before_a_handled_error
         assert f"of work: {body.splitlines()[0]}" in result.stderr
 
 
+@pytest.mark.slow
 async def test_work_stops_before_it_acts_on_the_truth_of_a_call(node):
     for test in (
         "if asyncio.wait_for(approve('ada', '?'), 9)",
@@ -211,6 +218,7 @@ if not done: await approve('ada', 'not in those tasks')
 return len(done)"""
 
 
+@pytest.mark.slow
 async def test_new_task_that_asks_nobody_is_true_and_runs(node):
     for result in await run_as_function_and_job(node, TASK_TESTS):
         assert (result.ok, result.value, result.stderr) == (True, 8, "")

@@ -53,6 +53,7 @@ async def test_snippet_uses_a_prestarted_interpreter(node):
     assert waiting[0] not in await begun(node)
 
 
+@pytest.mark.slow
 async def test_prestarted_interpreter_gets_the_settings_of_its_run(node):
     """This covers limits, capabilities, input and values."""
 
@@ -72,6 +73,7 @@ async def test_prestarted_interpreter_gets_the_settings_of_its_run(node):
     assert waiting[0].state == "ended"
 
 
+@pytest.mark.slow
 async def test_prestarted_interpreter_is_not_used_for_a_run_with_a_different_memory_limit(node):
     waiting = await warm_up(node)
     greedy = "len(bytes(100 << 20))"
@@ -83,6 +85,7 @@ async def test_prestarted_interpreter_is_not_used_for_a_run_with_a_different_mem
             await asyncio.sleep(0.001)
 
 
+@pytest.mark.slow
 async def test_run_with_default_limits_is_not_restricted_by_the_limits_of_earlier_runs(node):
     """No interpreter is started with outdated limits, because the next run would use it."""
     greedy = "len(bytes(100 << 20))"
@@ -92,6 +95,7 @@ async def test_run_with_default_limits_is_not_restricted_by_the_limits_of_earlie
     assert (await node.run(greedy)).value == 100 << 20
 
 
+@pytest.mark.slow
 async def test_each_run_gets_a_separate_process(node):
     await warm_up(node)
     seen = {(await node.run("import random\nrandom.random()")).value for _ in range(8)}
@@ -100,6 +104,7 @@ async def test_each_run_gets_a_separate_process(node):
     assert all([(await node.run("import json\nhasattr(json, 'secret')")).value is False for _ in range(4)])
 
 
+@pytest.mark.slow
 async def test_no_state_or_grant_leaks_between_runs(node, tmp_path):
 
     async def mine(secret: str) -> str:

@@ -5,6 +5,7 @@ import struct
 import tracemalloc
 
 import pytest
+from isolated_node import ON_BOTH_NODES
 from waiting import until
 
 from wetware import Http, Limits, Node
@@ -102,10 +103,11 @@ async def test_charge_covers_what_a_connection_keeps_alive(kind, isolation):
         assert process.executor.memory.committed == 0
 
 
+@ON_BOTH_NODES
 @pytest.mark.parametrize("limit", ["memory", "total_memory"])
-async def test_process_is_ended_if_its_buffers_exceed_a_limit(limit, monkeypatch):
+async def test_process_is_ended_if_its_buffers_exceed_a_limit(node_class, limit, monkeypatch):
     monkeypatch.setattr(buffer_charge, "MIN_LIMIT_BYTES", 0)
-    async with Node() as node:
+    async with node_class() as node:
         process = await node.spawn(RELAY, stdin="pipe", executor=True, limits=Limits(**{limit: 4 * MIB}))
         await process.stdin.write(HOARDS["unfinished answers"]())
         reason = await process.monitor()

@@ -51,6 +51,7 @@ print([name for name in sys.modules if name.startswith("wetware.") and name.spli
 """
 
 
+@pytest.mark.slow
 def test_core_can_run_and_link_processes_without_importing_any_optional_feature(tmp_path):
     command = [sys.executable, "-c", CORE_ONLY, str(tmp_path)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
@@ -212,6 +213,7 @@ def test_mistakes_in_an_extension_or_a_policy_are_rejected_with_advice():
         Cluster(Node(), policy="policy.toml")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("from_local", [True, False])
 async def test_local_and_remote_processes_can_be_linked(tmp_path, from_local):
     runtime = RuntimeDirectory(tmp_path / "run")

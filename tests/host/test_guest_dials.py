@@ -27,6 +27,7 @@ async def dialler(cluster, *words, executor="all"):
     )
 
 
+@pytest.mark.slow
 async def test_guest_can_spawn_its_own_program_on_another_node(cluster):
     """The program is sent by CID, and its output is returned."""
     guest = await dialler(cluster, "spawn")
@@ -45,6 +46,7 @@ async def test_guest_whose_executor_is_limited_to_its_own_descendants_cannot_dia
     assert not cluster.nodes[1].ps()
 
 
+@pytest.mark.slow
 async def test_guest_connects_to_other_nodes_as_the_account_that_started_it(cluster):
     client = await cluster.client(0, "somebody")
     peer = cluster.members[1].me.binary.hex()
@@ -59,6 +61,7 @@ async def test_guest_connects_to_other_nodes_as_the_account_that_started_it(clus
     assert b"may not log in here" in await said()
 
 
+@pytest.mark.slow
 async def test_remote_process_ends_with_the_guest_that_spawned_it(cluster):
     guest = await dialler(cluster, "stay")
     async with asyncio.timeout(WAIT_SECONDS):
@@ -68,6 +71,7 @@ async def test_remote_process_ends_with_the_guest_that_spawned_it(cluster):
     assert await process.monitor() == Killed()
 
 
+@pytest.mark.slow
 async def test_guest_links_itself_to_its_remote_process(cluster):
     guest = await dialler(cluster, "stay", "linked")
     async with asyncio.timeout(WAIT_SECONDS):

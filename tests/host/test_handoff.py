@@ -93,6 +93,7 @@ def cut(cluster):
         connection.kill("the cable was cut")
 
 
+@pytest.mark.slow
 async def test_calls_keep_their_order_and_work_after_the_giver_disconnects(cluster):
     box = Box()
     async with passed(cluster, box) as cap:
@@ -101,6 +102,7 @@ async def test_calls_keep_their_order_and_work_after_the_giver_disconnects(clust
     assert box.names == ["0", "1", "2", "3"]
 
 
+@pytest.mark.slow
 async def test_object_exported_by_a_program_still_works_after_the_giver_disconnects(cluster):
     program = await inbox(cluster, 0)
     async with passed(cluster, await program.process.capability()) as cap:
@@ -130,6 +132,7 @@ async def test_go_guests_on_two_nodes_can_still_call_each_other_after_the_client
     assert (await poller.stdout.read()).endswith(b"child revoked\n")
 
 
+@pytest.mark.slow
 async def test_revoking_the_first_giver_revokes_a_chain_of_handoffs(tmp_path):
     async with tenant_cluster(tmp_path, 3, ada=ALL, bob=ALL) as cluster:
         async with passed(cluster, Box()):
@@ -143,6 +146,7 @@ async def test_revoking_the_first_giver_revokes_a_chain_of_handoffs(tmp_path):
         assert not await works(last)
 
 
+@pytest.mark.slow
 async def test_capability_passed_through_several_nodes_connects_directly_to_its_host(tmp_path):
     async with tenant_cluster(tmp_path, 4) as cluster:
         cap = Box()
@@ -166,6 +170,7 @@ async def test_denying_the_giver_at_the_host_revokes_the_handed_off_capability_a
     assert not await works(result)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("revoked_at", [0, 1])
 async def test_capability_survives_a_reconnection_and_stays_revocable(cluster, revoked_at):
     async with passed(cluster, Box()) as cap:
@@ -178,6 +183,7 @@ async def test_capability_survives_a_reconnection_and_stays_revocable(cluster, r
     assert not await works(cap)
 
 
+@pytest.mark.slow
 async def test_call_limit_in_the_policy_of_the_giver_still_applies_after_a_handoff(tmp_path):
     leashed = f"{ALL}\nleash.capStore.max_calls = {{ set = 2 }}"
     async with tenant_cluster(tmp_path, 2, ada=leashed) as cluster:
@@ -188,6 +194,7 @@ async def test_call_limit_in_the_policy_of_the_giver_still_applies_after_a_hando
             await cap.set(id="3", cap=None)
 
 
+@pytest.mark.slow
 async def test_membrane_added_by_the_giver_can_still_revoke_the_passed_capability(cluster):
     await cluster.nodes[0].cap_store.set("thing", Box())
     membrane = Membrane()
@@ -199,6 +206,7 @@ async def test_membrane_added_by_the_giver_can_still_revoke_the_passed_capabilit
         assert not await works(cap)
 
 
+@pytest.mark.slow
 async def test_process_and_session_capabilities_are_never_handed_off_and_break_when_the_client_disconnects(
     cluster,
 ):
@@ -235,6 +243,7 @@ def test_only_the_built_in_servers_for_channels_and_exported_objects_allow_hando
     assert allowed == {kind.__module__ for kind in (type(exported(print)), type(new_channel()), ExportServer)}
 
 
+@pytest.mark.slow
 async def test_object_whose_class_forbids_handoff_is_proxied(cluster):
     class Private(Box):
         HANDOFF = False
@@ -246,6 +255,7 @@ async def test_object_whose_class_forbids_handoff_is_proxied(cluster):
         await cap.get(id="")
 
 
+@pytest.mark.slow
 async def test_handed_off_channel_is_released_when_the_recipient_is_lost(cluster):
     released = []
 
@@ -261,12 +271,14 @@ async def test_handed_off_channel_is_released_when_the_recipient_is_lost(cluster
     await until(lambda: released)
 
 
+@pytest.mark.slow
 async def test_capability_passed_by_a_tenant_is_proxied_instead_of_handed_off(cluster):
     async with passed(cluster, Box(), by="tim", prefix=f"tenants/{cluster.keys['tim'].peer}/") as cap:
         assert await works(cap)
     assert not await works(cap)
 
 
+@pytest.mark.slow
 async def test_object_exported_by_a_client_is_proxied_by_the_node_instead_of_handed_off(cluster):
     async with login(cluster, "ada", 0) as host:
         await host.cap_store.set("thing", Box())
@@ -276,6 +288,7 @@ async def test_object_exported_by_a_client_is_proxied_by_the_node_instead_of_han
         assert await works(cap)
 
 
+@pytest.mark.slow
 async def test_calls_are_proxied_if_the_recipient_of_a_handoff_may_not_log_in_to_the_host_node(cluster):
     policy = cluster.policy()
     policy.accounts = {**policy.accounts, cluster.clusters[1].me: None}
@@ -285,6 +298,7 @@ async def test_calls_are_proxied_if_the_recipient_of_a_handoff_may_not_log_in_to
     assert not await works(cap)
 
 
+@pytest.mark.slow
 async def test_handoff_falls_back_if_the_recipient_cannot_reach_the_host(cluster, monkeypatch):
     async def unreachable(_peer):
         raise UnreachableError("a firewall is in the way")
@@ -296,6 +310,7 @@ async def test_handoff_falls_back_if_the_recipient_cannot_reach_the_host(cluster
     assert not await works(cap)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("old", [False, True])
 async def test_introduction_uses_handoff_only_if_the_nodes_support_it(cluster, old):
     program = await inbox(cluster, 0)
@@ -322,6 +337,7 @@ async def pass_through_dialled_sessions(cluster, entry):
     return program.kept["thing"]._as(CapStore)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("entry", [0, 1, 2], ids=["host", "recipient", "third node"])
 async def test_revoking_an_account_revokes_capabilities_passed_through_its_dialled_sessions(tmp_path, entry):
     async with tenant_cluster(tmp_path, max(2, entry + 1), ada=ALL, bob=ALL) as cluster:
@@ -338,6 +354,7 @@ async def test_revoking_an_account_revokes_capabilities_passed_through_its_diall
         assert not await works(cap)
 
 
+@pytest.mark.slow
 async def test_object_keeps_its_identity_when_it_returns_to_its_node_through_a_dialled_session(cluster):
     here, there = Box(), Box()
     program = await inbox(cluster, 1)
@@ -358,6 +375,7 @@ async def test_object_keeps_its_identity_when_it_returns_to_its_node_through_a_d
     assert vat.local(returned) is None
 
 
+@pytest.mark.slow
 async def test_purging_an_account_revokes_the_capabilities_that_it_passed_on(tmp_path):
     async with tenant_cluster(tmp_path, 2, ada=ALL, root=ALL) as cluster:
         async with passed(cluster, Box()) as handed_off:
@@ -392,6 +410,7 @@ async def pass_promise(cluster, box):
     return connections, await cluster.nodes[1].cap_store.get("thing", CapStore)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first", [0, 1], ids=["host", "recipient"])
 async def test_closing_a_connection_waits_until_a_promise_that_was_passed_on_has_resolved(cluster, first):
     box = SlowBox()
@@ -402,6 +421,7 @@ async def test_closing_a_connection_waits_until_a_promise_that_was_passed_on_has
     assert await works(cap)
 
 
+@pytest.mark.slow
 async def test_graceful_close_gives_up_on_a_promise_that_does_not_resolve(cluster, monkeypatch):
     monkeypatch.setattr(vat, "HANDOFF_LINGER_SECONDS", 0.01)
     connections, cap = await pass_promise(cluster, SlowBox())
@@ -410,6 +430,7 @@ async def test_graceful_close_gives_up_on_a_promise_that_does_not_resolve(cluste
     assert not await works(cap)
 
 
+@pytest.mark.slow
 async def test_leash_can_be_passed_as_a_capability(cluster):
     await cluster.nodes[0].cap_store.set("thing", Box())
     async with login(cluster, "ada", 0) as host, login(cluster, "ada", 1) as recipient:
@@ -423,6 +444,7 @@ async def test_leash_can_be_passed_as_a_capability(cluster):
         assert not await works(cap)
 
 
+@pytest.mark.slow
 async def test_failed_call_on_a_handed_off_capability_states_the_cause(cluster):
     async with passed(cluster, SlowBox()) as cap:
         pass

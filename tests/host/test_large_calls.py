@@ -9,6 +9,7 @@ from decimal import Decimal
 from unittest.mock import Mock
 
 import pytest
+from isolated_node import ON_BOTH_NODES
 
 from wetware import Cluster, Membrane, Node, connect, leash
 from wetware.base import plain_data, plain_steps, steps
@@ -71,6 +72,7 @@ def outcome(decode, content):
         return "invalid"
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(100), quick=2)
 def test_steps_give_the_results_of_the_plain_codec_also_for_damaged_data(seed, monkeypatch):
     rng = random.Random(seed)
@@ -121,6 +123,7 @@ async def test_large_call_keeps_its_order_and_delays_only_its_sender(leashes):
     assert not steps.QUEUES
 
 
+@pytest.mark.slow
 async def test_large_result_is_encoded_in_steps_as_it_was_returned():
     rows, charges = [[1] for _ in range(10_000)], []
     calls = DirectCalls({"f": exported(lambda _: rows)}, ())
@@ -152,6 +155,7 @@ async def test_small_call_with_an_endless_check_can_be_cancelled():
     await turns_until(lambda: calls.take_reply(Mock(), 2) == "r42")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("leashes", [0, 1, 2])
 @pytest.mark.parametrize("event", ["cancel", "kill", "revoke"])
 async def test_kill_and_revocation_overtake_a_large_call_but_a_cancellation_does_not(event, leashes):
@@ -186,6 +190,7 @@ await asyncio.sleep(0.05)
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("padding", [0, 300_000], ids=["direct", "connected"])
 @pytest.mark.parametrize(
     "how",
@@ -222,8 +227,10 @@ async def test_large_call_that_is_not_awaited_is_delivered_before_the_run_return
         assert (result.ok, seen) in [(True, [5000, 1]), *[(True, [5000])] * (how == "client")]
 
 
+@ON_BOTH_NODES
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", ["cpu", "deadline"])
-async def test_limits_end_a_process_that_exits_during_an_endless_check(limit):
+async def test_limits_end_a_process_that_exits_during_an_endless_check(node_class, limit):
     def evaluate(_term: Sum | None):
         pass
 
@@ -236,7 +243,7 @@ task = asyncio.ensure_future(f(term))
 await asyncio.sleep(0.01)
 os._exit(0)
 """
-    async with Node() as node:
+    async with node_class() as node:
         result = await node.run(source, capabilities={"f": evaluate}, limits={limit: 0.3})
         assert result.reason.which == limit
         await turns_until(lambda: not steps.QUEUES)
@@ -276,6 +283,7 @@ async def test_inputs_of_similar_size_are_decoded_one_at_a_time():
     assert "".join(order) == "acacbb"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", ["cpu", "total_cpu"])
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 async def test_checking_a_call_counts_as_the_callers_cpu_time(isolation, limit, monkeypatch):
@@ -290,6 +298,7 @@ async def test_checking_a_call_counts_as_the_callers_cpu_time(isolation, limit, 
     assert result.cpu > 60
 
 
+@pytest.mark.slow
 async def test_timeout_during_the_decoding_of_a_reply_loses_neither_it_nor_the_session(monkeypatch):
     def timeout(*_arguments):
         timeouts.append(asyncio.timeout(None))

@@ -164,6 +164,7 @@ SEEDS = 400
 """One seed takes about a millisecond."""
 
 
+@pytest.mark.slow
 def test_both_nodes_agree_on_every_link():
     for seed in range(SEEDS):
         agree(play(seed, ends=0.03, cuts=0.05, refusals=0.05, give_up=0.1))
@@ -171,6 +172,7 @@ def test_both_nodes_agree_on_every_link():
         agree(play(seed, cuts=0.02, give_up=0.1))
 
 
+@pytest.mark.slow
 def test_requests_take_effect_in_causal_order():
     """Without exits, a request that was acknowledged before another was made takes effect first."""
     for seed in range(SEEDS):

@@ -67,6 +67,7 @@ async def test_new_capability_is_withheld_from_programs_unless_its_extension_lis
     assert names(session) == FOR_PROGRAMS | {"mail", "box:ada"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("leash", ["", "\nleash.exec.max_calls = 100"], ids=["plain", "leashed"])
 async def test_client_without_keys_is_recognised_only_on_its_own_connection(tmp_path, monkeypatch, leash):
     class KeylessAccount(Account):

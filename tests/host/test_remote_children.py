@@ -178,6 +178,7 @@ async def test_leash_on_the_executor_also_holds_for_other_nodes(cluster):
         await spawn(cluster, root, executor=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", ["kill", "revoke", "link"])
 async def test_descendants_end_with_the_root_although_they_are_still_held(cluster, cause):
     root = await start_root(cluster)

@@ -133,6 +133,7 @@ async def test_each_pair_of_processes_gets_one_link_when_all_link_to_each_other_
     assert all(not node.ps() for node in world.nodes)
 
 
+@pytest.mark.slow
 async def test_concurrent_link_and_unlink_leave_both_sides_consistent(world):
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     for _ in range(20):
@@ -170,6 +171,7 @@ async def test_linking_to_an_ended_process_ends_the_live_process(world):
     assert (await other.monitor()).origin == dead.address
 
 
+@pytest.mark.slow
 async def test_a_cut_connection_ends_links_on_both_sides(world):
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     bystander = await world.at[1].spawn(SLEEP)
@@ -257,6 +259,7 @@ async def test_refused_link_is_rolled_back(world):
     await one.link(two)  # linking works afterwards
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by", [0, 1])
 async def test_pipelined_link_requests_apply_in_order(world, by):
     """No request is awaited, and the first one also has to dial the other node."""
@@ -269,6 +272,7 @@ async def test_pipelined_link_requests_apply_in_order(world, by):
         assert bool(world.local(one).entry.foreign) == (last == "link")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by", [0, 1])
 @pytest.mark.parametrize("verb", ["link", "unlink"])
 async def test_cancelled_link_request_leaves_both_sides_consistent(world, by, verb):
@@ -331,6 +335,7 @@ class _Witness(Witness_Server):
         await asyncio.Event().wait()
 
 
+@pytest.mark.slow
 async def test_repeated_link_and_unlink_leaks_no_monitors(world):
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     for _ in range(100):

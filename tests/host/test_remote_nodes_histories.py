@@ -8,6 +8,8 @@ from memory_cluster import SLEEP, WAIT_SECONDS, Cluster, until
 
 from wetware.errors import WetwareError
 
+pytestmark = pytest.mark.slow
+
 
 class World:
     """Processes on three nodes, and random concurrent operations on them."""

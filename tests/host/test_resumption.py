@@ -72,6 +72,7 @@ async def again(call, but="never"):
             await asyncio.sleep(0.01)
 
 
+@pytest.mark.slow
 async def test_capability_exported_by_a_program_works_again_after_a_reconnection(two):
     one, other = two.programs
     for number in range(3):
@@ -92,6 +93,7 @@ async def test_derived_capability_resumes_after_reconnection(two):
     assert list(gift.kept) == ["x"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("call", ["take", "processing"])
 async def test_unacknowledged_value_returns_to_a_programs_channel_when_the_connection_is_cut(two, call):
     one, other = two.programs
@@ -157,6 +159,7 @@ async def test_only_the_original_peer_can_resume_a_capability(two):
     assert given(two.clusters[0].me) == 1
 
 
+@pytest.mark.slow
 async def test_raft_group_keeps_committing_after_repeated_disconnections(two):
     places = {1: 0, 2: 1}
     members = {}

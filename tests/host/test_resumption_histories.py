@@ -18,6 +18,8 @@ from wetware.raft.node import Options, RaftNode
 from wetware.schema.capstore_capnp import CapStore
 from wetware.schema.raft_capnp import Raft
 
+pytestmark = pytest.mark.slow
+
 THREE = (1, 2, 3)
 QUICK = Options(tick=0.02, timeout=1.0, send_timeout=1.0)
 

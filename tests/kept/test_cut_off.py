@@ -39,7 +39,6 @@ async def cut_off(cluster):
 
 
 @ISOLATIONS
-@pytest.mark.usefixtures("patient")
 async def test_frozen_sandbox_continues_with_its_unsaved_state_and_subprocess(tmp_path, isolation):
     async with kept_cluster(tmp_path) as cluster:
         cluster.templates[""] = {"isolation": isolation}

@@ -30,7 +30,6 @@ async def node(request, tmp_path):
             yield (await cluster.login("ada", 0)).node
 
 
-@pytest.mark.one_case
 @ISOLATIONS
 async def test_agent_keeps_its_files_through_a_timeout_and_an_exit(node, isolation):
     async with AsyncSession(
@@ -48,7 +47,6 @@ async def test_agent_keeps_its_files_through_a_timeout_and_an_exit(node, isolati
         assert (step.notice, step.result.files) == ("", {})
 
 
-@pytest.mark.one_case
 @ISOLATIONS
 async def test_named_session_gets_current_files_and_last_variables(node, isolation):
     async with node.interpreter(keep="s", isolation=isolation) as python:
@@ -88,7 +86,6 @@ async def test_agent_keeps_files_that_cannot_be_stored(node, monkeypatch):
         assert (step.result.value, step.notice) == ({"a": "1", "b": "22"}, "")
 
 
-@pytest.mark.one_case
 @ISOLATIONS
 async def test_kept_sandbox_keeps_its_files_through_a_kill_and_a_full_store(tmp_path, monkeypatch, isolation):
     async with kept_cluster(tmp_path) as cluster:

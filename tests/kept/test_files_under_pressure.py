@@ -21,7 +21,6 @@ LIMITED = f'{TENANT}\nlimits = {{ total_memory = "1GiB" }}'
 FILL = "import os\nwith open('/tmp/f', 'wb') as f:\n for _ in range(16): f.write(os.urandom(1 << 20))\n"
 
 
-@pytest.mark.one_case
 @pytest.mark.parametrize(("isolation", "is_full"), [("process", False), ("shared", False), ("shared", True)])
 async def test_lost_client_leaves_its_files_or_a_notice(tmp_path, monkeypatch, isolation, is_full):
     async def refuse(*_arguments, **_options):
@@ -77,7 +76,6 @@ async def test_full_node_holds_the_files_of_an_ended_process_at_its_accounts_exp
         await until(lambda: gc.collect() >= 0 and budget.held < MIB)
 
 
-@pytest.mark.one_case
 @ISOLATIONS
 async def test_last_save_of_a_kept_sandbox_is_charged_or_dropped(tmp_path, isolation):
     async with kept_cluster(tmp_path, ada=LIMITED) as cluster:

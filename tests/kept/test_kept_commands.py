@@ -69,7 +69,6 @@ async def test_files_and_commands_report_a_loss_once_and_before_they_act(tmp_pat
             assert (lost.value.notice, await box.files.read("f")) == (notice, b"saved")
 
 
-@pytest.mark.usefixtures("patient")
 async def test_step_limits_bind_a_run_through_any_node_but_spare_an_idle_command(tmp_path):
     def python(source):
         return ["python", "-c", source]

@@ -40,7 +40,7 @@ async def test_idle_sandbox_has_no_process_and_wakes_with_its_state(tmp_path, is
             await box.run("x")
 
 
-@pytest.mark.usefixtures("patient")
+@pytest.mark.slow
 async def test_output_arrives_while_the_code_runs_and_cancelling_keeps_the_state(tmp_path):
     async with kept_cluster(tmp_path) as cluster:
         box, seen = await new_sandbox(await sandboxes_of(cluster)), []
@@ -134,7 +134,6 @@ async def test_leash_on_the_accounts_executor_applies_to_its_sandboxes(tmp_path)
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("patient")
 async def test_timeout_kills_or_pauses_a_sandbox(tmp_path):
     async with kept_cluster(tmp_path) as cluster:
         boxes = await sandboxes_of(cluster)

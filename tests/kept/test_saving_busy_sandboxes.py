@@ -50,7 +50,6 @@ async def start_snippet(box, source):
     return task
 
 
-@pytest.mark.one_case
 async def test_forced_saves_end_running_work_and_say_so_once(sandbox):
     ended = "Saving the session ended all subprocesses, the thread one."
     async with sandbox(WRITE, on_timeout="pause") as (box, boxes, _):
@@ -100,7 +99,6 @@ async def test_forced_pause_keeps_the_files_of_code_that_never_yields(sandbox):
         assert "could not be interrupted" in box.notice
 
 
-@pytest.mark.one_case
 @pytest.mark.parametrize("busy", ["snippet", "subprocess"])
 async def test_files_of_a_busy_sandbox_survive_a_crash(sandbox, monkeypatch, busy):
     async with sandbox() as (box, _, keeper):

@@ -265,6 +265,7 @@ def virtual_clock(monkeypatch):
     monkeypatch.setattr(awake, "time", SimpleNamespace(monotonic=now, time=lambda: 1e9 + now()))
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(300), quick=20)
 def test_random_history_keeps_all_files_and_reports_each_loss_once(seed):
     run(World(seed).play())

@@ -153,6 +153,7 @@ async def test_sleeping_sandbox_frees_its_state_without_a_garbage_collection(tmp
             gc.enable()
 
 
+@pytest.mark.slow
 async def test_full_store_saves_and_wakes_sandboxes_but_accepts_no_new_one(tmp_path, monkeypatch):
     async with kept_cluster(tmp_path) as cluster:
         sandboxes, store = await sandboxes_of(cluster), cluster.nodes[0].features.kv.store

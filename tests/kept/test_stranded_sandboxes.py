@@ -152,6 +152,7 @@ def test_saved_tree_is_read_like_a_file_system():
         perform("read", "/granted/f")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("remedy", ["in the policy", "--blob-space", "on its disk"])
 async def test_new_sandbox_is_refused_while_space_is_left_but_not_for_a_cache(tmp_path, remedy):
     quota = "\nlimits.blobs = 1_500_000" if "policy" in remedy else ""

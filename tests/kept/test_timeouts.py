@@ -49,6 +49,7 @@ class World:
         return await self.store.get(ADDRESS.record) is not None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["", "session"])
 @pytest.mark.parametrize(("writer", "later"), [(0, YEAR), (0, 3600), (-YEAR, 0), (YEAR, 0), (0, -YEAR)])
 def test_timeout_is_exact_although_a_clock_is_wrong(monkeypatch, writer, later, name):

@@ -89,6 +89,7 @@ async def test_restored_store_keeps_its_versions_and_blobs_after_a_restart(saved
         assert (await node.store.get("z")).value == b"third"
 
 
+@pytest.mark.slow
 async def test_second_restore_of_a_file_repeats_no_version_of_the_first(saved, tmp_path):
     versions = []
     for name in "first", "second":

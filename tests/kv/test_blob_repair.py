@@ -12,6 +12,8 @@ from wetware.kv.backup.client import take_backup
 from wetware.schema.backup_capnp import Backups
 from wetware.services.blobs.core.manifest import PIECE_BYTES
 
+pytestmark = pytest.mark.slow
+
 CONTENT = os.urandom(2 * PIECE_BYTES)
 
 

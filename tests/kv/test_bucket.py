@@ -36,13 +36,10 @@ ALL = 'grant = "all"'
 async def s3(monkeypatch):
     monkeypatch.setattr(objects, "RETRY_SECONDS", 0)
     monkeypatch.setattr(objects, "PROBE_INTERVAL_SECONDS", 0)
-    monkeypatch.setattr(objects, "PROBE_WAIT_SECONDS", 120)
     monkeypatch.setattr(objects, "SLOW_REQUEST_SECONDS", 120)
-    monkeypatch.setattr("wetware.kv.bucket.report.PROBE_TIMEOUT_SECONDS", 120)
     monkeypatch.setattr(bucket_blobs, "MOVE_INTERVAL_SECONDS", 0.05)
     monkeypatch.setattr(bucket_blobs, "ROUND_SECONDS", 3600)
     monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 0.05)
-    monkeypatch.setattr("wetware.work.monitor.follower.LOAD_TIMEOUT_SECONDS", 60.0)
     async with fake_s3(monkeypatch) as server:
         monkeypatch.setenv("AWS_TIMEOUT", "5m")
         yield server
@@ -97,6 +94,7 @@ def held(store):
     return {cid for cid, holds in store.all_holds() if any(hold.kind == "named" for hold in holds)}
 
 
+@pytest.mark.slow
 async def test_local_copies_are_a_bounded_cache_and_pins_stay(s3, tmp_path):
     async with cluster_with(tmp_path, URL, blob_space=3_000_000) as cluster:
         root, contents = cluster.root, [os.urandom(700_000) for _ in range(8)]
@@ -109,6 +107,7 @@ async def test_local_copies_are_a_bounded_cache_and_pins_stay(s3, tmp_path):
         assert await doctor(cluster) == ("ok", f"all referenced blobs are in {URL}")
 
 
+@pytest.mark.slow
 async def test_directory_of_many_files_takes_few_requests(s3, tmp_path):
     (tmp_path / "tree").mkdir()
     files = {f"{number}.txt": b"%d" % (number % 300) * 20 for number in range(400)} | {"large": CONTENT}
@@ -141,6 +140,7 @@ async def test_bucket_gives_a_private_blob_only_to_its_account(s3, tmp_path):
             assert (await read(ada, private), await read(eve, shared)) == (CONTENT, b"all")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", [lambda content: content[::-1], lambda content: content[:-1], None])
 @pytest.mark.parametrize("choose", [min, max], ids=["manifest", "content"])
 async def test_damaged_object_is_never_served_and_is_replaced_by_the_next_write(s3, tmp_path, damage, choose):
@@ -158,6 +158,7 @@ async def test_damaged_object_is_never_served_and_is_replaced_by_the_next_write(
         assert (await doctor(cluster))[0] == "ok"
 
 
+@pytest.mark.slow
 async def test_damaged_local_copy_is_not_uploaded(s3, tmp_path):
     async with cluster_with(tmp_path, URL) as cluster:
         cid, store = await cluster.root.blobs.put(CONTENT), await cluster.blob_store()
@@ -167,6 +168,7 @@ async def test_damaged_local_copy_is_not_uploaded(s3, tmp_path):
         assert CONTENT[::-1] not in s3.objects.values()
 
 
+@pytest.mark.slow
 async def test_quota_covers_the_bucket_but_not_replaced_blobs(s3, tmp_path):
     async with cluster_with(tmp_path, URL, URL, ada=f'{TENANT}\nlimits = {{ blobs = "2MB" }}') as cluster:
         first, second = await cluster.login("ada"), await cluster.login("ada", 1)
@@ -195,12 +197,14 @@ async def test_quota_covers_the_bucket_but_not_replaced_blobs(s3, tmp_path):
         await replace()
 
 
+@pytest.mark.slow
 async def test_first_write_of_a_limited_account_can_create_the_store(s3, tmp_path):
     async with cluster_with(tmp_path, URL, ada=f'{TENANT}\nlimits = {{ blobs = "2MB" }}') as cluster:
         await write(await cluster.login("ada"), "key")
         assert s3.parts()
 
 
+@pytest.mark.slow
 async def test_purge_deletes_the_objects_of_one_account(s3, tmp_path):
     s3.objects["blobs/ww2/foreign"] = s3.objects["blobs/ww/foreign"] = b"not ours"
     async with cluster_with(tmp_path, URL, ada=TENANT, bob=TENANT) as cluster:
@@ -220,6 +224,7 @@ async def test_purge_deletes_the_objects_of_one_account(s3, tmp_path):
         assert await read(bob, cid) == CONTENT
 
 
+@pytest.mark.slow
 async def test_purge_deletes_retained_objects_and_a_node_without_the_delay_is_named(s3, tmp_path):
     async with cluster_with(tmp_path, f"{URL}?delete_after=24h", ada=TENANT) as cluster:
         await write(ada := await cluster.login("ada"), "key")
@@ -234,6 +239,7 @@ async def test_purge_deletes_retained_objects_and_a_node_without_the_delay_is_na
         assert not s3.parts()
 
 
+@pytest.mark.slow
 async def test_doctor_compares_the_delays_of_deletion(s3, tmp_path):
     async with cluster_with(tmp_path, URL, f"{URL}?delete_after=1h") as cluster:
         for delay in None, 60, 3600:
@@ -241,6 +247,7 @@ async def test_doctor_compares_the_delays_of_deletion(s3, tmp_path):
             assert ("delete_after=3600s" in (await doctor(cluster))[1]) == (delay != 3600)
 
 
+@pytest.mark.slow
 async def test_nodes_delete_replaced_blobs_and_then_make_no_requests(s3, tmp_path, monkeypatch):
     monkeypatch.setattr(bucket_blobs, "ROUND_SECONDS", 0.2)
     async with cluster_with(tmp_path, URL, URL) as cluster:
@@ -259,6 +266,7 @@ async def test_nodes_delete_replaced_blobs_and_then_make_no_requests(s3, tmp_pat
         assert not s3.requests
 
 
+@pytest.mark.slow
 async def test_write_is_repeated_if_its_blob_is_collected_before_it_commits(s3, tmp_path):
     async with cluster_with(tmp_path, URL) as cluster:
         service, attempts = cluster.nodes[0].guests.store.service, []
@@ -280,6 +288,7 @@ async def test_write_is_repeated_if_its_blob_is_collected_before_it_commits(s3, 
         assert await read(cluster.root, cid) == CONTENT
 
 
+@pytest.mark.slow
 async def test_write_fails_with_the_reason_while_the_bucket_is_down(s3, tmp_path):
     async with cluster_with(tmp_path, URL, URL) as cluster:
         cid, s3.failure = await write(cluster.root, "key"), (503, "SlowDown")
@@ -296,6 +305,7 @@ async def test_write_fails_with_the_reason_while_the_bucket_is_down(s3, tmp_path
         assert (await doctor(cluster))[0] == "ok"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("url", "problem"), [("", "started without"), ("s3://other/ww", "no such folder")])
 async def test_node_with_another_setting_loses_nothing_and_is_named(s3, tmp_path, url, problem):
     async with cluster_with(tmp_path, URL, url) as cluster:
@@ -312,6 +322,7 @@ async def test_node_with_another_setting_loses_nothing_and_is_named(s3, tmp_path
         assert all(name.startswith("blobs/ww/") for name in s3.objects)
 
 
+@pytest.mark.slow
 async def test_restarted_node_moves_its_blobs_to_the_bucket(s3, tmp_path):
     async with cluster_with(tmp_path, "") as before:
         cid = await write(before.root, "key")
@@ -353,6 +364,7 @@ async def test_copied_data_directory_and_its_original_delete_nothing_until_one_i
         assert CONTENT not in s3.objects.values()
 
 
+@pytest.mark.slow
 async def test_data_directory_that_moved_before_it_had_a_bucket_is_not_a_copy(tmp_path):
     async with cluster_with(tmp_path / "old", None) as before:
         await before.root.store.put("key", "")
@@ -366,6 +378,7 @@ def backups(cluster):
     return Backups(hook_of(cluster.nodes[0].guests.store.backups))
 
 
+@pytest.mark.slow
 async def test_backup_keeps_the_objects_that_it_needs(s3, tmp_path):
     async with cluster_with(tmp_path, URL) as cluster:
         cid = await write(cluster.root, "key")
@@ -382,6 +395,7 @@ async def test_backup_keeps_the_objects_that_it_needs(s3, tmp_path):
         assert not s3.parts()
 
 
+@pytest.mark.slow
 async def test_backup_does_not_advise_to_leave_out_the_blobs_of_a_bucket_that_is_down(s3, tmp_path):
     async with cluster_with(tmp_path, URL) as cluster:
         cid = await write(cluster.root, "key")
@@ -393,6 +407,7 @@ async def test_backup_does_not_advise_to_leave_out_the_blobs_of_a_bucket_that_is
         assert summary.missing_blobs == [str(cid)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("url", ["", URL], ids=["back to replicas", "into the same prefix"])
 async def test_restored_store_has_the_blobs_and_leaves_the_old_objects_alone(s3, tmp_path, url):
     async with cluster_with(tmp_path / "old", URL, ada=TENANT) as old:
@@ -414,6 +429,7 @@ async def test_restored_store_has_the_blobs_and_leaves_the_old_objects_alone(s3,
         assert s3.parts().items() <= before.items() <= s3.objects.items()
 
 
+@pytest.mark.slow
 async def test_write_survives_a_restore_during_its_upload(s3, tmp_path):
     async with cluster_with(tmp_path / "old", "") as old:
         await old.root.store.put("restored", "")

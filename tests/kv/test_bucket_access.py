@@ -18,11 +18,11 @@ from wetware.kv.bucket.objects import BucketError, open_bucket
 @pytest.fixture
 async def s3(monkeypatch):
     monkeypatch.setattr(objects, "RETRY_SECONDS", 0)
-    monkeypatch.setattr(objects, "PROBE_WAIT_SECONDS", 120)
     async with fake_s3(monkeypatch) as server:
         yield server
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("url", "variables", "cause"),
     [

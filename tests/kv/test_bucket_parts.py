@@ -2,6 +2,8 @@
 
 import random
 
+import pytest
+
 from wetware.kv.bucket.parts import divide
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.core.manifest import PIECE_BYTES, Entry, Manifest
@@ -17,6 +19,7 @@ def source_tree():
     return {f"src/{n:04}.py": entry(f"src/{n:04}.py", chance.randrange(15_000)) for n in range(7000)}
 
 
+@pytest.mark.slow
 def test_thousands_of_small_files_take_few_parts_and_an_edit_changes_few():
     files = source_tree()
     before = divide(Manifest(files.values(), directory=True), "ada")
@@ -34,6 +37,7 @@ def test_accounts_share_no_parts():
     assert ada.isdisjoint(bob)
 
 
+@pytest.mark.slow
 def test_division_is_the_one_that_stored_buckets_have():
     few = [
         entry("large", 9 << 20),

@@ -190,6 +190,7 @@ def seeded_names(monkeypatch):
     monkeypatch.delenv("AWS_TIMEOUT", raising=False)
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(200), quick=3)
 def test_deletion_never_takes_an_object_that_a_save_or_a_backup_needs(seed):
     async def main():

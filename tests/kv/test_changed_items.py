@@ -17,6 +17,7 @@ def short_history(monkeypatch):
     monkeypatch.setattr(changed_items, "KEYS_PER_STEP", 7)
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(50), quick=5)
 async def test_pages_equal_a_filtered_listing(seed):
     chance, state = random.Random(seed), Keyspace()
@@ -46,6 +47,7 @@ async def test_polling_a_quiet_prefix_of_a_busy_store_reads_no_old_keys(monkeypa
     assert (state.changed_keys("", since), read) == (None, [])
 
 
+@pytest.mark.slow
 async def test_each_engine_lists_only_newer_items(store):
     versions = [await store.put(key, "") for key in "bceadf"]
     keys, more = [""], True

@@ -63,6 +63,7 @@ async def wait_for_state(watch, state):
     return entry
 
 
+@pytest.mark.slow
 async def test_name_resolves_on_all_nodes_until_it_is_deleted(stores):
     anna, bert, cleo = stores["anna"], stores["bert"], stores["cleo"]
     await anna.set("cluster/stamp", Stamp(b"anna"))
@@ -99,6 +100,7 @@ async def test_deleted_name_is_reported_as_not_found_even_before_the_watch_event
         await nodes.stop("anna")
 
 
+@pytest.mark.slow
 async def test_only_one_concurrent_compare_and_set_wins(stores):
     names = ("anna", "bert", "cleo")
     for turn in range(3):
@@ -112,6 +114,7 @@ async def test_only_one_concurrent_compare_and_set_wins(stores):
         assert await stores["cleo"].delete("cluster/leader", entry.version)
 
 
+@pytest.mark.slow
 async def test_name_is_reported_as_lost_when_its_provider_or_the_node_of_its_provider_stops(stores):
     nodes, cleo = stores["nodes"], stores["cleo"]
     provider = Provider(nodes.running["anna"][0])
@@ -132,6 +135,7 @@ async def test_name_is_reported_as_lost_when_its_provider_or_the_node_of_its_pro
     await second.end()
 
 
+@pytest.mark.slow
 async def test_name_of_a_live_provider_is_registered_again_after_its_lease_expires(stores):
     """End the lease as a partition would, while the provider stays alive."""
     anna, cleo = stores["anna"], stores["cleo"]

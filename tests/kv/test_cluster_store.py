@@ -90,6 +90,7 @@ async def test_using_the_store_of_a_cluster_without_a_data_directory_suggests_th
         await stores[0].put("a", "1")
 
 
+@pytest.mark.slow
 async def test_all_nodes_share_one_store(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     [guest] = await nodes.start("dora", data=False)
@@ -118,6 +119,7 @@ async def test_two_node_cluster_has_one_voter_and_one_learner(nodes):
     assert (await two.get("a")).value == b"1"
 
 
+@pytest.mark.slow
 async def test_quorum_keeps_serving_and_a_restarted_node_catches_up(nodes):
     stores = dict(zip("abc", await nodes.start("anna", "bert", "cleo"), strict=True))
     await stores["a"].put("n", "0")
@@ -133,6 +135,7 @@ async def test_quorum_keeps_serving_and_a_restarted_node_catches_up(nodes):
         await nodes.voters("anna", "bert", "cleo")
 
 
+@pytest.mark.slow
 async def test_lost_quorum_is_reported_until_a_voter_returns(nodes, monkeypatch):
     monkeypatch.setattr(cluster_store, "QUORUM_WAIT_SECONDS", 0.1)
     stores = await nodes.start("anna", "bert", "cleo")
@@ -147,6 +150,7 @@ async def test_lost_quorum_is_reported_until_a_voter_returns(nodes, monkeypatch)
     assert (await stores[2].get("a")).value == b"1"
 
 
+@pytest.mark.slow
 async def test_former_voters_join_the_recovered_store_when_they_return_after_a_recovery(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
@@ -170,6 +174,7 @@ async def test_former_voters_join_the_recovered_store_when_they_return_after_a_r
         assert [(item.key, item.value) async for item in node.store.items()] == [("a", b"1"), ("b", b"2")]
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not HAS_ETCD, reason="needs `etcd` and the package aetcd")
 async def test_cluster_on_etcd_rejects_a_node_without_the_store_option(nodes, tmp_path):
     async with etcd_server(tmp_path / "etcd") as port:
@@ -184,6 +189,7 @@ async def test_cluster_on_etcd_rejects_a_node_without_the_store_option(nodes, tm
             await nodes.stop(name)
 
 
+@pytest.mark.slow
 async def test_empty_store_is_replaced_by_a_store_with_data(nodes):
     [first] = await nodes.start("anna", ns="one")
     assert await first.get("a") is None  # the read creates a store
@@ -196,6 +202,7 @@ async def test_empty_store_is_replaced_by_a_store_with_data(nodes):
     assert (await first.get("a")).value == b"of bert"
 
 
+@pytest.mark.slow
 async def test_replica_does_not_report_an_empty_store_while_it_waits_for_a_quorum(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
@@ -213,6 +220,7 @@ async def write_until_error(store):
         await store.put("b", "both")
 
 
+@pytest.mark.slow
 async def test_two_stores_with_data_reject_writes_and_do_not_merge(nodes):
     for name in ("anna", "bert"):
         [store] = await nodes.start(name, ns=name)
@@ -247,6 +255,7 @@ async def test_taking_a_snapshot_on_a_busy_leader_causes_no_election(nodes):
         program.kill()
 
 
+@pytest.mark.slow
 async def test_lease_survives_a_change_of_leader(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
@@ -261,6 +270,7 @@ async def test_lease_survives_a_change_of_leader(nodes):
         assert (await nodes.running[other][0].store.get("held")).version == version
 
 
+@pytest.mark.slow
 async def test_leases_of_a_killed_node_end_immediately(tmp_path):
     """The lease does not last for its `seconds`, because the node is known to be dead."""
     async with contextlib.AsyncExitStack() as stack:

@@ -45,6 +45,7 @@ async def test_same_copy_started_twice_and_a_declared_image_repeat_no_version(tm
     assert (await write("original"))[0] > versions[-1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("writer", ["voter", "node without a replica"])
 def test_first_write_after_all_replicas_went_back_exceeds_the_lost_ones(monkeypatch, writer):
     async def run(world):

@@ -17,6 +17,7 @@ async def first(events, count):
     raise AssertionError("a watch never ends")
 
 
+@pytest.mark.slow
 async def test_put_get_and_delete_track_versions(store):
     assert await store.get("a") is None
     one = await store.put("a", "1")
@@ -40,6 +41,7 @@ async def test_transaction_is_atomic(store):
     assert (await store.get("c")).version == done.revision
 
 
+@pytest.mark.slow
 async def test_concurrent_compare_and_swap_loses_no_increment(store):
     async def add():
         for _ in range(5):
@@ -53,6 +55,7 @@ async def test_concurrent_compare_and_swap_loses_no_increment(store):
     assert (await store.get("count")).value == b"25"
 
 
+@pytest.mark.slow
 async def test_items_are_filtered_by_prefix_and_sorted(store):
     keys = [f"jobs/{number:04}" for number in range(1200)]
     for start in range(0, 1200, 100):
@@ -63,6 +66,7 @@ async def test_items_are_filtered_by_prefix_and_sorted(store):
     assert [item async for item in store.items("none")] == []
 
 
+@pytest.mark.slow
 async def test_listing_returns_every_item_despite_large_values(store):
     value = b"x" * 1_000_000
     for number in range(70):

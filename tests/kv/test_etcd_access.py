@@ -50,6 +50,7 @@ async def enable_login(engine, name, password):
     await auth.AuthEnable(rpc.AuthEnableRequest())
 
 
+@pytest.mark.slow
 async def test_etcd_store_is_usable_with_a_client_certificate_and_a_password(guarded):
     port, files = guarded
     root = engine_at(f"etcd://127.0.0.1:{port}{files}")
@@ -77,6 +78,7 @@ async def test_etcd_store_is_usable_with_a_client_certificate_and_a_password(gua
         await watching.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_certificate", [False, True])
 async def test_password_works_before_and_after_authentication_is_enabled(guarded, tmp_path, has_certificate):
     async with etcd_server(tmp_path / "plain") as plain:
@@ -99,6 +101,7 @@ async def test_lease_has_its_seconds_left_when_its_renewal_is_due(etcd):
         assert seconds + etcd_renewal_interval(seconds) <= granted <= seconds + 5
 
 
+@pytest.mark.slow
 async def test_wrong_password_and_tls_settings_are_reported(guarded, tmp_path):
     port, files = guarded
     root = engine_at(f"etcd://127.0.0.1:{port}{files}")

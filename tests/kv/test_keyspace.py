@@ -194,6 +194,7 @@ class Model:
             self.delete(keys)
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(100), quick=20)
 def test_random_histories_match_the_model(seed, monkeypatch):
     """Entries are encoded and decoded, and the state sometimes passes through a snapshot."""

@@ -46,6 +46,7 @@ async def lifetimes(world, home, durations, fault, seconds):
     return [ended.get(number) for number in numbers]
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(120), quick=4)
 def test_lease_survives_a_shorter_outage_and_ends_on_time_in_a_longer_one(monkeypatch, seed):
     async def run(world):
@@ -71,6 +72,7 @@ def test_lease_survives_a_shorter_outage_and_ends_on_time_in_a_longer_one(monkey
     simulated(monkeypatch, seed, 3 + seed % 5 // 3, run)
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(40), quick=2)
 def test_lease_ends_at_once_if_its_node_crashes(monkeypatch, seed):
     async def run(world):
@@ -82,6 +84,7 @@ def test_lease_ends_at_once_if_its_node_crashes(monkeypatch, seed):
     simulated(monkeypatch, seed, 3, run)
 
 
+@pytest.mark.slow
 def test_leader_that_is_cut_off_ends_no_lease_of_the_other_nodes(monkeypatch):
     async def run(world):
         leader = await leader_of(world)
@@ -97,6 +100,7 @@ def test_leader_that_is_cut_off_ends_no_lease_of_the_other_nodes(monkeypatch):
     simulated(monkeypatch, 1, 3, run)
 
 
+@pytest.mark.slow
 def test_lease_ends_if_its_node_accepts_connections_but_never_rejoins(monkeypatch):
     async def run(world):
         leader = await leader_of(world)
@@ -196,6 +200,7 @@ async def test_unread_last_heartbeat_does_not_clear_the_suspicion_of_a_lost_node
     assert entry.me in detector.suspects
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("outcome", ["reconnects", "stays away", "exits"])
 async def test_lease_through_another_node_outlasts_the_connection_between_the_nodes(pair, outcome):
     nodes, home, entry = pair

@@ -10,6 +10,7 @@ from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.kv import Store
 
 
+@pytest.mark.slow
 async def test_lock_is_mutually_exclusive_and_fencing_tokens_increase(store):
     tokens = []
 

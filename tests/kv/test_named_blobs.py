@@ -37,6 +37,7 @@ def holders(nodes, cid):
     return {name for name, store in stores.items() if (store / "pins" / cid.hex).exists()}
 
 
+@pytest.mark.slow
 async def test_blob_is_kept_on_every_replica_until_its_key_no_longer_references_it(nodes, monkeypatch):
     await nodes.start("anna", "bert", "cleo")
     anna = nodes.running["anna"][0]
@@ -50,6 +51,7 @@ async def test_blob_is_kept_on_every_replica_until_its_key_no_longer_references_
     assert [item.key async for item in anna.store.items()] == ["latest"]
 
 
+@pytest.mark.slow
 async def test_blob_is_replicated_again_when_a_node_is_lost(nodes):
     await nodes.start("anna", "bert", "cleo", "dora")
     store = nodes.running["anna"][0].store

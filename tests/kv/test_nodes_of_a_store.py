@@ -78,6 +78,7 @@ def everything(keyspace):
     return found, since
 
 
+@pytest.mark.slow
 def test_store_keeps_its_guarantees_under_random_faults(monkeypatch):
     world = simulated(monkeypatch, 1, 3, lambda world: history(world, 2))
     assert len(world.history) > 50
@@ -85,6 +86,7 @@ def test_store_keeps_its_guarantees_under_random_faults(monkeypatch):
     assert world.blobs
 
 
+@pytest.mark.slow
 def test_same_seed_gives_the_same_history(monkeypatch):
     """With this seed, the store loses its quorum while several calls wait."""
 
@@ -105,6 +107,7 @@ def test_store_keeps_its_guarantees_under_random_faults_with_many_seeds(monkeypa
     simulated(monkeypatch, seed, 3 + seed % 3, lambda world: history(world, 40))
 
 
+@pytest.mark.slow
 def test_stores_created_on_both_sides_of_a_partition_never_merge(monkeypatch):
     """Both sides write. After the partition heals, neither store accepts writes."""
 
@@ -128,6 +131,7 @@ def test_stores_created_on_both_sides_of_a_partition_never_merge(monkeypatch):
     simulated(monkeypatch, 1, 4, run)
 
 
+@pytest.mark.slow
 def test_partitioned_node_creates_no_second_store(monkeypatch):
     """The node has used the cluster's store, but has no replica."""
 
@@ -165,6 +169,7 @@ async def isolate_spare(world):
     return spare
 
 
+@pytest.mark.slow
 def test_partitioned_spare_reports_that_the_store_is_unreachable(monkeypatch):
     async def run(world):
         spare = await isolate_spare(world)
@@ -181,6 +186,7 @@ def test_partitioned_spare_reports_that_the_store_is_unreachable(monkeypatch):
     simulated(monkeypatch, 1, 4, run)
 
 
+@pytest.mark.slow
 def test_empty_recovery_on_a_partitioned_spare_does_not_replace_the_store(monkeypatch):
     async def run(world):
         spare = await isolate_spare(world)
@@ -197,6 +203,7 @@ def test_empty_recovery_on_a_partitioned_spare_does_not_replace_the_store(monkey
     simulated(monkeypatch, 1, 4, run)
 
 
+@pytest.mark.slow
 def test_late_heartbeat_of_a_replaced_store_is_not_taken_for_a_second_store(monkeypatch):
     async def run(world):
         first = world.hosts[0]
@@ -267,6 +274,7 @@ def test_node_not_admitted_by_the_policy_does_not_join_the_store(monkeypatch, ca
     assert "node1 takes no part in the store" in caplog.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("slow", [(Blobs, "fetch"), (named_blobs.ReferencedBlobs, "_to_replicate")])
 def test_status_warns_until_a_new_voter_has_the_blobs(monkeypatch, slow):
     """Otherwise an operator could replace every disk that has a blob before a new one has it."""
@@ -305,6 +313,7 @@ def test_status_warns_until_a_new_voter_has_the_blobs(monkeypatch, slow):
     simulated(monkeypatch, 1, 3, run)
 
 
+@pytest.mark.slow
 def test_referencing_a_blob_fails_unless_it_can_be_copied_to_a_majority_of_the_voters(monkeypatch):
     async def run(world):
         await world.hosts[0].store.commit(write("k"))

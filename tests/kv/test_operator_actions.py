@@ -43,6 +43,7 @@ async def restart(host, backup=None):
     await host.start()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "action",
     [
@@ -82,6 +83,7 @@ def test_node_whose_disk_was_replaced_or_rolled_back_rejoins_as_a_new_member(mon
     simulated(monkeypatch, 1, 3, run)
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(5, 40), quick=2)
 @pytest.mark.parametrize("machine", ["same", "new"])
 def test_another_node_can_be_stopped_as_soon_as_a_replacement_is_ready(monkeypatch, machine, seed):

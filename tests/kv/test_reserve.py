@@ -92,6 +92,7 @@ def test_reserve_is_needed_once_the_store_is_nearly_full():
     assert not needs_reserve(state)
 
 
+@pytest.mark.slow
 async def test_leader_opens_the_reserve_for_all_nodes_and_warns(tmp_path, monkeypatch):
     monkeypatch.setattr(store_neighbours, "DISCOVERY_TIMEOUT_SECONDS", 0.2)
     nodes = Nodes(tmp_path)
@@ -130,6 +131,7 @@ async def test_restore_accepts_a_backup_that_reaches_into_the_reserve():
         await target.add([Item("b", b"", 1, 1)])
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not HAS_ETCD, reason="needs the program etcd and the package aetcd")
 async def test_new_data_is_rejected_before_etcd_reaches_its_quota(tmp_path):
     async with etcd_server(

@@ -21,6 +21,8 @@ from wetware.kv.core.transaction import CompactedError, Lease, Transaction
 from wetware.raft.testing import server, simulate
 from wetware.raft.testing.machine import KeyValueMachine
 
+pytestmark = pytest.mark.slow
+
 
 class Watcher:
     """A client that watches all keys through any member, and checks the events."""
@@ -131,7 +133,6 @@ def test_simulation_includes_watches_that_get_events_hit_compaction_and_fall_beh
     assert all(run(range(12), monkeypatch).values()), "each case must occur"
 
 
-@pytest.mark.slow
 @pytest.mark.seeds(range(100, 500, 5))
 def test_store_simulation_passes_with_400_seeds(monkeypatch, first):
     run(range(first, first + 5), monkeypatch, steps=5000)

@@ -98,6 +98,7 @@ def test_undialable_node_creates_the_store_if_no_other_can_and_hands_it_over(sim
         assert len((await bert.store.get([host.me for host in world.hosts]))[0]) == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("paths", [[(0, 1)], [(1, 0)], [(1, 2), (3, 1)]])
 def test_candidate_with_a_broken_path_does_not_block_the_others(simulate, paths):
     @simulate
@@ -118,6 +119,7 @@ def test_candidates_that_fail_slowly_do_not_take_all_turns(simulate):
         await form(world, a, d, e)
 
 
+@pytest.mark.slow
 def test_needed_candidate_is_tried_again_soon_after_a_slow_failure(simulate):
     @simulate
     async def _(world, a, b, c):
@@ -130,6 +132,7 @@ def test_needed_candidate_is_tried_again_soon_after_a_slow_failure(simulate):
         await form(world, a, b, c)
 
 
+@pytest.mark.slow
 def test_retries_do_not_add_and_remove_a_spare_in_a_loop(simulate):
     async def fail(_store):
         await asyncio.sleep(9)
@@ -147,6 +150,7 @@ def test_retries_do_not_add_and_remove_a_spare_in_a_loop(simulate):
         assert len(spare.disk.before) - discarded <= 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("delay", [0, 0.3, 0.6, 1.0])
 def test_new_learner_that_loses_its_replica_is_recruited_again(simulate, delay):
     @simulate
@@ -159,6 +163,7 @@ def test_new_learner_that_loses_its_replica_is_recruited_again(simulate, delay):
         await form(world, a, b, c)
 
 
+@pytest.mark.slow
 def test_broken_pair_is_reported_and_votes_once_it_is_repaired(simulate, caplog):
     @simulate
     async def _(world, a, b, c):
@@ -174,6 +179,7 @@ def test_broken_pair_is_reported_and_votes_once_it_is_repaired(simulate, caplog)
         assert not a.store.own.problems()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hidden", list(itertools.combinations(range(3), 2)))
 def test_undialable_majority_leaves_the_store_to_the_server(simulate, hidden):
     @simulate
@@ -198,6 +204,7 @@ def test_server_takes_over_although_it_has_failed_to_dial_the_leader_before_that
         await world.until(lambda: voters(world) == {server})
 
 
+@pytest.mark.slow
 def test_voters_behind_one_router_keep_the_store_when_an_outside_node_joins(simulate):
     @simulate
     async def _(world, a, b, c, outside):
@@ -209,6 +216,7 @@ def test_voters_behind_one_router_keep_the_store_when_an_outside_node_joins(simu
         assert voters(world) == {a, b, c}
 
 
+@pytest.mark.slow
 def test_undialable_minority_votes_until_it_is_replaced(simulate):
     @simulate
     async def _(world, a, b, c, d):
@@ -231,6 +239,7 @@ def test_only_voter_hands_over_if_it_must_not_vote(simulate):
         assert (await b.store.get(["k"]))[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("vote", [None, False])
 def test_voter_stays_until_the_others_have_its_blobs(simulate, monkeypatch, vote):
     monkeypatch.setattr(leader, "RESIGN_AFTER_SECONDS", 1.0)
@@ -257,6 +266,7 @@ def test_voter_stays_until_the_others_have_its_blobs(simulate, monkeypatch, vote
         assert kept in server.disk.pins
 
 
+@pytest.mark.slow
 def test_voter_resigns_without_the_leader_but_only_while_all_others_work(simulate, monkeypatch):
     monkeypatch.setattr(leader, "RESIGN_AFTER_SECONDS", 2.0)
 
@@ -296,6 +306,7 @@ def unused_address():
         return f"127.0.0.1:{sock.getsockname()[1]}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by_name", [False, True])
 async def test_shared_seed_list_creates_a_store_only_once_a_second_seed_responds(start, monkeypatch, by_name):
     addresses, resolve = [unused_address() for _ in range(3)], socket.getaddrinfo

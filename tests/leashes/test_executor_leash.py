@@ -142,6 +142,7 @@ async def test_policys_leash_follows_a_child_to_the_node_that_it_dials(tmp_path)
             await start(there, grandchild.exec, {})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["spawn", "exec"])
 @pytest.mark.parametrize("stored", [False, True])
 async def test_revocation_reaches_a_childs_executor_and_what_it_obtained(cluster, executor, stored, method):

@@ -242,6 +242,7 @@ def matching(method, rule):
 METHODS = st.sampled_from(list(ASKED))
 
 
+@pytest.mark.slow
 @settings(max_examples=50)
 @given(
     only=st.none() | st.sets(METHODS),
@@ -380,6 +381,7 @@ class TestInside:
             result = await node.run("await shop.find('tea')", capabilities={"shop": held})
             assert result.value == "tea", result
 
+    @pytest.mark.slow
     async def test_leash_applies_to_local_and_remote_programs(self):
         source = """
 seen = []
@@ -404,6 +406,7 @@ seen
                 async with place.interpreter(capabilities={"shop": leash(Shop)}) as python:
                     assert (await python.run("await shop.find('tea')")).value == "tea"
 
+    @pytest.mark.slow
     async def test_revocation_reaches_a_running_program_with_its_reason(self):
         async with Cluster(3) as cluster:
             barrier = asyncio.Barrier(4)

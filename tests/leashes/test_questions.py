@@ -205,6 +205,7 @@ async def test_requests_are_visible_from_another_node_only_to_the_addressee(tmp_
             await given_up(each)
 
 
+@pytest.mark.slow
 async def test_approval_request_can_be_listed_even_if_it_is_made_while_the_control_socket_closes(
     tmp_path, monkeypatch
 ):

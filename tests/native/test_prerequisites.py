@@ -31,6 +31,7 @@ def program(path, script=""):
     return path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("command", "name"), [(packing, "science"), (build_command, "scipy")])
 def test_all_missing_prerequisites_are_reported_before_the_first_recipe(workspace, command, name):
     with pytest.raises(BuildError) as raised:
@@ -43,6 +44,7 @@ def test_all_missing_prerequisites_are_reported_before_the_first_recipe(workspac
         assert part in str(raised.value)
 
 
+@pytest.mark.slow
 def test_check_passes_once_everything_is_installed(workspace, tmp_path):
     for name in ("f2c", "gcc", "make", "patch", "pkg-config", "python3.14"):
         program(tmp_path / "PATH" / name, "echo 3.14")
@@ -61,6 +63,7 @@ def test_existing_tools_need_no_python(workspace):
     prerequisites.check_prerequisites([recipe], workspace)
 
 
+@pytest.mark.slow
 def test_recipe_that_is_up_to_date_needs_nothing(workspace, monkeypatch):
     recipes = read_recipes()
     stamp = steps._build_fingerprint(recipes["lapack"], recipes)

@@ -1,13 +1,13 @@
-"""A node for each test, and the guest programs."""
+"""A node in each isolation mode."""
 
 import pytest
 from isolated_node import BOTH_WAYS, NODES
 
 
 @pytest.fixture(params=BOTH_WAYS)
-async def node(request):
+async def node(request, shared_node):
     """Provide a node in each isolation mode, since both give the same guarantees."""
-    async with NODES[request.param](runners=2) as node:
+    async with shared_node(NODES[request.param], runners=2) as node:
         yield node
 
 

@@ -69,6 +69,7 @@ async def test_native_code_is_cached_separately_for_nodes_with_and_without_guard
     assert len(list((tmp_path / "cache").glob("*.cwasm"))) == 2
 
 
+@pytest.mark.slow
 async def test_node_with_guard_pages_can_run_a_component_with_process_isolation(tmp_path):
     """The worker process uses the native code that the node has compiled."""
     async with Node(command=True, cache_dir=tmp_path / "cache") as node:
@@ -111,6 +112,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.slow
 def test_node_runs_with_limited_address_space():
     command = [sys.executable, "-c", LIMITED % (START % "").encode()]
     ended = subprocess.run(command, capture_output=True, text=True, check=False)

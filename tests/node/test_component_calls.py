@@ -24,8 +24,7 @@ from wetware.wasm.component.linkage import check_component, check_import_types
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import wat_to_wasm
 
-ISOLATED = [pytest.param("process", marks=[pytest.mark.slow, pytest.mark.one_case])]
-ISOLATED += [pytest.param(mode, marks=pytest.mark.nightly) for mode in ("account", "auto")]
+ISOLATED = [pytest.param(mode, marks=pytest.mark.slow) for mode in ("process", "account", "auto")]
 LINE = named("mode", '(enum "fast" "very-slow")') + named("off", '(variant (case "no") (case "by" u8))')
 LINE += named(
     "line",
@@ -48,7 +47,7 @@ class Peer:
 
 
 @pytest.fixture(params=["shared", *ISOLATED])
-async def start(request):
+async def start(request, shared_node):
     """Provide a function that spawns a component, and returns its process and its capability."""
 
     async def start(program, peer=None, **spec):
@@ -57,7 +56,7 @@ async def start(request):
         process = await node.spawn(program, isolation=request.param, **spec)
         return process, await process.capability()
 
-    async with Node() as node:
+    async with shared_node(Node) as node:
         start.node = node
         yield start
 
@@ -93,6 +92,7 @@ async def test_exports_are_methods_with_plain_arguments(start):
         await calculator.unclear(1)
 
 
+@pytest.mark.slow
 async def test_every_kind_of_value_passes_in_both_directions(start):
     _, plugin = await start(mirror("$line", LINE))
     other = A_LINE | {
@@ -140,6 +140,7 @@ async def test_calls_run_in_order_and_wait_during_a_pause(start):
     assert await asyncio.gather(*calls) == list(range(2, len(calls) + 2))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "limits", "reason"),
     [
@@ -284,6 +285,7 @@ async def test_missing_or_ambiguous_capability_fails_the_spawn(start):
     assert start.node.ps() == []
 
 
+@pytest.mark.slow
 @IN_THE_NODE
 async def test_imports_that_a_worker_cannot_relay_fail_the_spawn(start, monkeypatch):
     monkeypatch.setattr("wetware.wasm.isolation.relayed_calls.MAX_NAMES", 1)
@@ -293,6 +295,7 @@ async def test_imports_that_a_worker_cannot_relay_fail_the_spawn(start, monkeypa
             await start.node.spawn(program, capabilities={"one": Peer(), "two": Peer()}, isolation="process")
 
 
+@pytest.mark.slow
 @IN_THE_NODE
 @pytest.mark.parametrize("name", ["wasi:keyvalue/peer", "ww:guest/peer", "wasi:io/peer@0.2.0", "url=<peer>"])
 async def test_reserved_imports_never_bind_to_a_capability(start, name):
@@ -319,6 +322,7 @@ COMMAND = f"""(component (import "look-up" (func $look (param "n" u8) (result (r
   (export "other" (func $run)))""".encode()
 
 
+@pytest.mark.slow
 async def test_command_imports_a_function_and_gets_its_failure_as_an_error(start, request):
     isolation, seen = request.node.callspec.params["start"], []
     for function, code in (lambda n: seen.append(n) or 1, 0), (lambda n: {}[n], 1), (lambda _: "text", 1):
@@ -390,6 +394,7 @@ FETCHING = f"""(component (import "fetch" (func $fetch (result (result (list u8)
   (func (export "grow") (result s32) (canon lift (core func $m "grow"))))""".encode()
 
 
+@pytest.mark.slow
 async def test_result_of_an_import_is_charged_only_until_the_next_host_call(start):
     _, plugin = await start(
         FETCHING, capabilities={"fetch": lambda: bytes(60_000)}, limits={"memory": 8 << 20}
@@ -437,6 +442,7 @@ async def test_component_cannot_run_while_the_engine_holds_its_result(start, pro
     assert (await process.monitor()).which == "cpu"
 
 
+@pytest.mark.slow
 @IN_THE_NODE
 async def test_component_whose_result_could_stay_in_the_engine_is_refused(start):
     late = STUCK_AFTER_ITS_RESULT[:-1] + b"(core instance (instantiate $allocator)))"
@@ -462,6 +468,7 @@ HOARDING = f"""(component (import "put" (func $put (param "b" (list u8))))
     (canon lift (core func $m "grow"))))""".encode()
 
 
+@pytest.mark.slow
 async def test_arguments_of_an_import_are_charged_until_the_next_host_call(start):
     _, plugin = await start(HOARDING, capabilities={"put": lambda _: None}, limits={"memory": 8 << 20})
     assert await plugin.grow(calls_again=False) == -1
@@ -479,6 +486,7 @@ async def test_largest_values_pass_and_larger_ones_are_refused(start):
         await plugin.relay(bytes(200_000))
 
 
+@pytest.mark.slow
 @IN_THE_NODE
 @pytest.mark.parametrize(
     ("types", "problem"),
@@ -502,6 +510,7 @@ async def test_costly_and_unsupported_types_are_refused(start, types, problem):
         await start.node.load(mirror("$t", types))
 
 
+@pytest.mark.slow
 async def test_callbacks_and_coders_are_freed_with_their_program():
     async with Node() as node:
         program = await node.load(mirror("$line", LINE))
@@ -518,6 +527,7 @@ async def test_callbacks_and_coders_are_freed_with_their_program():
 
 
 # --- like any other capability ---
+@pytest.mark.slow
 async def test_exports_can_be_leashed_stored_and_imported_by_another_component(start):
     _, first = await start(mirror("u16"))
     calls = []

@@ -229,6 +229,7 @@ def mutated_messages(rng):
         yield message
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(100), quick=2)
 async def test_mutated_worker_messages_always_lead_to_a_valid_exit(seed):
     rng, errors = random.Random(seed), []

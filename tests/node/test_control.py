@@ -87,6 +87,7 @@ async def test_kill_works_in_every_state(node, state):
     assert watcher.told == [Killed()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", STATES)
 async def test_kill_works_immediately_after_spawn(node, state):
     program, options, _ = STATES[state]
@@ -290,6 +291,7 @@ async def test_node_runs_in_another_thread(node):
 # --- closing a node ---
 
 
+@pytest.mark.slow
 async def test_close_ends_all_running_processes():
     node = Node(runners=2)
     async with asyncio.timeout(CAP), node:

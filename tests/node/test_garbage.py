@@ -14,6 +14,8 @@ from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.sent_interpreter import InvalidInterpreterError, make_runner
 
+pytestmark = pytest.mark.slow
+
 MARK = "held for a guest"
 
 
@@ -33,7 +35,6 @@ def marked_garbage():
     gc.garbage.clear()
 
 
-@pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 async def test_failed_file_call_does_not_keep_the_files_of_its_process(marked_garbage):
     source = f"import os\nfor _ in range(2): os.symlink({MARK[::-1]!r}[::-1], '/tmp/link')"
@@ -67,7 +68,6 @@ async def test_uninterrupted_work_that_fails_keeps_no_input(marked_garbage, canc
     assert not marked_garbage()
 
 
-@pytest.mark.slow
 async def test_refused_interpreter_of_a_session_is_not_kept(marked_garbage, tmp_path):
     async def resume(compiler, content):
         (path := tmp_path / "file").write_bytes(content)

@@ -52,8 +52,8 @@ class Runner:
 
 
 @pytest.fixture(params=["shared", "process"])
-async def node(request):
-    async with Node(cache=False) as node:
+async def node(request, shared_node):
+    async with shared_node(Node, cache=False) as node:
         yield Runner(node, request.param)
 
 
@@ -73,6 +73,7 @@ def test_output_buffering_is_added_only_once_and_only_to_a_module_that_writes():
     assert add_output_buffering(silent) is silent
 
 
+@pytest.mark.slow
 async def test_all_output_arrives_in_order(node):
     assert await ended(node, "(call $lines (i32.const 100000) (i32.const 1))") == (
         Exited(0),
@@ -80,17 +81,20 @@ async def test_all_output_arrives_in_order(node):
     )
 
 
+@pytest.mark.slow
 async def test_output_is_not_duplicated_if_the_guest_is_preempted_during_a_write(node):
     process = await node.spawn(writer("(call $lines (i32.const 2000000) (i32.const 1))"), stdout="null")
     assert await process.monitor() == Exited(0)
     assert process.info().output == 10_000_000
 
 
+@pytest.mark.slow
 async def test_buffered_output_is_flushed_on_a_trap(node):
     said = await ended(node, "(call $lines (i32.const 10) (i32.const 1)) unreachable")
     assert said == (Trapped("unreachable instruction executed"), b"line\n" * 10)
 
 
+@pytest.mark.slow
 async def test_output_is_flushed_while_the_guest_computes(node):
     process = await node.spawn(writer(f"(call $lines (i32.const 9) (i32.const 1)) {SPIN}"), stdout="capture")
     said = b""
@@ -101,6 +105,7 @@ async def test_output_is_flushed_while_the_guest_computes(node):
     assert await process.monitor() == Killed()
 
 
+@pytest.mark.slow
 async def test_output_is_flushed_before_the_guest_blocks(node):
     body = f"(call $lines (i32.const 9) (i32.const 1)) {READ}"
     process = await node.spawn(writer(body), stdin="pipe", stdout="capture")
@@ -112,12 +117,14 @@ async def test_output_is_flushed_before_the_guest_blocks(node):
     assert await process.monitor() == Exited(0)
 
 
+@pytest.mark.slow
 async def test_write_to_a_closed_descriptor_fails(node):
     body = """(call $lines (i32.const 9) (i32.const 1)) (drop (call $close (i32.const 1)))
         (if (i32.ne (call $line (i32.const 1)) (i32.const 8)) (then unreachable))"""
     assert await ended(node, body) == (Exited(0), b"line\n" * 9)
 
 
+@pytest.mark.slow
 async def test_alternating_writes_to_stdout_and_stderr_each_reach_the_right_stream(node, tmp_path):
     body = """(call $lines (i32.const 8) (i32.const 1)) (call $lines (i32.const 2) (i32.const 2))
         (call $lines (i32.const 2) (i32.const 1))"""
@@ -127,6 +134,7 @@ async def test_alternating_writes_to_stdout_and_stderr_each_reach_the_right_stre
     assert (tmp_path / "errors").read_bytes() == b"line\n" * 2
 
 
+@pytest.mark.slow
 async def test_buffered_output_is_truncated_exactly_at_the_output_limit(node):
     reason, said = await ended(node, "(call $lines (i32.const 1000) (i32.const 1))", limits=Limits(output=52))
     assert isinstance(reason, Limit)
@@ -152,6 +160,7 @@ async def test_write_error_is_reported_to_the_guest(tmp_path, monkeypatch, then,
         assert await process.monitor() == reason
 
 
+@pytest.mark.slow
 async def test_guest_that_corrupts_its_output_buffer_cannot_make_the_host_read_beyond_that_buffer(node):
     """Before it is prepared, such a module references a memory that it does not declare."""
     wrong = """(module
@@ -171,6 +180,7 @@ async def test_guest_that_corrupts_its_output_buffer_cannot_make_the_host_read_b
         assert len(await process.stdout.read()) <= 5 * 9 + BUFFER_BYTES
 
 
+@pytest.mark.slow
 async def test_c_program_prints_the_same_output_with_and_without_granted_directories(node, tmp_path):
     """With directories, the program's WASI calls take a different path, through the router."""
     program = build.c_program("lines")
@@ -180,6 +190,7 @@ async def test_c_program_prints_the_same_output_with_and_without_granted_directo
     assert await shared.stdout.read() == await routed.stdout.read() != b""
 
 
+@pytest.mark.slow
 async def test_buffered_write_from_an_out_of_bounds_address_returns_an_error(node):
     body = """(call $lines (i32.const 9) (i32.const 1)) (i32.store (i32.const 32) (i32.const 200000))
         (if (i32.ne (call $line (i32.const 1)) (i32.const 21)) (then unreachable))

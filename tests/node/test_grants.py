@@ -49,6 +49,7 @@ async def test_no_file_system_by_default(files, path):
     assert "root:" not in said
 
 
+@pytest.mark.slow
 async def test_file_calls_without_directories_return_ebadf(node):
     """A process without directories calls every WASI file function on descriptors that it lacks."""
     for name, kinds in abi.SIGNATURES.items():
@@ -115,6 +116,7 @@ async def test_guest_receives_its_environment_variables_unchanged(node, c_progra
     assert said == "arg 0: me\n" + "".join(f"env {name}={value}\n" for name, value in env.items())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [
@@ -235,6 +237,7 @@ async def test_escaping_links_cannot_be_created(files, shared):
     assert not (shared.parent / "moved").exists()
 
 
+@pytest.mark.slow
 async def test_guest_can_delete_every_file_of_a_directory_while_listing_it(files, shared):
     for number in range(1500):
         (shared / f"file-with-a-name-{number}").touch()
@@ -259,6 +262,7 @@ async def test_each_granted_directory_has_its_own_files_and_permissions(files, t
     assert (await files("read", "/three/file", dirs=dirs))[0] == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["fifo", "socket", "fifo behind a link"])
 async def test_special_file_is_refused_without_hanging(files, shared, kind, monkeypatch):
     path = shared / "odd"
@@ -325,6 +329,7 @@ async def test_number_of_open_descriptors_is_limited(files, shared):
     assert said.startswith("opened 6\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("descriptors", [0, 3, 4, 2**31, 2**40])
 async def test_opening_a_file_succeeds_only_if_the_descriptor_limit_is_high_enough(
     files, shared, descriptors
@@ -338,6 +343,7 @@ async def test_opening_a_file_succeeds_only_if_the_descriptor_limit_is_high_enou
         assert reason.which == "descriptors"
 
 
+@pytest.mark.slow
 async def test_host_descriptors_do_not_leak(node, files, shared):
     dirs = [Dir(shared, "/data", writable=True)]
     await files("open", "/data/file", "20", dirs=dirs)
@@ -401,6 +407,7 @@ async def test_native_code_cache_cannot_be_granted(tmp_path, c_program):
                 await node.spawn(program, args=["list", "/x"], dirs=[Dir(path, "/x", writable=True)])
 
 
+@pytest.mark.slow
 async def test_many_processes_with_granted_directories_can_start_concurrently(node, c_program, shared):
     """Each process must get all its host functions, even when several threads start them at once."""
     program = await node.load(c_program("files"))

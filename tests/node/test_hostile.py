@@ -65,6 +65,7 @@ def rounds_of(name, seed, count):
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(set(abi.SIGNATURES) - {"poll_oneoff", "proc_exit"}))
 async def test_random_wasi_arguments_do_not_harm_the_node(node, name):
     """Lengths, pointers, counts and descriptors cover their whole range."""
@@ -75,6 +76,7 @@ async def test_random_wasi_arguments_do_not_harm_the_node(node, name):
     assert isinstance(reason, Exited | Trapped) or name == "sock_accept"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(name for name in abi.SIGNATURES if name.startswith(("fd_", "path_"))))
 async def test_random_wasi_arguments_do_not_harm_the_node_when_directories_are_granted(node, name, tmp_path):
     (tmp_path / "file").write_text("content")
@@ -95,6 +97,7 @@ async def test_many_wasi_calls_with_random_arguments_do_not_harm_the_node(node, 
 POINTERS = [0, 65520, 65529, 65536, 2**31, 2**32 - 48, 2**32 - 1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [0, 1, 2, 1024, 1025, 2**20, 2**31, 2**32 - 1])
 async def test_poll_with_any_subscription_count_returns_an_errno(node, count):
     """Memory contains no valid subscription, so the call does not block."""
@@ -132,6 +135,7 @@ async def test_poll_with_a_thousand_mixed_subscriptions_succeeds(node):
 VECTORS = [(0, 2**32 - 1), (65535, 1), (65536, 0), (65536, 1), (2**32 - 1, 2**32 - 1), (1, 2**32 - 2)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["fd_read", "fd_write"])
 @pytest.mark.parametrize("count", [0, 1, 2, 1023, 1024, 1025, 2**29, 2**32 - 1])
 async def test_iovecs_of_any_size_return_an_errno(node, name, count):
@@ -189,6 +193,7 @@ async def test_randomly_closing_and_renumbering_standard_streams_does_not_harm_t
     assert reason == Exited(0)
 
 
+@pytest.mark.slow
 async def test_random_renumbering_and_use_of_descriptors_does_not_crash_the_guest(node, tmp_path):
     """Covers streams, a directory, and unused numbers."""
     rng = random.Random(11)
@@ -236,6 +241,7 @@ async def test_deep_recursion_traps(node, body):
     assert await contained(node, program) == Trapped("call stack exhausted")
 
 
+@pytest.mark.slow
 async def test_host_call_at_maximum_recursion_depth_traps(node):
     """The host function runs on the remainder of the guest's stack."""
     program = guest(
@@ -262,6 +268,7 @@ async def test_host_calls_near_the_stack_limit_end_the_guest_without_harming_the
     assert isinstance(reason, Trapped | Limit)
 
 
+@pytest.mark.slow
 async def test_memory_grow_loop_hits_the_cpu_limit(node):
     for pages in (1, 100, 10_000, 65_536, 2**31):
         program = guest(f"(loop $more (drop (memory.grow (i32.const {pages}))) (br $more))")
@@ -303,6 +310,7 @@ async def test_module_with_10000_functions_runs(node):
     assert await contained(node, guest("(call 9999)", before="(func)" * 10_000)) == Exited(0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "after"),
     [("(block ", ")"), ("(if (i32.const 1) (then ", "))"), ("(drop (i32.eqz (i32.const 0)))", "")],
@@ -311,6 +319,7 @@ async def test_deeply_nested_blocks_run(node, before, after):
     assert await contained(node, guest(before * 20_000 + after * 20_000)) == Exited(0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", ["(" * 100_000, "(;" * 100_000, "(module " + "(@x " * 100_000])
 async def test_deeply_nested_wat_text_is_refused(node, text):
     with pytest.raises(LocalError):
@@ -320,6 +329,7 @@ async def test_deeply_nested_wat_text_is_refused(node, text):
 # --- misleading exports ---
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "export",
     [
@@ -354,6 +364,7 @@ async def test_guest_with_64_bit_memory_and_granted_directories_does_not_harm_th
     assert isinstance(await process.monitor(), NATURAL)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["ww:refused-growth", "ww:refused-descriptors"])
 @pytest.mark.parametrize(
     "export",
@@ -412,6 +423,7 @@ async def test_start_function_can_call_wasi_when_directories_are_granted(node, t
     assert await contained(node, program, dirs=[Dir(tmp_path, "/data")]) == Exited(0)
 
 
+@pytest.mark.slow
 async def test_endless_recursion_that_calls_the_host_traps_or_hits_a_limit(node):
     program = guest(
         "(call $again)",
@@ -425,6 +437,7 @@ async def test_endless_recursion_that_calls_the_host_traps_or_hits_a_limit(node)
 # --- corrupted modules ---
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(30), quick=5)
 async def test_mutated_module_is_refused_or_ends_without_an_internal_error(node, seed, wat_program):
     rng = random.Random(seed)

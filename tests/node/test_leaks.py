@@ -34,6 +34,8 @@ from wetware import Node
 from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.node import Dir, Limits
 
+pytestmark = pytest.mark.usefixtures("fresh_node")
+
 ROUND = 2_000
 AT_ONCE = 50
 
@@ -147,6 +149,7 @@ async def crowd(node, kind, count):
     await idle(node)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "kind",
     [
@@ -210,6 +213,7 @@ async def test_unreferenced_programs_are_freed():
         Footprint().assert_no_more_than(before, megabytes=30)
 
 
+@pytest.mark.slow
 async def test_repeatedly_opening_and_closing_a_node_leaks_no_memory_or_threads():
     async def one():
         async with Node(runners=2) as node:
@@ -266,6 +270,7 @@ async def test_closed_node_and_its_objects_are_collected():
     assert [reference() for reference in references if reference() is not None] == []
 
 
+@pytest.mark.slow
 def test_node_keeps_working_if_the_garbage_collector_runs_at_every_allocation():
     """This includes collections during host calls, on a fiber's stack."""
     done = run_python(
@@ -298,6 +303,7 @@ print("done")
     assert (done.returncode, done.stdout) == (0, b"done\n"), done.stderr.decode()[-3000:]
 
 
+@pytest.mark.slow
 def test_exception_in_a_finalizer_does_not_disturb_a_running_guest():
     done = run_python(
         """
@@ -324,6 +330,7 @@ print("done")
     assert (done.returncode, done.stdout) == (0, b"done\n"), done.stderr.decode()[-3000:]
 
 
+@pytest.mark.slow
 def test_host_program_can_exit_even_if_it_never_closes_its_node():
     """The event loop closes before the node. That is misuse, but must not hang."""
     done = run_python(

@@ -224,6 +224,7 @@ async def test_process_whose_children_limit_is_zero_cannot_spawn_a_child(node):
     await parent.wait()
 
 
+@pytest.mark.slow
 async def test_ended_processes_do_not_count_toward_the_process_limit(monkeypatch):
     monkeypatch.setattr("wetware.host.executor.CAPACITY_WAIT_SECONDS", CAP)
     async with Node(runners=1, max_processes=8) as node:
@@ -232,6 +233,7 @@ async def test_ended_processes_do_not_count_toward_the_process_limit(monkeypatch
         assert {await process.wait() for process in processes} == {0}
 
 
+@pytest.mark.slow
 async def test_spawn_at_the_process_limit_waits_for_a_process_that_is_about_to_end(monkeypatch):
     """The process may be queued, running, or between slices."""
     monkeypatch.setattr("wetware.host.executor.CAPACITY_WAIT_SECONDS", CAP)
@@ -290,6 +292,7 @@ def maps_now():
     return len(Path("/proc/self/maps").read_text().splitlines())
 
 
+@pytest.mark.slow
 async def test_process_uses_no_more_memory_maps_than_it_is_charged_for(node):
     memories = "".join(f"(memory $m{i} 1)" for i in range(99))
     grow = "".join(f"(drop (memory.grow $m{i} (i32.const 1)))" for i in range(99))

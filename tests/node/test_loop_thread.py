@@ -184,6 +184,7 @@ async def test_guest_that_reads_a_reply_byte_by_byte_is_counted_as_having_read_o
     assert reader.emptied == 1
 
 
+@pytest.mark.slow
 async def test_guest_that_calls_yield_in_a_loop_is_moved_from_the_event_loop_to_a_runner_thread(node):
     process = await node.spawn(YIELDING, raw=True, channel="stream")
     peer = Peer(node, process)
@@ -221,6 +222,7 @@ async def test_guest_running_on_the_event_loop_thread_can_be_paused_and_killed(n
         assert await peer.process.monitor() == Killed()
 
 
+@pytest.mark.slow
 async def test_event_loop_stays_responsive_while_many_guests_run_on_it(node):
     """Fifty busy guests hold the loop only briefly, so other tasks still run."""
     peers = [await spawned(node) for _ in range(50)]

@@ -65,6 +65,7 @@ async def test_children_cannot_exceed_the_node_memory_limit(node):
     assert node.info().memory == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "source",
     [
@@ -109,6 +110,7 @@ async def test_memory_growth_within_the_limit_is_charged_to_the_node(node):
     assert node.info().memory == len(crowd) * MIB
 
 
+@pytest.mark.slow
 async def test_all_linear_memories_of_a_process_are_charged_to_the_node(node):
     """This includes modules with several memories, and the internal memories of components."""
     two = """(module (memory (export "memory") 1) (memory $b 2) (func (export "_start")

@@ -33,6 +33,7 @@ async def next_pid(node):
 # --- exits ---
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "code", [0, 1, 7, 124, 125, 126, 127, 128, 137, 200, 254, 255, 256, 65536, 2**31, 2**32 - 1]
 )
@@ -72,6 +73,7 @@ async def test_trap_is_reported_with_its_message(node, told):
     assert await end_of(node, trapping(told)) == Trapped(told)
 
 
+@pytest.mark.slow
 def test_signal_handler_installed_later_does_not_intercept_traps():
     """`faulthandler` prints a traceback and aborts, ignoring any earlier handler."""
     program = """
@@ -227,6 +229,7 @@ async def test_spawning_a_path_that_cannot_be_opened_raises_unreadable_error(nod
         await node.spawn(path)
 
 
+@pytest.mark.slow
 async def test_a_module_over_the_size_limit_is_refused_before_it_is_read(node, tmp_path):
     path = tmp_path / "huge.wasm"
     with path.open("wb") as file:
@@ -239,6 +242,7 @@ async def test_a_module_over_the_size_limit_is_refused_before_it_is_read(node, t
     assert await next_pid(node) == 2
 
 
+@pytest.mark.slow
 async def test_200_megabytes_of_garbage_are_refused(node):
     with pytest.raises(NotRunnableError):
         await node.spawn(b"\0asm\1\0\0\0".ljust(200 * 1024 * 1024, b"\1"))
@@ -280,6 +284,7 @@ async def test_failed_spawns_use_no_pid_and_leave_no_process(node, wat_program, 
 # --- program objects ---
 
 
+@pytest.mark.slow
 async def test_loaded_program_object_can_be_spawned_after_its_eviction_from_the_cache(node):
     program = await node.load(EMPTY)
     for number in range(300):

@@ -47,12 +47,14 @@ def test_importing_wetware_loads_only_the_package_and_its_table_of_moved_modules
     assert modules_after("import wetware") == ["wetware", "wetware._moved"]
 
 
+@pytest.mark.slow
 def test_cluster_client_imports_neither_host_nor_engine():
     loaded = modules_after("from wetware import Limits, ProcessInfo, RemoteNode, RemoteProcess, connect")
     assert "wetware.client.remote" in loaded
     assert [name for name in loaded if name.startswith(("wetware.host", "wetware.wasm.engine"))] == []
 
 
+@pytest.mark.slow
 def test_node_that_only_spawns_a_program_does_not_import_capnp():
     """Importing Cap'n Proto would add a third to the start-up time of `ww run`."""
     statement = (

@@ -214,6 +214,7 @@ async def test_spawn_works_from_loop_callbacks(node):
     await finished
 
 
+@pytest.mark.slow
 async def test_spawn_near_the_recursion_limit_succeeds_or_raises_recursion_error(node):
     """At any depth the node stays consistent, and every slice has enough stack to finish."""
     program = await node.load(saying("x"))

@@ -249,6 +249,7 @@ time.sleep(0.3)  # the worker receives meanwhile, but the guest takes no reply
     assert (await node.run(begin + finish, **options)).value == [1] * 3
 
 
+@pytest.mark.slow
 async def test_worker_that_is_killed_while_its_exit_report_is_unread_is_not_kept(node, used, monkeypatch):
     await run_empty(node)
     kept = []
@@ -261,6 +262,7 @@ async def test_worker_that_is_killed_while_its_exit_report_is_unread_is_not_kept
     assert (await process.monitor(), used[1], kept) == (Killed(), used[0], [])
 
 
+@pytest.mark.slow
 async def test_idle_workers_give_way_when_the_system_refuses_a_new_one(node):
     await run_empty(node)
     workers = node._parts[2].workers

@@ -241,7 +241,7 @@ async def test_random_operations_leak_no_resources_of_the_node(seed, tmp_path):
     before = open_descriptors()
     await live(seed, 300, tmp_path)
     # The pipes of a killed compiler are closed in a later loop iteration.
-    with contextlib.suppress(TimeoutError):
+    with contextlib.suppress(AssertionError):  # the next line names the descriptors
         await until(lambda: len(open_descriptors()) <= len(before))
     assert len(after := open_descriptors()) <= len(before), set(after) - set(before)
 

@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 from node_guests import environment
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = Path(__file__).parent / "signal_storms.py"
 
 
@@ -67,7 +69,6 @@ def test_signal_handler_can_kill_a_process():
     assert (code, output) == (0, "done\n"), errors
 
 
-@pytest.mark.slow
 @pytest.mark.seeds(range(30))
 def test_sigint_at_random_moments_does_not_crash_the_host_program(seed):
     rng = random.Random(seed)

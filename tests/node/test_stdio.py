@@ -59,6 +59,7 @@ class Program:
 # --- inherited ---
 
 
+@pytest.mark.slow
 def test_lines_of_several_processes_do_not_interleave(c_program):
     names = [letter * 40 for letter in "abcdefgh"]
     with Program("lines", c_program("lines"), ",".join(names), 200) as program:
@@ -70,6 +71,7 @@ def test_lines_of_several_processes_do_not_interleave(c_program):
         assert [line for line in lines if line.startswith(name)] == [f"{name} {i} of 200" for i in range(200)]
 
 
+@pytest.mark.slow
 def test_stdout_and_stderr_lines_on_one_pipe_do_not_interleave(c_program):
     with Program("lines_on_both", c_program("lines"), "abc,def", 100, stderr=subprocess.STDOUT) as program:
         output, _ = program.end()
@@ -77,6 +79,7 @@ def test_stdout_and_stderr_lines_on_one_pipe_do_not_interleave(c_program):
         assert re.fullmatch(r"(abc|def) \d+ of 100|half a line", line), line
 
 
+@pytest.mark.slow
 def test_all_of_stdin_is_copied_to_stdout(c_program):
     content = os.urandom(1_000_000)
     with Program("cat", c_program("cat")) as program:
@@ -84,6 +87,7 @@ def test_all_of_stdin_is_copied_to_stdout(c_program):
     assert (output, errors) == (content, "0\n")
 
 
+@pytest.mark.slow
 def test_inherited_stdin_can_be_a_file(c_program, tmp_path):
     (tmp_path / "in").write_bytes(b"from a file")
     with (tmp_path / "in").open("rb") as file, Program("cat", c_program("cat"), stdin=file) as program:
@@ -91,6 +95,7 @@ def test_inherited_stdin_can_be_a_file(c_program, tmp_path):
     assert output == b"from a file"
 
 
+@pytest.mark.slow
 def test_inherited_stdout_can_be_a_file_or_null(c_program, tmp_path):
     with (tmp_path / "out").open("wb") as file, Program("cat", c_program("cat"), stdout=file) as program:
         program.end(b"to a file")
@@ -99,17 +104,20 @@ def test_inherited_stdout_can_be_a_file_or_null(c_program, tmp_path):
         program.end()
 
 
+@pytest.mark.slow
 def test_a_partial_line_is_shown_while_its_process_waits():
     with Program("prompt") as program:
         assert program.process.stdout.read(8) == b"prompt> "
         program.end()
 
 
+@pytest.mark.slow
 def test_inherited_pipe_flags_are_not_changed():
     with Program("modes") as program:
         assert program.end() == (b"x\n", "same\n")
 
 
+@pytest.mark.slow
 def test_inheriting_a_stream_that_the_host_program_has_closed_is_an_error():
     close = (
         "import os,sys; os.close(0); os.close(1); os.execv(sys.executable, [sys.executable, *sys.argv[1:]])"
@@ -142,6 +150,7 @@ def blocked_outputs():
     yield "socket", other.fileno(), [one, other]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["pipe", "terminal", "socket"])
 def test_unread_stdout_blocks_only_the_processes_that_write_to_it(kind):
     for name, descriptor, ends in blocked_outputs():
@@ -160,6 +169,7 @@ def test_unread_stdout_blocks_only_the_processes_that_write_to_it(kind):
                     end.close()
 
 
+@pytest.mark.slow
 def test_late_reader_receives_all_output():
     with Program("resumed") as program:
         assert program.reported() == "blocked"
@@ -168,6 +178,7 @@ def test_late_reader_receives_all_output():
     assert errors == "0\n"
 
 
+@pytest.mark.slow
 def test_slowly_read_terminal_receives_all_output():
     master, slave = pty.openpty()
     with Program("resumed", stdout=slave) as program:
@@ -182,6 +193,7 @@ def test_slowly_read_terminal_receives_all_output():
     assert received == (b"x" * 199 + b"\r\n") * 5000
 
 
+@pytest.mark.slow
 def test_guest_gets_epipe_when_the_reader_of_its_stdout_has_closed_the_pipe():
     reader, writer = os.pipe()
     with Program("broken", stdout=writer) as program:

@@ -218,6 +218,7 @@ async def test_nonblocking_read_returns_eagain(node):
 # --- resource use ---
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [200, pytest.param(1000, marks=pytest.mark.nightly)])
 async def test_sleeping_processes_need_no_extra_threads(node, count):
     program = await node.load(SLEEPING)
@@ -271,6 +272,7 @@ def size(clock):
     return len(clock._heap)
 
 
+@pytest.mark.slow
 async def test_timer_heap_stays_bounded():
     """No pattern of early wakeups and new sleeps makes the heap outgrow the number of sleepers."""
     now = time.monotonic_ns()

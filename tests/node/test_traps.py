@@ -31,8 +31,8 @@ def command(core):
 
 
 @pytest.fixture(params=BOTH_WAYS)
-async def node(request):
-    async with NODES[request.param]() as running:
+async def node(request, shared_node):
+    async with shared_node(NODES[request.param]) as running:
         yield running
 
 

@@ -16,14 +16,17 @@ from wetware.wasm.isolation import guest
 from wetware.wasm.isolation.confinement import missing_isolation_layers
 from wetware.wasm.isolation.workers import SPARE_WORKERS
 
-pytestmark = pytest.mark.skipif(bool(missing_isolation_layers()), reason="this kernel lacks a layer")
+pytestmark = [
+    pytest.mark.skipif(bool(missing_isolation_layers()), reason="this kernel lacks a layer"),
+    pytest.mark.usefixtures("fresh_node"),
+]
 DAC_OVERRIDE, DAC_READ_SEARCH, FOWNER = 2, 4, 8
 F_GET_SEALS, ALL_SEALS = 1034, 15
 
 
 @pytest.fixture
-async def node():
-    async with IsolatedNode(runners=1) as node:
+async def node(shared_node):
+    async with shared_node(IsolatedNode, runners=1) as node:
         yield node
 
 
@@ -59,6 +62,7 @@ async def test_worker_has_no_writable_code_no_file_and_no_capability(node):
     assert field(worker, "CapPrm") == 0
 
 
+@pytest.mark.slow
 async def test_node_ends_a_worker_with_too_much_memory_or_too_many_threads(node, monkeypatch):
     monkeypatch.setattr(guest, "MAX_WORKER_THREADS", 0)
     assert "threads (maximum 0)" in str(await (await node.spawn(SLEEPING)).monitor())

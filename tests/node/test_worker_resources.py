@@ -23,6 +23,7 @@ async def node():
         yield node
 
 
+@pytest.mark.slow
 async def test_child_that_ends_between_two_samples_counts_towards_total_cpu(node, monkeypatch):
     monkeypatch.setattr(workers, "SAMPLE_INTERVAL_SECONDS", 1000)
     parent = await node.spawn(SLEEPING, limits=Limits(total_cpu=1e-6))

@@ -66,6 +66,7 @@ async def test_unknown_isolation_mode_is_refused(node):
         await node.spawn(EMPTY, isolation="container")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("program", [SPIN, SLEEPING], ids=["busy", "asleep"])
 async def test_worker_crash_ends_only_its_guest(node, program):
     other = await running(node, SLEEPING)
@@ -76,6 +77,7 @@ async def test_worker_crash_ends_only_its_guest(node, program):
     assert await (await node.spawn(exiting(5))).wait() == 5
 
 
+@pytest.mark.slow
 async def test_process_in_a_hung_worker_ends_when_it_is_killed_or_reaches_its_deadline(node):
     killed, late = await running(node, SPIN), await running(node, SPIN, limits=Limits(deadline=3600))
     for process in (killed, late):
@@ -86,6 +88,7 @@ async def test_process_in_a_hung_worker_ends_when_it_is_killed_or_reaches_its_de
     assert await late.monitor() == Limit("deadline", 3600, 3600)
 
 
+@pytest.mark.slow
 async def test_fork_server_is_restarted_after_it_dies(node):
     process = await running(node, SLEEPING)
     os.kill(workers_of(node)._server._helper.process.pid, signal.SIGKILL)
@@ -95,6 +98,7 @@ async def test_fork_server_is_restarted_after_it_dies(node):
     assert await (await node.spawn(exiting(5))).wait() == 5
 
 
+@pytest.mark.slow
 async def test_guests_that_are_killed_before_they_start_leave_no_extra_workers(node):
     program = await node.load(SLEEPING)
     processes = await asyncio.gather(*(node.spawn(program) for _ in range(4 * SPARE_WORKERS)))
@@ -105,6 +109,7 @@ async def test_guests_that_are_killed_before_they_start_leave_no_extra_workers(n
     await until(lambda: len(children_of(workers_of(node)._server._helper.process.pid)) == SPARE_WORKERS)
 
 
+@pytest.mark.slow
 async def test_cpu_time_is_reported_if_the_worker_exits_before_the_node_reads_its_clock(node, monkeypatch):
     monkeypatch.setattr(Worker, "cpu_ns", lambda _worker: 0)  # what the clock of an exited worker gives
     process = await node.spawn(EMPTY)
@@ -112,6 +117,7 @@ async def test_cpu_time_is_reported_if_the_worker_exits_before_the_node_reads_it
     assert process.info().cpu > 0
 
 
+@pytest.mark.slow
 async def test_closed_node_leaves_no_worker_processes():
     async with IsolatedNode(runners=1) as node:
         await running(node, SPIN)
@@ -199,6 +205,7 @@ async def test_worker_can_access_only_its_own_streams():
         assert output.read_nowait() == b"xx"
 
 
+@pytest.mark.slow
 async def test_unread_replies_to_a_worker_are_bounded():
     async with served(stdin=BytesInput(bytes(64 << 20))) as (worker, heard, _, server):
         worker.setblocking(False)

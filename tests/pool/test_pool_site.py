@@ -92,6 +92,7 @@ async def test_async_on_output_is_awaited_and_may_fail(tmp_path, caplog):
     assert "the log is full" in caplog.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("closer", ["owner", "on_output"])
 async def test_close_waits_for_on_output_which_may_also_call_it(tmp_path, closer, monkeypatch, caplog):
     monkeypatch.setattr("wetware.pool.site.LAST_OUTPUT_SECONDS", 60)

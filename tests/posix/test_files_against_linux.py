@@ -15,6 +15,8 @@ from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.setup import Directory
 from wetware.wasm.wasi2.file_types import FileError
 
+pytestmark = pytest.mark.slow
+
 TYPES = {
     stat.S_IFDIR: abi.FILETYPE_DIRECTORY,
     stat.S_IFREG: abi.FILETYPE_REGULAR,

@@ -9,7 +9,7 @@ from test_loopback import PRELUDE, isolations, needs_shell, value_of
 
 from wetware import Node
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 HELPERS = """
 SERVE = '''
@@ -86,8 +86,8 @@ assert start(server, "", source).wait() == 0
 
 
 @pytest.fixture
-async def node():
-    async with Node() as node:
+async def node(shared_node):
+    async with shared_node(Node) as node:
         yield node
 
 
@@ -95,13 +95,11 @@ def test_expectations_of_inheriting_hold_on_linux():
     subprocess.run([sys.executable, "-c", PRELUDE + LIKE_LINUX], check=True, timeout=120)
 
 
-@pytest.mark.slow
 @isolations
 async def test_listener_is_inherited_as_on_linux(node, isolation):
     await value_of(node, LIKE_LINUX, isolation=isolation)
 
 
-@pytest.mark.slow
 @needs_shell
 async def test_listener_passes_through_a_shell(node):
     source = """
@@ -112,7 +110,6 @@ server.close()
     assert await value_of(node, HELPERS + source) == [b"a!", 0, True]
 
 
-@pytest.mark.slow
 @isolations
 async def test_event_loop_of_a_spawned_process_serves_its_parents_socket(node, isolation):
     source = """
@@ -135,7 +132,6 @@ child.terminate(), child.join()
     assert await value_of(node, source, isolation=isolation) == [b"child", "ENOTSUP"]
 
 
-@pytest.mark.slow
 async def test_only_a_bound_socket_of_the_process_itself_is_passed_on(node):
     source = """
 from wetware.base.process_calls import PASSED_PORT, Operation
@@ -153,7 +149,6 @@ errors + [error_of(host.control_process, Operation.JOIN_PORT, 5)]"""
     assert await value_of(node, HELPERS + source) == [*["ENOTSUP"] * 4, "EBADF", "EBADF"]
 
 
-@pytest.mark.slow
 async def test_ports_on_their_way_to_a_child_are_limited_and_released(node):
     source = """
 from wetware.base.process_calls import Operation
@@ -168,7 +163,6 @@ server.close()
     assert await value_of(node, HELPERS + source) == ["EMFILE", True]
 
 
-@pytest.mark.slow
 async def test_saved_session_keeps_a_duplicated_listener_and_shares_it_with_no_other(node):
     async with node.interpreter() as python:
         source = "server, address = listener(); copy = server.dup(); child = start(server, 'original')"

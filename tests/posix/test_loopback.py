@@ -7,8 +7,9 @@ import sys
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolated_node import ON_BOTH_NODES
 
-from wetware import Http, Limits, Node, leash
+from wetware import Http, Limits, leash
 from wetware.wasm.python.command_files import shell_commands
 
 pytestmark = PYTHON_GUESTS
@@ -146,8 +147,8 @@ signal.setitimer(signal.ITIMER_REAL, 0)
 
 
 @pytest.fixture
-async def node():
-    async with Node() as running:
+async def node(shared_node, node_class):
+    async with shared_node(node_class) as running:
         yield running
 
 
@@ -168,6 +169,7 @@ async def value_of(runner, source, **options):
     return result.value
 
 
+@pytest.mark.slow
 def test_expectations_hold_on_linux():
     subprocess.run([sys.executable, "-c", PRELUDE + LIKE_LINUX], check=True, timeout=120)
 
@@ -194,6 +196,7 @@ print(urllib.request.urlopen("http://localhost:8000/page").read())"""
         assert (await session.commands.run("python client.py", timeout=300)).stdout == "b'served'\n"
 
 
+@ON_BOTH_NODES
 async def test_listener_is_reachable_only_from_its_own_sandbox(node, host_port):
     async with node.interpreter(values={"port": host_port}) as first:
         assert await value_of(first, "error_of(socket.create_connection, ('127.0.0.1', port))") == "EACCES"
@@ -239,6 +242,7 @@ listener()
     assert not calls
 
 
+@ON_BOTH_NODES
 async def test_unread_bytes_count_towards_the_memory_limit_until_they_are_discarded(node):
     source = """
 def fill():

@@ -81,6 +81,7 @@ def test_every_function_of_a_subprocess_has_a_signature_and_a_handler():
     assert functions.HANDLERS.keys() == PARAMETERS.keys()
 
 
+@pytest.mark.slow
 async def test_forked_child_gets_the_range_as_it_was_during_the_call():
     child = expect("(memory.size)", 4) + expect(word(200_000), 7) + expect(word(500), 0)
     await check(
@@ -93,17 +94,20 @@ async def test_forked_child_gets_the_range_as_it_was_during_the_call():
     )
 
 
+@pytest.mark.slow
 async def test_fork_beyond_the_memory_limit_is_refused_before_it_copies(monkeypatch):
     monkeypatch.setattr(processes, "ForkedMemory", None)
     steps = expect(call("proc_fork", 0, 150 << 20, 0), abi.ENOMEM)
     await check(module(steps, child="", pages=150 * 16), limits={"memory": "256MiB"})
 
 
+@pytest.mark.slow
 async def test_ended_children_give_their_copies_back():
     once = ok("proc_fork", 0, 8 << 20, 0) + ok("proc_wait", -1, 0, 16) + expect(word(20))
     await check(module(once * 12, child="", pages=8 * 16), limits={"memory": "96MiB"})
 
 
+@pytest.mark.slow
 async def test_invalid_calls_fail_with_an_errno():
     cases = [
         (call("proc_fork", 8, 4, 0), abi.EFAULT),
@@ -121,6 +125,7 @@ async def test_invalid_calls_fail_with_an_errno():
     await check(module(*(expect(*case) for case in cases), child="", text=r"/tmp/m\ff", pages=4))
 
 
+@pytest.mark.slow
 async def test_calls_between_vfork_and_its_exit_act_for_the_child():
     await check(
         module(
@@ -157,6 +162,7 @@ async def test_plain_wasi_program_finds_its_working_directory_preopened():
     assert result.stdout == "asm"
 
 
+@pytest.mark.slow
 async def test_plain_wasi_program_finds_tmp_and_grants_preopened(tmp_path):
     show = ok("fd_write", 1, 40, 1, 0)
     names = [
@@ -203,6 +209,7 @@ async def test_module_from_a_sandbox_is_compiled_with_the_limits_for_guests(monk
     assert seen == [True]
 
 
+@pytest.mark.slow
 async def test_module_with_an_import_of_another_type_is_refused_by_name():
     result = await run(
         wat_to_wasm(b'(module (import "ww_posix" "proc_fork" (func)) (func (export "_start")))')
@@ -210,11 +217,13 @@ async def test_module_with_an_import_of_another_type_is_refused_by_name():
     assert "imports ww_posix.proc_fork as" in result.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("child", [None, "(param i32)"])
 async def test_fork_needs_the_export_for_children(child):
     await check(module(expect(call("proc_fork", 0, 0, 0), abi.ENOSYS), child=child))
 
 
+@pytest.mark.slow
 async def test_granted_file_is_read_without_the_engine(tmp_path, monkeypatch):
     (tmp_path / "f").write_text("abcd")
     names, through_engine = [], FileStore._call

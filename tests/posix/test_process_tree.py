@@ -101,6 +101,7 @@ def outcome(machine, name, *arguments):
     return result.pid if name == "add" else result
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_random_histories_match_the_model(seed, monkeypatch):
     monkeypatch.setattr(process_tree, "MAX_MEMBERS", ROOM)

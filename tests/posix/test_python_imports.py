@@ -4,15 +4,14 @@ import os
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolated_node import ON_BOTH_NODES
 from tiny_wheels import make_wheel
 
-from wetware import Dir, Node
+from wetware import Dir
 from wetware.sandbox import packages
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
-BOTH_MODES = pytest.mark.parametrize(
-    "isolation", ["shared", pytest.param("process", marks=pytest.mark.nightly)]
-)
+BOTH_MODES = pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 SITE = "/usr/local/lib/python3.14/site-packages"
 PRELUDE = """
 import os, pathlib, subprocess, sys
@@ -36,8 +35,8 @@ sys.meta_path.append(Finder)
 
 
 @pytest.fixture
-async def node(tmp_path):
-    async with Node(blob_dir=tmp_path / "blobs") as running:
+async def node(tmp_path, node_class):
+    async with node_class(blob_dir=tmp_path / "blobs") as running:
         yield running
 
 
@@ -209,6 +208,7 @@ run(1), run(1), run(2), run(2)
         assert await value_of(session, "os.listdir('/usr/cache')") == []
 
 
+@ON_BOTH_NODES
 async def test_full_bytecode_cache_drops_old_entries(node):
     source = """
 with open("/usr/cache/old.pyc", "wb", buffering=0) as file:

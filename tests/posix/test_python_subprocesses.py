@@ -6,6 +6,7 @@ import sys
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolated_node import ON_BOTH_NODES
 from python_programs import PRELUDE, PROGRAMS
 
 from wetware import Node, Usage
@@ -17,8 +18,8 @@ needs_shell = pytest.mark.skipif(not shell_commands(), reason="the shell package
 
 
 @pytest.fixture
-async def node():
-    async with Node() as running:
+async def node(shared_node, node_class):
+    async with shared_node(node_class) as running:
         yield running
 
 
@@ -53,6 +54,7 @@ def test_expected_output_is_that_of_linux(name, tmp_path, monkeypatch):
     assert printed.split() == expected.split()
 
 
+@pytest.mark.slow
 async def test_python_command_runs_blocking_calls_in_threads(session):
     child = """
 import asyncio, threading
@@ -64,6 +66,7 @@ asyncio.run(main())
     assert (await session.commands.run(["python", "-c", child])).stdout == "True\n"
 
 
+@ON_BOTH_NODES
 async def test_child_has_neither_the_capabilities_nor_the_requests_of_its_session(node):
     child = """
 import asyncio, sys
@@ -94,7 +97,6 @@ async def test_background_output_stays_out_of_replies(session):
 
 @pytest.mark.slow
 async def test_interrupt_kills_only_what_its_snippet_started(session, monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 30.0)
     await value_of(session, "earlier = start('time.sleep(999)')")
     limit = asyncio.timeout(None)  # it expires once the child has started
     source = "later = start('time.sleep(999)'); print(flush=True); later.wait()"
@@ -239,6 +241,7 @@ async def test_long_repr_says_what_was_omitted(node):
     assert len(shown) <= 10_000
 
 
+@pytest.mark.slow
 async def test_runner_does_not_hide_a_module_named_app(node):
     source = f"{PRELUDE}os.chdir('/'); import app\n[app.N, python('-c', 'import app; print(app.N)').stdout]"
     assert await value_of(node, source, files={"app.py": "N = 1"}) == [1, "1\n"]

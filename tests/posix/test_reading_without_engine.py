@@ -57,6 +57,7 @@ def outcomes(files, folder):
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", ["/r/inner", "/tmp/inner"])
 def test_fast_paths_equal_the_slow_ones_and_reach_nothing_outside(granted, monkeypatch, folder):
     with sandbox_process(Dir(granted, "/r")) as files:

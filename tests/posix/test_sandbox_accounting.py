@@ -1,6 +1,7 @@
 """Subprocesses multiply neither their sandbox's allowances nor its share of the CPU."""
 
 import pytest
+from isolated_node import ON_BOTH_NODES
 from waiting import until
 
 from wetware import Node
@@ -36,6 +37,7 @@ def fibers(node):
     return [node.find(each.pid).fiber for each in node.ps()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("held", [{"depth": 30_000}, {"more": "(global i32 (i32.const 0))" * 30_000}])
 async def test_subprocess_pays_for_the_stack_and_instance_that_are_free_for_a_root(held):
     async with Node() as node, node.interpreter() as session:
@@ -89,16 +91,19 @@ async def test_only_the_root_has_free_host_memory_and_tables():
             assert (fiber.memory_bytes - before > 400_000) == (fiber is child)
 
 
-async def test_cpu_limit_stops_a_subprocess_that_returns_from_a_recursion():
+@ON_BOTH_NODES
+@pytest.mark.slow
+async def test_cpu_limit_stops_a_subprocess_that_returns_from_a_recursion(node_class):
     work = "global.get 0 " + "f64.sqrt f64.const 3 f64.add " * 1000 + "global.set 0"
     files = program(500_000, work, more="(global (mut f64) (f64.const 3))")
-    async with Node() as node:
+    async with node_class() as node:
         await node.load(files["program"])  # this caches code without the checks
         result = await node.run(PARENT + "start(1); children[0].wait()", files=files, limits={"cpu": 0.3})
     assert result.reason.which == "cpu"
     assert result.cpu < 1.3
 
 
+@pytest.mark.slow
 async def test_neighbour_of_many_busy_subprocesses_gets_every_second_turn(monkeypatch):
     turns, run = [], Fiber.run_time_slice
     async with Node(runners=1) as node, node.interpreter() as session:

@@ -32,8 +32,8 @@ except OSError as error:
 
 
 @pytest.fixture
-async def node():
-    async with Node() as node:
+async def node(shared_node):
+    async with shared_node(Node) as node:
         yield node
 
 

@@ -27,8 +27,8 @@ SPIN = '(module (memory (export "memory") 1) (func (export "_start") (loop (br 0
 
 
 @pytest.fixture
-async def node():
-    async with Node() as node:
+async def node(shared_node):
+    async with shared_node(Node) as node:
         yield node
 
 
@@ -60,6 +60,7 @@ async def test_program_with_a_data_segment_runs_in_a_worker(node):
     assert result.value == ord("*"), result.stderr
 
 
+@pytest.mark.slow
 async def test_program_is_charged_while_it_loads_and_runs(node, monkeypatch):
     async def load_slowly(self, source, load=CommandLoader.load):
         is_loading.set()
@@ -131,6 +132,7 @@ def test_policy_turns_subprocesses_off():
         assert limits_for_spawn({"subprocesses": count}, Limits()).subprocesses == count
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 async def test_module_size_refuses_own_modules_but_not_python(node, isolation):
     tool = parse_text_format(SPIN.replace("(loop (br 0))", "").encode())

@@ -36,8 +36,8 @@ for wait in (spin, lambda: time.sleep(1000), threading.Event().wait, lambda: one
 
 
 @pytest.fixture
-async def node():
-    async with Node() as running:
+async def node(shared_node):
+    async with shared_node(Node) as running:
         yield running
 
 

@@ -385,6 +385,7 @@ def play(seed, transitions):
     return history
 
 
+@pytest.mark.slow
 def test_table_matches_the_model_on_random_histories():
     transitions = set()
     if "WW_SEED" in os.environ:
@@ -399,6 +400,7 @@ def test_same_seed_replays_the_same_history():
     assert play(7, set()).trail == play(7, set()).trail
 
 
+@pytest.mark.slow
 def test_replaying_a_recorded_history_reproduces_the_process_table():
     """With all stimuli recorded, the transcript reproduces the same table."""
     for seed in range(300):
@@ -411,6 +413,7 @@ def test_replaying_a_recorded_history_reproduces_the_process_table():
         assert all(line.startswith("InternalError") for line in refused), "what is refused is a comment"
 
 
+@pytest.mark.slow
 def test_most_process_transcripts_can_be_replayed_even_if_their_beginning_is_missing():
     """With only the last stimuli recorded, nearly every transcript can still be played to its end."""
     played = 0

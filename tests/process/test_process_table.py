@@ -48,6 +48,7 @@ def shallow_stack():
     sys.setrecursionlimit(before)
 
 
+@pytest.mark.slow
 def test_kill_propagates_along_a_long_link_chain(shallow_stack):
     table = ProcessTable(max_processes=MANY)
     chain = [spawn(table) for _ in range(MANY)]
@@ -59,6 +60,7 @@ def test_kill_propagates_along_a_long_link_chain(shallow_stack):
     assert len(table) == 0
 
 
+@pytest.mark.slow
 def test_kill_propagates_down_a_deep_tree(shallow_stack):
     table = ProcessTable(max_processes=MANY)
     top = bottom = spawn(table)
@@ -73,6 +75,7 @@ def test_kill_propagates_down_a_deep_tree(shallow_stack):
     assert len(table) == 0
 
 
+@pytest.mark.slow
 def test_kill_ends_12000_children():
     table = ProcessTable(max_children=12_000)
     parent = spawn(table)

@@ -8,6 +8,8 @@ from raft_group import Node, T, storage_with
 from wetware.errors import InternalError, WetwareError
 from wetware.raft.core import ConfState, Entry, EntryType, Message, ReadMode, Role, Snapshot
 
+pytestmark = pytest.mark.slow
+
 SMALL = st.integers(0, 8)
 IDS = st.integers(0, 5)
 KINDS = st.sampled_from(list(EntryType))

@@ -68,11 +68,13 @@ def naive_vote(halves, votes):
     return Vote.PENDING if won(yes | open_) else Vote.LOST
 
 
+@pytest.mark.slow
 @given(VOTERS, INDEXES)
 def test_index_acknowledged_by_a_majority_matches_a_naive_implementation(voters, indexes):
     assert majority_index(voters, lambda voter: indexes.get(voter, 0)) == naive_index([voters], indexes)
 
 
+@pytest.mark.slow
 @given(VOTERS, VOTERS, INDEXES)
 def test_quorum_index_in_joint_consensus_matches_a_naive_implementation(incoming, outgoing, indexes):
     def index_of(voter):
@@ -84,11 +86,13 @@ def test_quorum_index_in_joint_consensus_matches_a_naive_implementation(incoming
     )
 
 
+@pytest.mark.slow
 @given(VOTERS, VOTES)
 def test_majority_vote_result_matches_a_naive_implementation(voters, votes):
     assert majority_vote(voters, votes) is naive_vote([voters], votes)
 
 
+@pytest.mark.slow
 @given(VOTERS, VOTERS, VOTES)
 def test_vote_result_in_joint_consensus_matches_a_naive_implementation(incoming, outgoing, votes):
     assert joint_vote(incoming, outgoing, votes) is naive_vote([incoming, outgoing], votes)
@@ -103,6 +107,7 @@ CHANGES = st.lists(st.builds(Change, st.sampled_from(list(ChangeType)), st.integ
 CONF_CHANGES = st.builds(ConfChange, CHANGES, st.sampled_from(list(Transition)), st.binary(max_size=5))
 
 
+@pytest.mark.slow
 @given(CONF_CHANGES)
 def test_conf_change_round_trips(change):
     assert ConfChange.decode(change.encode()) == change
@@ -137,6 +142,7 @@ def test_invalid_change_cannot_be_encoded(change):
         change.encode()
 
 
+@pytest.mark.slow
 def test_conf_change_with_the_maximum_number_of_changes_round_trips():
     change = ConfChange((Change(ChangeType.REMOVE, 2**64 - 3),) * 65535)
     assert ConfChange.decode(change.encode()) == change
@@ -148,6 +154,7 @@ def test_decoding_a_malformed_membership_change_raises_protocol_error(data):
         ConfChange.decode(data)
 
 
+@pytest.mark.slow
 @given(st.lists(CONF_CHANGES, max_size=12))
 def test_membership_invariants_hold_for_any_changes(changes):
     """There is always a voter, no node has two roles, and a simple change alters at most one voter."""
@@ -173,6 +180,7 @@ def test_membership_invariants_hold_for_any_changes(changes):
         members = after
 
 
+@pytest.mark.slow
 @given(CHANGES)
 def test_membership_change_gives_the_same_result_with_and_without_joint_consensus(changes):
     members = Membership(frozenset({1, 2, 3}), learners=frozenset({4}))

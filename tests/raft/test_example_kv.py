@@ -92,6 +92,7 @@ async def test_counter_is_correct_after_processes_and_nodes_are_killed():
     assert acknowledged == counter > 0
 
 
+@pytest.mark.slow
 async def test_manually_started_member_exits_on_stdin_eof(tmp_path):
     program, number, _, *options = next(words for words in commands() if words[0].endswith("member.py"))
     process, told, wrong = await run(program, number, str(tmp_path), *options)

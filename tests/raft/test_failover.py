@@ -2,8 +2,12 @@
 
 from statistics import mean
 
+import pytest
+
 from wetware.raft.testing import Options, Simulation
 from wetware.raft.testing.clients import Request
+
+pytestmark = pytest.mark.slow
 
 MILLISECOND = 2  # in hundredths of a tick of 50 ms
 

@@ -182,6 +182,7 @@ def test_checker_agrees_with_brute_force(seed):
     assert verdicts == {True, False}, "the sample shows nothing: it needs histories of both kinds"
 
 
+@pytest.mark.slow
 def test_long_history_is_checked_within_the_limit():
     """Ten thousand operations by eight clients, generated from a machine that is linearizable by
     construction."""

@@ -62,6 +62,7 @@ def total_operations(todo):
     return fs.operations
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(2), quick=1)
 @pytest.mark.parametrize("how", ["power", "kill"])
 def test_log_recovers_from_a_crash_at_every_operation(seed, how):
@@ -190,6 +191,7 @@ def test_unsynced_batch_is_rewritten_on_open():
     assert shown, "the kernel never showed the batch: the test shows nothing"
 
 
+@pytest.mark.slow
 def test_log_is_intact_when_it_is_reopened_after_a_crash_during_compaction():
     """Removed files may come back in any combination."""
     left = set()

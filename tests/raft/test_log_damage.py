@@ -61,6 +61,7 @@ def outcome(fs, state):
 
 
 # every seventh bit meets each position in a byte, and each byte but one in seven or eight
+@pytest.mark.slow
 @pytest.mark.parametrize("step", [7, pytest.param(1, marks=pytest.mark.nightly)])
 @pytest.mark.parametrize("close", [True, False], ids=["closed", "killed"])
 def test_every_bit_flip_is_detected_or_harmless(close, step):
@@ -85,6 +86,7 @@ def test_every_bit_flip_is_detected_or_harmless(close, step):
     assert harmless > 100 // step
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("close", [True, False], ids=["closed", "killed"])
 def test_every_truncation_is_detected_or_harmless(close):
     fs, state = a_log(close=close)

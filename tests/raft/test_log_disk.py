@@ -183,6 +183,7 @@ def test_failed_file_removal_leaves_the_log_consistent():
         assert log.last_index() == 40
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(6), quick=1)
 @pytest.mark.parametrize("error", [errno.ENOSPC, errno.EIO])
 def test_log_is_consistent_after_any_failed_operation(seed, error):
@@ -233,6 +234,7 @@ def test_log_is_consistent_after_any_failed_operation(seed, error):
     assert failed > 20
 
 
+@pytest.mark.slow
 def test_log_is_consistent_at_any_disk_capacity():
     """The disk fills up at every possible point."""
     todo = steps(random.Random(11), 20)

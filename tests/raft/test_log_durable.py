@@ -52,6 +52,7 @@ def test_new_log_is_empty(fs):
             log.entries(1, 2, UNLIMITED)
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(12), quick=5)
 def test_log_matches_the_in_memory_storage(fs, seed):
     """Compares every query after every step, whether the log was closed, killed or kept open."""

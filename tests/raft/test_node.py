@@ -145,6 +145,7 @@ async def lose(leader, written, group):
     group.heal()
 
 
+@pytest.mark.slow
 async def test_each_put_is_applied_exactly_once_even_if_the_leader_is_lost_repeatedly():
     class Counter(ItemMap):
         """Counts how often each key is put."""
@@ -410,6 +411,7 @@ async def test_disk_failure_stops_only_that_member():
         assert await others[1].get(b"a") == b"2"
 
 
+@pytest.mark.slow
 async def test_member_with_a_full_disk_stops_and_recovers_after_restart(tmp_path):
     disks = {one: SimulatedDisk(random.Random(one)) for one in (1, 2, 3)}
     stores = {one: DurableLog.open(disk) for one, disk in disks.items()}
@@ -472,6 +474,7 @@ async def test_unreachable_member_is_removed_if_automatic_removal_is_on():
         assert len(leader.status().voters) == 2
 
 
+@pytest.mark.slow
 async def test_members_recover_from_disk_after_restart(tmp_path):
     def open_log(one):
         return DurableLog.open(tmp_path / str(one))

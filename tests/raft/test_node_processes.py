@@ -6,6 +6,8 @@ import pytest
 from node_processes import processes
 from waiting import until
 
+pytestmark = pytest.mark.slow
+
 
 async def write_until(done, client, name, acknowledged):
     """Put distinct keys and increment a counter, waiting for each acknowledgement."""
@@ -20,7 +22,6 @@ async def write_until(done, client, name, acknowledged):
 
 
 # The quick suite covers this through the example (`test_example_kv.py`).
-@pytest.mark.slow
 async def test_acknowledged_writes_apply_once_when_leaders_are_killed(tmp_path):
     async with processes(tmp_path, 1, 2, 3) as group:
         done, acknowledged = asyncio.Event(), {}
@@ -57,7 +58,6 @@ async def test_data_survives_killing_all_members(tmp_path):
 
 
 # The quick suite covers this in one process (`test_node_rpc.py`, `test_node.py`).
-@pytest.mark.slow
 async def test_concurrent_joiners_and_a_late_joiner_catch_up(tmp_path):
     async with processes(tmp_path, 1, more=["--snapshot-bytes", "20000", "--keep-entries", "5"]) as group:
         client = group.client(1)

@@ -147,6 +147,7 @@ def test_the_generated_module_is_up_to_date():
         assert path.read_text() == text, "run python -m wetware.capnp.generate src/wetware/schema/raft.capnp"
 
 
+@pytest.mark.slow
 async def test_five_members_join_concurrently_through_different_members(tmp_path, monkeypatch):
     # An answer omits the members whose lookup was slow, and eight members share this event loop.
     monkeypatch.setattr("wetware.raft.node.capability._MEMBER_LOOKUP_TIMEOUT_SECONDS", 60.0)

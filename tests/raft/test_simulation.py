@@ -53,6 +53,7 @@ MET = [
 ]
 
 
+@pytest.mark.slow
 def test_simulations_with_40_seeds_pass_and_inject_every_kind_of_fault():
     """Every kind of fault must occur, or the seeds would prove nothing."""
     total = Counter()
@@ -74,12 +75,14 @@ def test_simulation_passes_with_30000_steps(seed):
     simulate(seed, 30_000)
 
 
+@pytest.mark.slow
 def test_same_seed_gives_the_same_run():
     first = [simulate(seed, 1000) for seed in range(5)]
     assert [simulate(seed, 1000) for seed in range(5)] == first
     assert len({result.trace for result in first}) == 5
 
 
+@pytest.mark.slow
 def test_same_seed_gives_the_same_simulation_trace_in_another_process():
     """Nothing depends on hash seeds, addresses, or earlier runs."""
     program = (
@@ -253,6 +256,7 @@ CASES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("fault", "finding"), CASES)
 def test_injected_bug_is_detected(monkeypatch, fault, finding):
     fault(monkeypatch)
@@ -270,6 +274,7 @@ def first_failure(options):
     return pytest.fail("300 seeds did not find it")
 
 
+@pytest.mark.slow
 def test_command_line_reports_the_failing_seed(monkeypatch, capsys):
     monkeypatch.setattr(disk._SimulatedFile, "sync", lambda self: None)
     assert main(["--seed", "0", "--count", "5"]) == 1

@@ -223,6 +223,7 @@ def test_invalid_command_fails_with_its_location(tmp_path, text, error):
         hold(path, Interaction().handle)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", OURS, ids=lambda path: path.stem)
 def test_trace_fails_if_its_expected_output_is_altered(path, tmp_path):
     """Changes the last number of each expected output in turn. Every change must be detected."""

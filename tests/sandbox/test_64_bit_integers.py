@@ -5,12 +5,13 @@ import platform
 import native_python
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
 from wetware import Limits
 from wetware.wasm.python import data_package
 
-pytestmark = [NEEDS_PYTHON_GUESTS, pytest.mark.timeout(3600)]
+pytestmark = [NEEDS_PYTHON_GUESTS, pytest.mark.timeout(3600), OTHER_MODE_NIGHTLY]
 needs_data = pytest.mark.skipif(
     data_package.package_directory() is None, reason="wetware-data is not installed: python3 make.py data"
 )

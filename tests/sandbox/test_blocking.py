@@ -5,9 +5,12 @@ import sys
 from types import SimpleNamespace
 
 import pytest
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware import blocking
 from wetware.errors import LocalError
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 # Each program runs in its own process, because the background node lives until the process exits.
 PRELUDE = """
@@ -38,6 +41,7 @@ def output_of(source):
     return done.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("work", ["forever", "count_running"])
 def test_interrupt_at_any_point_of_a_call_is_raised_and_cancels_the_work(work):
     """CPython runs signal handlers when a Python function starts and when a C function returns."""
@@ -62,6 +66,7 @@ for point in range(100):
     assert output_of(source) == "0\n" * 100
 
 
+@pytest.mark.slow
 def test_signal_delivered_to_another_thread_interrupts_the_call():
     source = """
 async def interrupt(node):
@@ -77,6 +82,7 @@ except KeyboardInterrupt:
     assert output_of(source) == "0\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "error"),
     [("signal.raise_signal(signal.SIGINT)", "KeyboardInterrupt"), ("1 / 0", "ZeroDivisionError")],
@@ -105,6 +111,7 @@ print(run_on_background_node(count_running))
     assert output_of(source) == "0\n"
 
 
+@pytest.mark.slow
 def test_blocking_call_from_the_background_thread_raises_instead_of_deadlocking():
     source = """
 async def nested(node):
@@ -118,6 +125,7 @@ except wetware.WetwareError as error:
     assert "asyncio.to_thread" in output_of(source)
 
 
+@ISOLATED_TOO
 def test_run_is_refused_if_gevent_has_replaced_threads(monkeypatch):
     monkeypatch.setattr("wetware.blocking._background", None)
     monkeypatch.setitem(sys.modules, "gevent.monkey", SimpleNamespace(is_module_patched="threading".__eq__))

@@ -10,6 +10,7 @@ from contextlib import closing
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from memory_cluster import Cluster
 
 import wetware
@@ -23,7 +24,7 @@ from wetware.sandbox.call_places import WAITER, BlockedThread, CallPlace
 from wetware.schema.host_object_capnp import HostObject
 from wetware.spawn import host_objects
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 CAP = 120
 PATIENT = {"deadline": CAP}
@@ -230,8 +231,9 @@ async def test_ended_run_returns_after_its_function_and_starts_no_further_one(is
         assert (result.reason.kind, finished) == ("killed", [True])
 
 
+@ISOLATED_TOO
 @pytest.mark.slow
-def test_interrupt_in_a_function_reaches_the_caller_and_the_session_continues(caplog, patient):
+def test_interrupt_in_a_function_reaches_the_caller_and_the_session_continues(caplog):
     def interrupt():
         raise KeyboardInterrupt
 
@@ -245,6 +247,7 @@ def test_interrupt_in_a_function_reaches_the_caller_and_the_session_continues(ca
         assert "use a second session" in caplog.text
 
 
+@ISOLATED_TOO
 def test_function_that_blocks_the_node_by_default_gets_one_warning(monkeypatch, caplog):
     monkeypatch.setattr(host_objects, "SLOW_CALL_SECONDS", -1)
     host_objects._warn_of_blocking.cache_clear()

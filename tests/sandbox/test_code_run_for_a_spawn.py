@@ -4,6 +4,7 @@ import uuid
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
 from wetware import Limits
@@ -14,7 +15,7 @@ from wetware.sandbox import packages
 from wetware.wasm.loading import loader
 from wetware.wasm.python.bundle import create_archive
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 
 def program(module, main="import sys; print('own' in sys.modules)"):
@@ -35,12 +36,14 @@ def account(node, **limits):
     return ExecutorFacade(node.guests, None, client_session=ClientSession(limits=Limits(**limits)))
 
 
+@ISOLATED_TOO
 async def test_loading_runs_no_code_of_the_program(node, plans):
     await node.load(program("pass"))
     await account(node).prepare(cid=node.bytecode.put(program("pass")).binary, source=None, context=None)
     assert plans == []
 
 
+@ISOLATED_TOO
 @pytest.mark.slow
 async def test_all_code_of_an_isolated_spawn_is_isolated_also_after_a_reload(node, plans, monkeypatch):
     monkeypatch.setattr(loader, "MAX_IDLE_PROGRAMS", 0)
@@ -61,6 +64,7 @@ async def test_warm_up_of_packages_has_the_isolation_of_its_run(node, plans, tmp
     assert all(plan.get("isolated") for plan in plans)
 
 
+@ISOLATED_TOO
 @pytest.mark.slow
 async def test_helpers_have_at_most_the_accounts_limits_which_affect_no_other_account(node, plans):
     loaded = await node.load(program("try: bytearray(70 << 20)\nexcept MemoryError: pass"))

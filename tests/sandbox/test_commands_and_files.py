@@ -14,6 +14,7 @@ import time
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolated_node import BOTH_WAYS, NODES
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from memory_cluster import Cluster, until
 from tiny_wheels import make_wheel
 
@@ -32,7 +33,7 @@ from wetware.wasm.python.wheels import read_wheel
 from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, FileReply
 from wetware.wasm.wasi.setup import Directory
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 needs_bash = pytest.mark.skipif(not shell_commands(), reason="needs `make.py data shell`")
 LARGE = random.Random(1).randbytes(3 * CHUNK_BYTES + 1)
 SPIN = b'(module (memory (export "memory") 1) (func (export "_start") (loop br 0)))'
@@ -54,6 +55,7 @@ async def session(anywhere):
         yield running
 
 
+@pytest.mark.slow
 async def test_files_are_shared_with_snippets_in_chunks(session):
     async def parts():
         yield b"x"
@@ -118,6 +120,7 @@ async def test_listing_continues_over_several_pages(node, tmp_path):
             assert [each.name for each in await session.files.list(folder)] == names
 
 
+@pytest.mark.slow
 async def test_files_and_commands_do_not_wait_for_a_snippet(session):
     waits = "import os, time\nwhile not os.path.exists('done'): time.sleep(0.01)\n1"
 
@@ -129,6 +132,7 @@ async def test_files_and_commands_do_not_wait_for_a_snippet(session):
     assert (snippet.value, command.exit_code) == (1, 0)
 
 
+@pytest.mark.slow
 @needs_bash
 async def test_command_gets_its_input_directory_and_environment(session, monkeypatch):
     monkeypatch.setattr("wetware.host.sandbox_capability.LATE_OUTPUT_SECONDS", 1000)  # none may wait for it
@@ -153,6 +157,7 @@ async def test_command_gets_its_input_directory_and_environment(session, monkeyp
         await run("true", cwd="nowhere")
 
 
+@pytest.mark.slow
 @needs_bash
 async def test_background_command_streams_takes_signals_and_ends_with_the_session(session):
     command = await session.commands.start("read line; echo $line $$; read line")
@@ -177,6 +182,7 @@ async def test_background_command_streams_takes_signals_and_ends_with_the_sessio
             await call
 
 
+@pytest.mark.slow
 @needs_bash
 async def test_limits_and_cancellation_kill_the_command_but_not_the_session(anywhere):
     async with anywhere.interpreter(step_limits={"output": 1000}) as session:
@@ -195,7 +201,6 @@ async def test_limits_and_cancellation_kill_the_command_but_not_the_session(anyw
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @needs_bash
 async def test_command_reports_the_limit_that_ended_its_session(anywhere):
     async with anywhere.interpreter(limits={"cpu": 2}) as session:
@@ -203,6 +208,7 @@ async def test_command_reports_the_limit_that_ended_its_session(anywhere):
         assert (result.reason.which, session.alive) == ("cpu", False)
 
 
+@pytest.mark.slow
 @needs_bash
 async def test_job_outlives_its_command_and_is_not_blocked_by_its_output(session):
     assert (
@@ -221,6 +227,7 @@ async def test_session_is_not_idle_while_a_command_runs(node):
         assert (await session._wait_for_exit()).which == "idle"
 
 
+@pytest.mark.slow
 async def test_named_session_keeps_a_file_that_is_written_while_it_is_suspended(tmp_path):
     async with Node(blob_dir=tmp_path) as node:
         async with node.interpreter(keep="a") as session:
@@ -325,6 +332,7 @@ async def test_kill_that_ends_an_isolated_sandbox_is_reported(node, monkeypatch)
         assert not session.alive
 
 
+@ISOLATED_TOO
 async def test_only_the_spawning_account_gets_a_sandbox():
     async with Cluster() as cluster:
         remote = (await cluster.client()).node
@@ -340,6 +348,7 @@ async def test_only_the_spawning_account_gets_a_sandbox():
                 await session.files.list()
 
 
+@pytest.mark.slow
 @needs_bash
 async def test_single_run_executes_a_shell_command(anywhere):
     command = "cat - <(echo $A) in > out; shopt -qo posix || echo '{bash}'; yes | head -0; exit 3"
@@ -374,6 +383,7 @@ def test_ww_run_shell_passes_on_input_output_and_exit_code(tmp_path, isolation):
     ), done.stderr
 
 
+@pytest.mark.slow
 @needs_bash
 async def test_mcp_shell_tool_shares_its_files_with_the_python_tool(node):
     mcp = pytest.importorskip("mcp")
@@ -393,6 +403,7 @@ async def test_mcp_shell_tool_shares_its_files_with_the_python_tool(node):
         )
 
 
+@pytest.mark.slow
 @needs_bash
 async def test_command_that_is_cancelled_while_it_starts_is_killed(node):
     async with node.interpreter() as session:

@@ -4,11 +4,12 @@ import random
 
 import native_python
 import pytest
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Limits
 from wetware.wasm.python import data_package
 
-pytestmark = [pytest.mark.nightly, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(3600), OTHER_MODE_NIGHTLY]
 
 COUNT = 10_000
 ARRAYS = {

@@ -1,9 +1,12 @@
 """Deep recursion works as in CPython, is counted as memory, and never corrupts the heap."""
 
 import pytest
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Limits
 from wetware.process.reasons import Exited, Limit, Trapped
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 MIB = 1 << 20
 DESCEND = """
@@ -56,6 +59,7 @@ async def test_deep_recursion_inside_isinstance_raises_recursion_error(node):
     assert "RecursionError" in result.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("levels", [0, 3000], ids=["first stack", "segment"])
 async def test_stack_overflow_that_cpython_does_not_detect_causes_a_trap(node, levels):
     """The buffers fill the heap below the segment, where an overflow would otherwise go unnoticed."""
@@ -69,6 +73,7 @@ descend({levels}, lambda: next(nested))
     assert (await node.run(source)).reason == Trapped("out-of-bounds memory access")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", [None, pytest.param("process", marks=pytest.mark.slow)])
 async def test_the_native_stack_counts_against_the_memory_limit(node, isolation):
     options = {"isolation": isolation} if isolation else {}
@@ -82,6 +87,7 @@ async def test_the_native_stack_counts_against_the_memory_limit(node, isolation)
     assert (ended.reason.which, ended.reason.allowed) == ("memory", tight.memory)
 
 
+@pytest.mark.slow
 async def test_stack_memory_used_by_one_snippet_is_available_to_the_next(node):
     async with node.interpreter(limits=Limits(memory="128MiB")) as python:
         # The interpreter's size varies between builds. This leaves 5 of the 120 MiB that memories and stacks

@@ -5,6 +5,7 @@ from contextvars import ContextVar
 from functools import partial
 
 import pytest
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware import Usage
 from wetware.capnp.client import hook_of
@@ -15,6 +16,8 @@ from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.spawn.host_objects import exported
 from wetware.wasm.scheduling.loop_thread import LoopThread
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 CONNECTED = "from wetware.guest import session\nbool(session._connection)"
 
@@ -47,6 +50,7 @@ async def test_call_returns_its_result_and_is_counted(node, isolation):
     assert usage.bytes > 0
 
 
+@ISOLATED_TOO
 async def test_two_host_function_calls_of_one_snippet_can_be_in_progress_at_the_same_time(node):
     gate = Gate()
     source = "import asyncio\nawait asyncio.gather(wait(), release())"
@@ -67,6 +71,7 @@ async def test_calls_start_in_order_even_if_some_are_direct_and_others_use_the_r
     assert seen == list(range(2 * MAX_OPEN_CALLS))
 
 
+@pytest.mark.slow
 async def test_calls_beyond_the_limit_of_the_connection_wait_and_start_in_order(node):
     seen, gate, count = [], Gate(), GUEST_CONNECTION_OPTIONS.limits.calls_in + 2 * MAX_OPEN_CALLS
 
@@ -130,8 +135,9 @@ async def test_end_of_the_process_cancels_the_host_function(node):
     await asyncio.wait([running])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["await wait()", "await start()\nwhile True: await echo(1)"])
-async def test_cancellation_interrupts_a_snippet_that_does_nothing_but_call_the_host(node, patient, source):
+async def test_cancellation_interrupts_a_snippet_that_does_nothing_but_call_the_host(node, source):
     gate = Gate()
     granted = {"wait": gate, "echo": echo, "start": gate.started.set}
     async with node.interpreter(capabilities=granted) as python:
@@ -213,6 +219,7 @@ def failing(kind):
     raise {"reported": KeyError("tea"), "hidden": OSError("secret"), "exit": SystemExit(3)}[kind]
 
 
+@ISOLATED_TOO
 @pytest.mark.parametrize("kind", ["reported", "hidden", "exit"])
 async def test_exported_object_fails_in_the_same_way_with_and_without_a_message(kind):
     server, guest = exported(failing), Guest()
@@ -231,6 +238,7 @@ def on_loop_thread(monkeypatch):
     monkeypatch.setattr(LoopThread, "should_start_inline", lambda _, fiber: bool(fiber.store))
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("on_loop_thread")
 async def test_host_function_never_runs_in_the_asyncio_task_that_runs_the_snippet(node):
     caller = asyncio.current_task()
@@ -256,6 +264,7 @@ async def test_running_a_snippet_always_yields_to_the_event_loop(node):
             assert turns == [1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 async def test_host_functions_see_only_the_context_variables_of_their_own_run(node, isolation):
     user = ContextVar("user", default="nobody")

@@ -2,6 +2,7 @@
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
 from wetware.errors import LocalError
@@ -20,7 +21,7 @@ class Picture:
     def __repr__(self): return "a picture"
 """
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 
 async def test_last_expression_is_displayed(node):
@@ -37,6 +38,7 @@ async def test_display_output_survives_an_exception(node):
     assert (result.exit_code, result.stdout.splitlines()[:2]) == (3, ["a picture", "7"])
 
 
+@ISOLATED_TOO
 async def test_each_snippet_returns_only_its_own_display_output(node):
     async with node.interpreter() as python:
         assert len((await python.run(f"{PICTURE}\ndisplay(Picture())\n1 / 0")).display) == 1
@@ -44,6 +46,7 @@ async def test_each_snippet_returns_only_its_own_display_output(node):
         assert len((await python.run("x")).display) == 1
 
 
+@pytest.mark.slow
 async def test_oversized_display_hits_the_value_limit(node):
     source = (
         "class Large:\n    def _repr_html_(self): return 'a' * 3_000_000\nfor _ in range(2): display(Large())"
@@ -52,6 +55,7 @@ async def test_oversized_display_hits_the_value_limit(node):
     assert (result.reason.kind, result.reason.which, len(result.display)) == ("limit", "value", 1)
 
 
+@pytest.mark.slow
 async def test_plotly_show_displays_html(node, tmp_path):
     """The plotly package is faked, except for the `show` function that the sandbox replaces."""
     renderers = "def show(figure, *given): raise OSError('no browser')"

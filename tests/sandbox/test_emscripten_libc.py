@@ -9,6 +9,7 @@ import textwrap
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
 from wetware.errors import BrokenError, LocalError
@@ -21,7 +22,7 @@ from wetware.wasm.loading.compiler import Compiler, open_cache
 from wetware.wasm.memory.image_memory import ImageMemories
 from wetware.wasm.python import runner
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 NOT_LIBC = re.compile(
     r"(_?Py|PY_).*"  # Python's C API

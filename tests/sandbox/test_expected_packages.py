@@ -4,12 +4,15 @@ import re
 from pathlib import Path
 
 import pytest
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Limits
 from wetware.base.package_extras import EXTRAS
 from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError
 from wetware.wasm.python import data_package
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 ROOT = Path(__file__).parent.parent.parent
 WORK = {

@@ -2,11 +2,12 @@
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from memory_cluster import Cluster
 
 from wetware.errors import LimitError
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 LARGE = 40 << 20
 
 
@@ -17,6 +18,7 @@ async def test_lowered_limit_refuses_writes_and_inputs(node):
         await node.run("1", files={"a": bytes(1001)}, limits={"files": 1000})
 
 
+@ISOLATED_TOO
 @pytest.mark.slow
 async def test_remote_run_returns_files_up_to_a_raised_limit():
     async with Cluster() as cluster:
@@ -26,7 +28,6 @@ async def test_remote_run_returns_files_up_to_a_raised_limit():
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize("isolation", ["process", "shared"])
 async def test_saved_session_keeps_a_raised_limit_and_its_files(node, isolation):
     async with node.interpreter(limits={"files": "48MiB"}, isolation=isolation) as session:

@@ -5,12 +5,15 @@ import random
 import stat
 
 import pytest
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware.base.linux import memfd_create
 from wetware.sandbox.snapshots.file_packs import pack_files, unpack_files
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.session_format import InvalidSessionError
 from wetware.wasm.wasi2.saved_files import CHUNK_BYTES, ROOT, SavedFiles, SavedNode
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 
 def file_of(content, modified=0):
@@ -37,6 +40,7 @@ def load(packed):
     return unpack_files(packed.describe(), packed.files)
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(100), quick=3)
 def test_random_changes_are_read_back_from_few_and_compact_packs(seed):
     rng, files = random.Random(seed), SavedFiles({})
@@ -91,6 +95,7 @@ def test_save_has_no_data_of_a_later_save_or_of_another_fork():
         assert b"secret" not in content_of(save(files)[0].files)
 
 
+@ISOLATED_TOO
 def test_packs_cannot_hold_more_than_their_description_is_charged_for():
     packed, _ = save(SavedFiles({ROOT: folder_of({"a": 3, "b": 3}), 3: file_of(b"content")}))
     listed = packed.describe()
@@ -99,6 +104,7 @@ def test_packs_cannot_hold_more_than_their_description_is_charged_for():
             unpack_files(listed._replace(**forged), packed.files)
 
 
+@pytest.mark.slow
 def test_mutated_pack_is_refused_or_can_be_changed_and_saved_again():
     packed, _ = save(SavedFiles({ROOT: folder_of({"a": 3, "b": 44}), 3: file_of(b"abc"), 44: file_of(b"")}))
     rng, accepted = random.Random(1), 0

@@ -4,10 +4,11 @@ import runpy
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Dir
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
 SOURCE = """
 import os, random

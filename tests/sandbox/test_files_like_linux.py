@@ -12,6 +12,7 @@ from pathlib import Path
 import file_operations
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import DEFAULT_MODE_ONLY, OTHER_MODE_NIGHTLY
 from shared_files import sandbox_process
 
 from wetware import Dir, Node
@@ -21,7 +22,7 @@ from wetware.wasm.unsafe.engine import parse_text_format
 from wetware.wasm.wasi2 import delayed_closes, host_locks
 from wetware.wasm.wasi2.direct_reads import DirectReadStore
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 LONG = {"cpu": "300s", "deadline": "380s"}
 APPLY = Path(file_operations.__file__).read_text()
@@ -61,6 +62,7 @@ def history(seed):
     return [[chance.choice(NAMES), *chance.choices(PATHS, k=2), chance.randrange(1000)] for _ in range(50)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("top", "seeds"),
     [
@@ -135,6 +137,7 @@ async def test_only_a_mode_that_stays_incomplete_gives_a_warning(node, tmp_path,
         assert not (await python.run(f"{chmod}; os.chmod('/data/own', 0o644)")).stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "writable"), [("file", False), ("link", True), ("../outside", True)])
 async def test_chmod_is_refused_outside_a_writable_directory(node, tmp_path, name, writable):
     (tmp_path / "in").mkdir()
@@ -148,6 +151,7 @@ async def test_chmod_is_refused_outside_a_writable_directory(node, tmp_path, nam
     assert [stat.S_IMODE(file.stat().st_mode) for file in files] == [0o600, 0o600]
 
 
+@pytest.mark.slow
 async def test_archive_keeps_modes_when_packed_and_unpacked(node):
     source = """
 import os, tarfile
@@ -160,6 +164,7 @@ os.stat("out/run.sh").st_mode & 0o777
     assert await value_of(node, source) == 0o750
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 async def test_flock_blocks_other_processes_until_the_holder_exits(node, tmp_path, dirs, isolation):
     take = (
@@ -193,6 +198,7 @@ except OSError as error:
     assert (await node.run(source, dirs=dirs)).stdout == "256 ENOLCK\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("top", ["/tmp", "/data"])
 async def test_sqlite_connections_in_one_process_lock_each_other_as_on_linux(node, tmp_path, dirs, top):
     source = """
@@ -226,6 +232,7 @@ outcomes
     assert found == native["outcomes"]
 
 
+@pytest.mark.slow
 async def test_threads_wait_for_each_others_transactions(node):
     source = """
 import sqlite3, time
@@ -248,6 +255,7 @@ counts
     assert await value_of(node, source) == list(range(6))
 
 
+@pytest.mark.slow
 async def test_database_in_a_granted_directory_is_shared_with_runs_and_native_programs(node, dirs, database):
     total = "db.execute('select sum(x) from t').fetchone()[0]"
     async with node.interpreter(dirs=dirs) as writer, node.interpreter(dirs=dirs) as reader:
@@ -266,6 +274,7 @@ def open_count(path):
     return sum(each.resolve() == path.resolve() for each in Path("/proc/self/fd").iterdir())
 
 
+@pytest.mark.slow
 async def test_guest_that_closes_a_database_leaves_the_lock_of_the_embedding_program(
     node, tmp_path, dirs, database
 ):
@@ -503,7 +512,8 @@ async def test_transaction_of_an_ended_process_is_rolled_back(node, tmp_path, di
     assert (tmp_path / "a.db.lock").is_dir()
 
 
-@pytest.mark.one_mode  # a killed worker leaves the directory behind
+@pytest.mark.slow
+@DEFAULT_MODE_ONLY  # a killed worker leaves the directory behind
 async def test_old_style_sqlite_lock_directory_blocks_others_until_its_process_exits(
     node, tmp_path, dirs, database
 ):

@@ -47,7 +47,6 @@ WORK = {
 }
 
 
-@pytest.mark.one_case
 @pytest.mark.parametrize(
     "kind", [each if each == "waits" else pytest.param(each, marks=pytest.mark.slow) for each in WORK]
 )

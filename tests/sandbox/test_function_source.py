@@ -5,9 +5,12 @@ import datetime as dt
 import functools
 
 import pytest
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware.errors import LocalError
 from wetware.sandbox.function_source import source_of, source_with_call
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 RATE = 2
 

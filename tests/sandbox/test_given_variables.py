@@ -2,13 +2,14 @@
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 from old_guest import AS_IF_OLD
 
 from wetware import Node
 from wetware.base.hash_seed import SEED_WARNING, log_seed_warning
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
 READ_AND_CHANGE = "[os.environ['MODE'], os.environ.update(MODE='own')][0]"
 

@@ -10,11 +10,12 @@ from pathlib import Path
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from hostile_snippets import SNIPPETS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from memory_cluster import until
 
 from wetware import Limits
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 LIMITS = Limits(memory="64MiB", cpu="1s", deadline="60s", output="200kB")
 LIMITS_OF = {
@@ -100,6 +101,7 @@ async def wrongly_ended(node, targets, expected, sources):
     return [each for each in ended if each[1] != expected]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("expected", SNIPPETS)
 async def test_every_twentieth_hostile_snippet_has_the_expected_outcome(node, targets, expected):
     assert await wrongly_ended(node, targets, expected, SNIPPETS[expected][::20]) == []
@@ -130,6 +132,7 @@ os.write(1, (token + {!r}).encode())
         assert result.files == {}
 
 
+@pytest.mark.slow
 async def test_flood_of_host_calls_hits_a_limit(node):
     calls = most = now = 0
 
@@ -151,6 +154,8 @@ async def test_flood_of_host_calls_hits_a_limit(node):
         await asyncio.sleep(0)
 
 
+@pytest.mark.usefixtures("fresh_node")
+@pytest.mark.slow
 async def test_hostile_snippets_do_not_leak_descriptors_or_tasks(node):
     async def touch() -> None: ...
 

@@ -5,6 +5,7 @@ import re
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import DEFAULT_MODE_ONLY, ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 from web_server import WebServer
 
@@ -13,6 +14,8 @@ from wetware.errors import LocalError
 from wetware.wasm.python import preloading
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, create_archive
 from wetware.wasm.python.preloading import IMPORTS_FILE, encode_imports_file, read_imports_file
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 PLAIN = """
 import os, random, socket, tempfile
@@ -52,6 +55,7 @@ def test_archive_with_an_invalid_list_of_modules_to_preload_is_rejected():
             read_imports_file(content)
 
 
+@pytest.mark.usefixtures("fresh_node")
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
@@ -68,7 +72,7 @@ class TestInside:
         return folder
 
     @pytest.mark.slow
-    @pytest.mark.one_mode  # each node has its own image for isolated runs
+    @DEFAULT_MODE_ONLY  # each node has its own image for isolated runs
     async def test_modules_are_already_imported_when_a_run_starts(self, node, wheels, kept):
         needs = {"packages": ["plain", wheels], "imports": ["plain", "decimal", "sqlite3"]}
         source = """
@@ -92,7 +96,6 @@ name = next(tempfile._get_candidate_names())
             assert (await python.run(source)).value[:2] == [True, *drawn]
 
     @pytest.mark.slow
-    @pytest.mark.one_case
     @pytest.mark.parametrize("isolation", ["account", "shared"])
     async def test_preloading_does_not_hide_what_a_run_gives_to_the_modules(self, node, tmp_path, isolation):
         make_wheel(tmp_path / "w", "own", files={"own.py": CONFIGURED})
@@ -176,7 +179,7 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
             assert result.value == [name in ("reads", "keeps"), seen, ["a"]], result.stderr
 
     @pytest.mark.slow
-    @pytest.mark.one_mode  # workers have their own images
+    @DEFAULT_MODE_ONLY  # workers have their own images
     async def test_number_of_cached_memory_images_with_preloaded_modules_is_limited(
         self, node, kept, monkeypatch
     ):
@@ -260,6 +263,7 @@ counts
         assert result.value == ["1\n", "2"], result.stderr
         assert "its modules keep a stream or the network open" in caplog.text
 
+    @ISOLATED_TOO
     async def test_preimports_have_no_access_to_the_host(self, node, wheels, monkeypatch):
         monkeypatch.setenv("SECRET", "it is out")
         (wheels / "secret").write_text("it is out")
@@ -276,7 +280,7 @@ raise RuntimeError((plain.reached({address!r}), files, "SECRET" in plain.environ
                 await node.prepare(packages=["probe", wheels], imports=["probe"])
 
     @pytest.mark.slow
-    @pytest.mark.one_mode  # an isolated run imports a failing module itself
+    @DEFAULT_MODE_ONLY  # an isolated run imports a failing module itself
     async def test_import_failure_is_reported(self, node, wheels):
         with pytest.raises(LocalError, match=r"^broken cannot be imported ahead: RuntimeError: not here$"):
             await node.run("1", packages=["broken", wheels], imports=["broken"])

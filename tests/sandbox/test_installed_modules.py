@@ -17,7 +17,7 @@ from wetware.errors import LimitError
 from wetware.host import subprocesses
 from wetware.wasm.engine import wat_to_wasm
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.one_mode]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 LIBRARY = "shapes/_area.cpython-314-wasm32-wasi.so"
 SITE = "/usr/local/lib/python3.14/site-packages"
@@ -181,7 +181,6 @@ async def test_only_a_worker_that_may_install_modules_can_load_code(tmp_path, po
             assert not re.search(r"(?m)^\S+ .w.s " if loads_late else r"(?m)^\S+ .w(x.|.s) ", maps)
 
 
-@pytest.mark.one_case
 @pytest.mark.parametrize("keep", [None, "ada"])
 @pytest.mark.usefixtures("shapes")
 async def test_confined_session_has_its_module_from_the_next_request_on(tmp_path, keep):

@@ -12,6 +12,7 @@ import zipfile
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from memory_cluster import Cluster, until
 from tiny_wheels import make_wheel
 
@@ -23,7 +24,7 @@ from wetware.sandbox.installer import Installer
 from wetware.wasm.python.index_wheels import fetch_index_wheels
 from wetware.wasm.python.wheels import Wheel, read_wheel
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 PIP = "from wetware.guest.pip_command import run as pip\n"
 
@@ -55,6 +56,7 @@ def fetched(index, monkeypatch):
     return calls
 
 
+@ISOLATED_TOO
 @pytest.mark.slow
 async def test_package_is_usable_at_once_and_after_resuming(tmp_path):
     async with Node(blob_dir=tmp_path / "blobs") as node:
@@ -96,9 +98,7 @@ async def test_granted_package_is_present_and_not_installed_again(node, index, f
 
 @pytest.mark.slow
 @pytest.mark.parametrize("before", ["", "import asyncio\nawait asyncio.sleep(0)\n"])
-async def test_session_survives_a_download_that_outlasts_the_step(
-    node, fetched, patient, monkeypatch, before
-):
+async def test_session_survives_a_download_that_outlasts_the_step(node, fetched, monkeypatch, before):
     started, done, fetch = threading.Event(), threading.Event(), installer.fetch_index_wheels
 
     def fetch_slowly(requirements, **_):
@@ -116,6 +116,7 @@ async def test_session_survives_a_download_that_outlasts_the_step(
         assert (await python.run(source + "\nsaid[1]")).value == "Successfully installed leaf-1.0 tree-1.0\n"
 
 
+@ISOLATED_TOO
 async def test_nothing_is_installable_by_default(node, fetched):
     async with node.interpreter() as python:
         code, text = (await python.run(PIP + "pip(['install', 'tree'])")).value
@@ -124,6 +125,7 @@ async def test_nothing_is_installable_by_default(node, fetched):
     assert "without internet" in text  # then the setting would not help
 
 
+@ISOLATED_TOO
 @pytest.mark.parametrize(
     "text",
     [
@@ -158,6 +160,7 @@ async def test_refusal_of_an_extra_names_the_reason():
         await Installer(["tree"]).fetch_wheels(["tree[all]"], [], [])
 
 
+@ISOLATED_TOO
 async def test_claimed_dependency_only_constrains_versions(monkeypatch):
     calls = []
     monkeypatch.setattr(
@@ -169,6 +172,7 @@ async def test_claimed_dependency_only_constrains_versions(monkeypatch):
         await Installer(["tree"]).fetch_wheels(["tree"], ["--pre"], [])
 
 
+@ISOLATED_TOO
 async def test_wildcard_allows_any_name_but_no_file_or_option(fetched):
     host = Installer(["*", "tree<2"])
     await host.fetch(["tree", "other[all]>1", "a.whl"], [])
@@ -184,6 +188,7 @@ async def test_invalid_list_is_refused_at_once(node, installable):
         node.interpreter(installable=installable)
 
 
+@ISOLATED_TOO
 async def test_downloads_are_bounded_in_size_and_number(fetched, monkeypatch):
     monkeypatch.setattr(installer, "MAX_DOWNLOADS", 1)
     monkeypatch.setattr(installer, "MAX_INSTALL_BYTES", 1000)
@@ -212,6 +217,7 @@ async def test_interrupted_download_serves_the_next_attempt(monkeypatch):
     assert calls == [["tree"]]
 
 
+@ISOLATED_TOO
 async def test_unread_archives_of_all_sessions_share_one_bound(fetched, monkeypatch):
     reading, idle, last = (Installer(["tree"]) for _ in range(3))
     size = await reading.fetch(["tree"], [])
@@ -261,6 +267,7 @@ async def test_native_modules_must_already_be_present(monkeypatch):
     assert await Installer(["tree"]).fetch(["tree"], ["fast"])
 
 
+@ISOLATED_TOO
 async def test_errors_of_the_index_stay_on_the_host(monkeypatch, caplog):
     def fetch(*_, **__):
         raise BrokenError("confidential")

@@ -6,6 +6,7 @@ import anyio
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolated_node import BOTH_WAYS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from memory_cluster import until
 
 from wetware import Limits
@@ -13,7 +14,7 @@ from wetware.errors import ClosedError, LocalError
 from wetware.process.reasons import Exited
 from wetware.sandbox import step_runner as module
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 
 async def test_variables_and_files_persist_between_snippets(node):
@@ -26,6 +27,8 @@ async def test_variables_and_files_persist_between_snippets(node):
         assert (await python.run("open('f').read()", files={"f": "new"})).value == "new"
 
 
+@ISOLATED_TOO
+@pytest.mark.slow
 async def test_result_has_the_exception_and_the_repr_as_fields(node):
     async with node.interpreter() as python:
         for run in node.run, python.run:
@@ -40,8 +43,7 @@ async def test_result_has_the_exception_and_the_repr_as_fields(node):
 
 
 @pytest.mark.slow
-async def test_huge_message_and_endless_repr_leave_the_session_alive(node, monkeypatch):
-    monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 30.0)
+async def test_huge_message_and_endless_repr_leave_the_session_alive(node):
     async with node.interpreter() as python:
         result = await python.run("raise OSError(chr(0x1f600) * 1_100_000)")
         assert (result.exit_code, "characters omitted" in result.error.message) == (1, True)
@@ -50,8 +52,8 @@ async def test_huge_message_and_endless_repr_leave_the_session_alive(node, monke
         assert python.alive
 
 
-async def test_input_asks_for_no_terminal_and_can_be_interrupted_or_replaced(node, monkeypatch):
-    monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 30.0)
+@pytest.mark.slow
+async def test_input_asks_for_no_terminal_and_can_be_interrupted_or_replaced(node):
     async with node.interpreter() as python:
         source = "import os, sys; asked = []; sys.stdin.fileno = lambda: asked.append(1); [input('?'), asked]"
         result = await python.run(source, stdin="a\n")
@@ -72,6 +74,7 @@ async def test_select_accepts_the_standard_input_of_a_snippet(node):
             assert (await python.run(source, stdin=text)).value == [True, text]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("waits", ["", "await asyncio.sleep(0)\n"])
 async def test_context_variables_persist_between_snippets(node, waits):
     async with node.interpreter() as python:
@@ -90,6 +93,7 @@ async def test_exception_ends_only_the_snippet(node):
         assert (await python.run("print('on')")).stdout == "on\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "source",
     [
@@ -106,7 +110,7 @@ async def test_exception_ends_only_the_snippet(node):
     ],
 )
 @pytest.mark.parametrize("isolation", BOTH_WAYS)
-async def test_variables_survive_the_interruption_of_a_snippet(node, patient, source, isolation):
+async def test_variables_survive_the_interruption_of_a_snippet(node, source, isolation):
     async def tool():
         await asyncio.sleep(0)
 
@@ -118,7 +122,7 @@ async def test_variables_survive_the_interruption_of_a_snippet(node, patient, so
         assert (await python.run("import asyncio\nawait asyncio.sleep(0)\nx >= 1")).value is True
 
 
-async def test_output_limit_interrupts_only_the_snippet(node, patient):
+async def test_output_limit_interrupts_only_the_snippet(node):
     async with node.interpreter(limits=Limits(output="100kB")) as python:
         result = await python.run("while True: print('x' * 999)")
         assert result.reason.which == "output"
@@ -126,7 +130,7 @@ async def test_output_limit_interrupts_only_the_snippet(node, patient):
         assert (await python.run("print('on')")).stdout == "on\n"
 
 
-async def test_cancellation_interrupts_the_snippet(node, patient):
+async def test_cancellation_interrupts_the_snippet(node):
     async with node.interpreter() as python:
         await python.run("x = 1")
         running = asyncio.create_task(python.run("while True: x += 1"))
@@ -137,7 +141,7 @@ async def test_cancellation_interrupts_the_snippet(node, patient):
         assert (await python.run("x >= 1")).value is True
 
 
-async def test_snippet_is_interrupted_cleanly_if_its_task_is_cancelled_in_every_loop_iteration(node, patient):
+async def test_snippet_is_interrupted_cleanly_if_its_task_is_cancelled_in_every_loop_iteration(node):
     async with node.interpreter() as python:
         await python.run("x = 1")
         with anyio.move_on_after(0.1) as scope:  # cancels in every loop iteration
@@ -146,13 +150,15 @@ async def test_snippet_is_interrupted_cleanly_if_its_task_is_cancelled_in_every_
         assert (await python.run("x >= 1")).value is True
 
 
-async def test_interpreter_stays_usable_if_a_snippet_times_out_while_its_input_is_being_sent(node, patient):
+@pytest.mark.slow
+async def test_interpreter_stays_usable_if_a_snippet_times_out_while_its_input_is_being_sent(node):
     async with node.interpreter() as python:
         await python.run("x = 1")
         await python.run("1", values={"much": bytes(20 << 20)}, timeout=0.001)
         assert (await python.run("x")).value == 1
 
 
+@pytest.mark.slow
 async def test_uninterruptible_snippet_ends_the_interpreter(node, monkeypatch):
     monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 0.1)
     async with node.interpreter() as python:
@@ -177,6 +183,7 @@ async def test_interpreter_survives_a_memory_error(node):
         assert (await python.run("del x\n1")).value == 1
 
 
+@ISOLATED_TOO
 async def test_system_exit_ends_the_interpreter(node):
     async with node.interpreter() as python:
         assert (await python.run("print('bye')\nraise SystemExit(3)")).exit_code == 3
@@ -204,6 +211,7 @@ async def test_invalid_arguments_are_rejected(node):
         node.interpreter(stdin="x")
 
 
+@pytest.mark.slow
 async def test_cpu_times_of_snippets_add_up_to_the_process_total_and_exclude_startup(node):
     async with node.interpreter() as python:
         await python.run("0")

@@ -33,7 +33,7 @@ async def tool(value):
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 @pytest.mark.parametrize("rounds", [150, pytest.param(600, marks=pytest.mark.nightly)])
-async def test_state_survives_an_interruption_at_any_moment(node, patient, isolation, rounds):
+async def test_state_survives_an_interruption_at_any_moment(node, isolation, rounds):
     chance = random.Random(5)
     async with node.interpreter(isolation=isolation, capabilities={"tool": tool}) as python:
         await python.run("n = 0\nkept = 41")

@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 from waiting import until
 
@@ -30,6 +31,8 @@ from wetware.wasm.memory.node_memory import NodeMemory
 from wetware.wasm.python.import_inputs import UNKNOWN_INPUTS, ImportInputs, join_names, native_variables
 from wetware.wasm.python.program_files import ProgramFiles
 from wetware.wasm.wasi2.tree_paths import walk
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 F_GET_SEALS, ALL_SEALS = 1034, 15
 MODULE = """
@@ -70,6 +73,7 @@ def test_sealed_files_equal_the_originals_and_cannot_be_changed():
         assert sealed.read(name) == original.read(name) == contents.get(name, b"")
 
 
+@ISOLATED_TOO
 @pytest.mark.parametrize(
     ("size", "names"), [(0, 0), (1 << 16, 0), ((1 << 17) + 4096, 0), (5 << 16, 0), (1 << 17, 1 << 40)]
 )
@@ -81,6 +85,7 @@ def test_forged_report_of_an_image_is_refused(size, names):
         transfer.read_report()
 
 
+@ISOLATED_TOO
 def test_image_is_out_of_its_workers_reach():
     transfer = ImageTransfer(1 << 16, 1 << 18)
     os.write(transfer.file.descriptor, b"first")
@@ -209,6 +214,7 @@ async def test_image_expires_unless_it_is_used(monkeypatch):
     await until(lambda: not importer.images._memory.committed)
 
 
+@ISOLATED_TOO
 async def test_import_that_hangs_delays_spawns_only_briefly_and_ends_with_its_account(monkeypatch):
     monkeypatch.setattr(start_images, "MAX_WAIT_SECONDS", 0.01)
     importer = MockImporter(monkeypatch)
@@ -235,6 +241,7 @@ async def test_import_is_repeated_only_if_it_can_succeed(monkeypatch, reason, me
     assert [await importer.get(), await importer.get(), importer.started] == [None, None, imports]
 
 
+@pytest.mark.usefixtures("fresh_node")
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
@@ -313,6 +320,7 @@ command = [sys.executable, "-c", "import own; print(own.mark, own.mode, end='')"
             loaded = await node.load(await program_with_packages(needs["packages"], needs["imports"]))
             assert (await node.sessions.find(saved)).state.program.files is loaded.files
 
+    @ISOLATED_TOO
     @pytest.mark.slow
     async def test_image_serves_only_its_account_and_is_charged_until_that_is_revoked(self, node, needs):
         async def image_of(account, **limits):
@@ -348,7 +356,6 @@ command = [sys.executable, "-c", "import own; print(own.mark, own.mode, end='')"
         await until(lambda: not memory.committed)
 
     @pytest.mark.slow
-    @pytest.mark.one_case
     @pytest.mark.parametrize(
         "module",
         ["import os; value = os.environ['KEY']", "open('/tmp/made', 'w').close(); value = 'given'"],

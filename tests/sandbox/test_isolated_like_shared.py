@@ -15,11 +15,12 @@ from wetware.errors import NotRunnableError
 from wetware.process.reasons import Limit
 from wetware.wasm.isolation.code import WorkerCodeCache
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.one_mode]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 EMPTY = b'(module (func (export "_start")))'
 SPIN = b'(module (func (export "_start") (loop (br 0))))'
 
 
+@pytest.mark.usefixtures("fresh_node")
 async def test_clock_starts_when_the_worker_is_ready(node):
     workers = node._parts[2].workers
     workers.prefork(components=False)
@@ -32,6 +33,7 @@ async def test_clock_starts_when_the_worker_is_ready(node):
     assert await process.monitor() == Limit("deadline", 0.01, 0.01)
 
 
+@pytest.mark.usefixtures("fresh_node")
 async def test_setup_of_a_cold_worker_counts_only_for_budgets(node):
     await node.run(EMPTY, isolation="process")  # the spare workers are not prepared for Python
     async with node.interpreter(isolation="process", limits={"total_cpu": 1000}) as python:

@@ -8,13 +8,14 @@ import time
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Limits, Node
 from wetware.errors import ClosedError, LocalError
 from wetware.sandbox.snapshots import session_index, uptime
 from wetware.sandbox.snapshots.session_index import NoSessionError
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
 
 @pytest.fixture

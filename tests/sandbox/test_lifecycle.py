@@ -7,7 +7,6 @@ import pytest
 from wetware.sandbox.core.lifecycle import Action, Activity, Lifecycle, Rescue, Saving, State
 from wetware.sandbox.core.losses import Kept, Loss, LossKind
 
-pytestmark = pytest.mark.one_mode
 QUIET = Activity()
 
 

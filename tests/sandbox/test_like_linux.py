@@ -9,12 +9,13 @@ from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Dir, Node
 from wetware.cli.session import fork
 from wetware.process.reasons import Exited
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 
 async def test_copying_a_link_onto_its_target_is_refused(node, tmp_path):
@@ -34,6 +35,7 @@ async def test_strftime_directives_match_glibc(node):
     assert result.value == [time.strftime(each, moment) for each in formats]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "value"),
     [
@@ -60,6 +62,7 @@ async def test_common_os_and_time_calls_return_plausible_values(node, source, va
     assert (result.ok, result.value) == (True, value), result.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "hint"),
     [
@@ -95,6 +98,7 @@ for zone in zones:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/usr/share/zoneinfo/Europe").is_dir(), reason="the C library has no time zones")
 async def test_local_time_follows_tz_as_on_linux(node):
     zones = ["Europe/Berlin", ":America/New_York", "Asia/Kolkata", "UTC", "JST-9", "<-03>3"]
@@ -153,6 +157,7 @@ print(seen, open("a").read(), bool(fcntl.fcntl(copy, fcntl.F_GETFL) & os.O_APPEN
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", [None, "/data"])
 async def test_duplicated_descriptors_share_offset_flags_and_lock(node, tmp_path, folder):
     result = await node.run(f"folder = {folder!r}{DUPLICATES}", dirs=[Dir(tmp_path, "/data", writable=True)])
@@ -160,6 +165,7 @@ async def test_duplicated_descriptors_share_offset_flags_and_lock(node, tmp_path
     assert result.stdout == expected.decode(), result.stderr
 
 
+@pytest.mark.slow
 async def test_resumed_session_keeps_append_mode_and_the_shared_offset_of_duplicated_descriptors(node):
     opening = """import os
 first = os.open('a', os.O_RDWR | os.O_CREAT)
@@ -199,6 +205,7 @@ async def test_cpu_clocks_count_neither_waiting_nor_other_threads(node, isolatio
     assert 0.05 <= user <= elapsed - 0.09
 
 
+@pytest.mark.slow
 async def test_cpu_time_is_not_reset_when_a_session_resumes(node):
     async with node.interpreter() as python:
         before = (await python.run("import time\nsum(range(200_000))\ntime.process_time()")).value

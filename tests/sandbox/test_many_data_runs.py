@@ -4,12 +4,13 @@ import asyncio
 import gc
 
 import pytest
+from isolation_modes import OTHER_MODE_NIGHTLY
 from resident_memory import anonymous_bytes
 
 from wetware import Limits
 from wetware.wasm.python import data_package
 
-pytestmark = [pytest.mark.nightly, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(3600), OTHER_MODE_NIGHTLY]
 
 RUNS, WARM, AT_ONCE = 1000, 200, 20
 MOST_GROWTH = 8 << 20

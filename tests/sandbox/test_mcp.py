@@ -7,6 +7,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware import Node
 from wetware.cli.mcp import mcp as mcp_command
@@ -19,13 +20,14 @@ pytest.importorskip("mcp")
 from mcp import Client, MCPError, StdioServerParameters
 from mcp.client.stdio import stdio_client
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 
 async def called(client, source, **arguments):
     return (await client.call_tool("run_python", {"source": source, **arguments})).structured_content
 
 
+@pytest.mark.slow
 async def test_run_python_tool_keeps_a_separate_state_for_each_session(node):
     async with Client(mcp_server.server(node)) as client:
         assert [tool.name for tool in (await client.list_tools()).tools] == ["run_python"]
@@ -41,7 +43,8 @@ async def test_run_python_tool_keeps_a_separate_state_for_each_session(node):
         assert answer["files"] == {"b": "text"}
 
 
-async def test_session_state_is_intact_immediately_after_a_cancelled_call(node, patient):
+@pytest.mark.slow
+async def test_session_state_is_intact_immediately_after_a_cancelled_call(node):
     computing = asyncio.Event()
     async with Client(mcp_server.server(node, capabilities={"started": computing.set})) as client:
         await called(client, "x = 7", session="a")
@@ -51,6 +54,7 @@ async def test_session_state_is_intact_immediately_after_a_cancelled_call(node, 
         assert await called(client, "x", session="a") == {"end": "exited with code 0", "value": "7"}
 
 
+@pytest.mark.slow
 async def test_kept_sessions_survive_a_server_restart(tmp_path):
     for number in range(1, 3):
         async with Node(blob_dir=tmp_path) as node, Client(mcp_server.server(node, keep=True)) as client:
@@ -69,12 +73,14 @@ async def test_tool_description_lists_the_granted_access_and_a_failed_call_is_an
         assert "not a package!" in answer.content[0].text
 
 
+@pytest.mark.slow
 async def test_binary_files_are_returned_as_base64(node):
     async with Client(mcp_server.server(node)) as client:
         answer = await called(client, "open('a.png', 'wb').write(bytes([137, 255]))")
         assert (answer["files_base64"], answer.get("files")) == ({"a.png": "if8="}, None)
 
 
+@pytest.mark.slow
 async def test_display_output_is_returned_as_images(node):
     source = """class Picture:
     def _repr_png_(self): return b"a picture"
@@ -87,6 +93,7 @@ display(Drawing(), Picture())"""
         assert (picture.mime_type, picture.data) == ("image/png", "YSBwaWN0dXJl")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["import sys\nsys.exit()", "import os\nos._exit(0)"])
 async def test_tool_result_says_when_the_python_session_has_ended(node, end):
     async with Client(mcp_server.server(node)) as client:
@@ -98,6 +105,7 @@ async def test_tool_result_says_when_the_python_session_has_ended(node, end):
         assert "session" not in await called(client, "1", session="a")
 
 
+@pytest.mark.slow
 async def test_least_recently_used_session_is_evicted_when_the_session_limit_is_reached(node, monkeypatch):
     monkeypatch.setattr(mcp_server, "MAX_SESSIONS", 1)
     async with Client(mcp_server.server(node)) as client:
@@ -109,6 +117,7 @@ async def test_least_recently_used_session_is_evicted_when_the_session_limit_is_
         assert "1 others were used since" in answer["session"]
 
 
+@pytest.mark.slow
 async def test_ww_mcp_serves_over_stdio():
     start = "from wetware.cli.main import main; main()"
     server = StdioServerParameters(
@@ -119,6 +128,7 @@ async def test_ww_mcp_serves_over_stdio():
         assert "output" in (await called(client, "while True: print(1)"))["end"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("session", ["", "a"])
 async def test_binary_files_can_be_uploaded(node, session):
     source = "open('/mnt/data/a', 'rb').read().hex() + open('b', 'rb').read().hex()"
@@ -131,12 +141,14 @@ async def test_binary_files_can_be_uploaded(node, session):
         assert "'c' is not base64" in refused.content[0].text
 
 
+@pytest.mark.slow
 async def test_code_that_raised_is_an_error(node):
     async with Client(mcp_server.server(node)) as client:
         answers = [await client.call_tool("run_python", {"source": source}) for source in ("1", "1 / 0")]
     assert [each.is_error for each in answers] == [False, True]
 
 
+@pytest.mark.slow
 async def test_oldest_resource_expires_when_their_space_is_full(node, monkeypatch):
     monkeypatch.setattr("wetware.mcp.responses.MAX_RESOURCE_BYTES", 50_000)
     call = "run_python", {"source": "open('a.csv', 'w').write('x' * 30_000)"}
@@ -148,6 +160,7 @@ async def test_oldest_resource_expires_when_their_space_is_full(node, monkeypatc
             await client.read_resource(old)
 
 
+@pytest.mark.slow
 async def test_session_is_not_evicted_during_a_step(node, monkeypatch):
     monkeypatch.setattr(mcp_server, "MAX_SESSIONS", 1)
     async with Client(mcp_server.server(node)) as client:
@@ -177,6 +190,8 @@ def test_ww_mcp_can_isolate_its_sessions(monkeypatch, flags, isolation):
     assert server.call_args.kwargs.get("isolation") == isolation
 
 
+@ISOLATED_TOO
+@pytest.mark.slow
 async def test_new_session_replaces_the_first_that_becomes_idle(node, monkeypatch):
     monkeypatch.setattr(mcp_server, "MAX_SESSIONS", 2)
     gates = asyncio.Queue()
@@ -200,6 +215,7 @@ async def test_new_session_replaces_the_first_that_becomes_idle(node, monkeypatc
         await sessions.close()
 
 
+@pytest.mark.slow
 async def test_binary_files_get_the_space_that_text_leaves(node):
     source = """from pathlib import Path
 for name, content in dict(a=b'\\xff' * 12_000, b=b'\\xff' * 5000, c=b'x' * 9000, d=bytes(9000)).items():

@@ -6,11 +6,14 @@ from pathlib import Path
 
 import pytest
 from blob_files import put, write_files
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware.sandbox.snapshots.name_index import NameIndex
 from wetware.sandbox.snapshots.session_index import SessionIndex
 from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.store import BlobStore
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 
 @pytest.fixture
@@ -71,6 +74,7 @@ def test_sessions_can_be_removed_even_if_the_name_index_cannot_be_written(store,
     assert kept.remove("fork") == cid
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("quota", [None, 1 << 30])
 def test_saving_a_session_does_not_scan_the_other_saved_sessions(store, tmp_path, monkeypatch, quota):
     def save(number, name):

@@ -2,12 +2,13 @@
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import DEFAULT_MODE_ONLY, ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
 from wetware.errors import ClosedError, LocalError
 from wetware.wasm.engine import wat_to_wasm
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
 SOURCE = """
 import importlib.metadata, shapes
@@ -84,9 +85,8 @@ except MemoryError: print("handled")
 """
 
 
-@pytest.mark.one_case
 @pytest.mark.parametrize("more", [{"isolation": "process"}, {}], ids=["isolated", "shared"])
-@pytest.mark.one_mode  # it has a case for each
+@DEFAULT_MODE_ONLY  # it has a case for each
 async def test_native_code_that_writes_through_the_null_result_of_a_failed_allocation_ends_the_process(
     node, tmp_path, more
 ):
@@ -146,6 +146,7 @@ async def test_cpp_iostreams_are_linked_if_a_module_needs_them(node, tmp_path, p
     assert result.value == "1.5 ff"
 
 
+@ISOLATED_TOO
 async def test_unresolved_symbol_is_named_in_the_error(node, tmp_path):
     native_wheel(tmp_path, "lacking", '(import "env" "epoll_wait" (func)) (func (export "PyInit__fast"))')
     with pytest.raises(

@@ -5,11 +5,12 @@ from functools import partial
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware import Dir
 from wetware.wasm.python.command_files import shell_commands
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
 
 @pytest.fixture
@@ -54,14 +55,12 @@ async def test_cell_magics_write_files_and_capture_output(python):
     assert (await python.run("seen.show()")).stdout == "1\n"
 
 
-@pytest.mark.usefixtures("patient")
 async def test_code_inside_a_magic_can_be_interrupted(python):
     await python.run("%pwd", files={"a.py": "while True: pass"})
     assert (await python.run("%run a.py", timeout=1)).reason.which == "deadline"
     assert python.alive
 
 
-@pytest.mark.one_case
 @pytest.mark.parametrize("subprocesses", [64, 0])
 async def test_each_spelling_reaches_the_real_pip_if_that_can_run(node, subprocesses):
     lines = [
@@ -78,6 +77,7 @@ async def test_each_spelling_reaches_the_real_pip_if_that_can_run(node, subproce
     assert re.fullmatch(expected * 7, result.stdout), result.stdout + result.stderr
 
 
+@ISOLATED_TOO
 async def test_missing_command_gets_an_alternative(run):
     result = await run("import subprocess; subprocess.run(['wget'])")
     assert "instead of wget, use " in result.stderr.partition("\nhint: ")[2]
@@ -139,6 +139,7 @@ async def test_granted_directory_replaces_the_data_folder(node, tmp_path, place)
     assert (result.value, result.files, (folder / "a").exists()) == ([["a"], False], {}, True)
 
 
+@ISOLATED_TOO
 @pytest.mark.parametrize("file", ["0", "'/dev/stdin'", "sys.stdin.fileno()"])
 async def test_descriptor_0_is_the_input_of_each_snippet(run, file):
     read = partial(run, f"import sys; open({file}).read()")
@@ -203,6 +204,7 @@ async def test_broken_new_version_is_reported_and_can_be_repaired(python):
     assert (await python.run("import a; a.x")).value == 3
 
 
+@ISOLATED_TOO
 @pytest.mark.parametrize("passes", [True, False])
 async def test_unittest_main_ends_only_the_snippet(python, passes):
     source = (

@@ -7,8 +7,9 @@ import sys
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 TASKS = """
 import asyncio
@@ -17,6 +18,8 @@ tasks = [asyncio.create_task(double(number)) for number in range(3)]
 """
 
 
+@ISOLATED_TOO
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "stdout", "code", "last"),
     [
@@ -50,7 +53,6 @@ async def test_result_with_a_failing_repr_does_not_fail_the_run(node):
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize("isolation", ["process", "shared"])
 async def test_large_interleaved_output_is_complete(node, isolation):
     source = (
@@ -81,17 +83,21 @@ def ended(source, *, interrupt=False):
     return child.returncode, said
 
 
+@pytest.mark.slow
 def test_host_program_exits_promptly_after_running_snippets():
     """A program that waited for the timeout for closing its node would exceed the timeout of `ended`."""
     setup = "import wetware.blocking\nwetware.blocking.CLOSE_TIMEOUT_SECONDS = 120\n"
     assert ended(f"{setup}for n in range(3): wetware.run(str(n))\nprint(flush=True)")[0] == 0
 
 
+@pytest.mark.slow
 def test_ctrl_c_ends_a_program_that_waits_for_a_snippet():
     source = "import wetware\nwetware.run('1')\nprint(flush=True)\nwetware.run('while True: pass')"
     assert ended(source, interrupt=True)[0] == -signal.SIGINT
 
 
+@ISOLATED_TOO
+@pytest.mark.slow
 def test_snippet_can_run_from_an_atexit_handler():
     last = "lambda: print(wetware.run('6 * 7').value)"
     source = f"import atexit, wetware\natexit.register({last})\nwetware.run('1')"

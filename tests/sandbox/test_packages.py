@@ -8,11 +8,14 @@ from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
 from wetware.errors import LocalError, WetwareError
 from wetware.sandbox import packages
 from wetware.wasm.python import interpreter_files
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 
 @pytest.fixture
@@ -41,6 +44,7 @@ async def test_invalid_packages_argument_is_rejected(wheels):
         await packages.program_with_packages([1, wheels])
 
 
+@pytest.mark.slow
 async def test_bundle_is_cached_until_a_wheel_changes(wheels):
     program = await packages.program_with_packages(["first", wheels])
     made = program.stat().st_mtime_ns
@@ -50,6 +54,7 @@ async def test_bundle_is_cached_until_a_wheel_changes(wheels):
     assert await packages.program_with_packages(["first", wheels]) != program
 
 
+@pytest.mark.slow
 async def test_full_cache_is_reported_with_its_folder_and_keeps_no_partial_file(wheels, monkeypatch):
     program = await packages.program_with_packages(["first", wheels])
     program.unlink()
@@ -68,6 +73,7 @@ async def test_full_cache_is_reported_with_its_folder_and_keeps_no_partial_file(
     assert await packages.program_with_packages(["first", wheels]) == program
 
 
+@pytest.mark.slow
 async def test_warning_is_logged_if_an_older_version_is_chosen(wheels, caplog):
     make_wheel(wheels, "shapes", "1.0", files={"shapes.py": ""})
     make_wheel(wheels, "shapes", "2.0", files={"shapes.so": b""}, tag="cp314-cp314-linux_x86_64")
@@ -83,15 +89,18 @@ async def test_directory_without_wheels_is_an_error(tmp_path, wheels):
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
+    @pytest.mark.slow
     async def test_wheel_directory_without_package_names_installs_all_its_wheels(self, node, wheels):
         assert (await node.run("import first\nfirst.value", packages=[wheels])).value == 2
 
+    @pytest.mark.slow
     async def test_package_is_installed_with_its_dependencies(self, node, wheels):
         result = await node.run("import first\nfirst.value", packages=["first", wheels])
         assert (result.value, result.stderr) == (2, "")
         async with node.interpreter(packages=["first", wheels]) as python:
             assert (await python.run("import first\nfirst.value")).value == 2
 
+    @pytest.mark.slow
     async def test_package_finds_its_data_files_and_metadata(self, node, wheels):
         source = """
 import importlib.metadata, os, second
@@ -104,6 +113,7 @@ os.chdir("/tmp")
         result = await node.run(source, packages=["second", wheels])
         assert (result.value, result.stderr) == (["two", "mine", "1.0"], "")
 
+    @pytest.mark.slow
     async def test_modules_of_a_large_package_are_compiled_before_the_first_run(self, node, wheels):
         text = f'"""{"x" * packages.PRECOMPILE_THRESHOLD_BYTES}"""'
         files = {
@@ -122,6 +132,7 @@ os.chdir("/tmp")
         modules = (await node.load(await packages.program_with_packages(["later", wheels]))).modules
         assert all(modules._find_cached_code(file) for file in files)
 
+    @pytest.mark.slow
     async def test_native_wheel_is_refused(self, node, wheels):
         make_wheel(wheels, "fast", files={"fast.so": b""}, tag="cp314-cp314-linux_x86_64")
         with pytest.raises(LocalError, match="native code"):

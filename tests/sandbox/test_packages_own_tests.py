@@ -12,11 +12,12 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Dir, Limits
 from wetware.wasm.python import data_package
 
-pytestmark = [pytest.mark.nightly, pytest.mark.timeout(7200)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(7200), OTHER_MODE_NIGHTLY]
 
 
 class Suite(NamedTuple):

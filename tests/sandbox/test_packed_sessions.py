@@ -5,12 +5,13 @@ import os
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Node
 from wetware.errors import LimitError
 from wetware.work.node.function_session import Session
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
 WRITE = """
 import os
@@ -53,8 +54,6 @@ def added_bytes(before, after, prefix=""):
     return sum(entry.size for entry in added if entry.path.startswith(prefix))
 
 
-@pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize("isolation", ["process", "shared"])
 async def test_large_linked_and_deep_files_are_saved_and_an_append_adds_little(node, isolation):
     async with node.interpreter(isolation=isolation) as python:

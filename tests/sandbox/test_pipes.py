@@ -4,8 +4,9 @@ import asyncio
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 PRELUDE = """
 import asyncio, errno, os, select, selectors, stat
@@ -64,6 +65,7 @@ seen = asyncio.run(main())
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PROGRAMS)
 async def test_pipe_behaves_as_on_linux(node, name):
     source, native = PRELUDE + PROGRAMS[name], {}
@@ -72,7 +74,7 @@ async def test_pipe_behaves_as_on_linux(node, name):
     assert (result.ok, result.value) == (True, native["seen"]), result.stderr
 
 
-async def test_interrupted_read_leaves_the_pipe_usable(node, patient):
+async def test_interrupted_read_leaves_the_pipe_usable(node):
     async with node.interpreter() as python:
         await python.run(PRELUDE)
         assert not (await python.run("os.read(reader, 1)", timeout=0.1)).ok
@@ -80,6 +82,7 @@ async def test_interrupted_read_leaves_the_pipe_usable(node, patient):
         assert result.value == b"x", result.stderr
 
 
+@pytest.mark.slow
 async def test_unread_bytes_in_pipes_count_toward_the_memory_limit(node):
     source = f"{PRELUDE}\nfor _ in range(500):\n    os.write(os.pipe()[1], bytes(1 << 16))"
     result = await node.run(source, limits={"memory": "64MiB"})

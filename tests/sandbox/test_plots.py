@@ -6,6 +6,7 @@ from pathlib import Path
 
 import native_python
 import pytest
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Limits
 from wetware.agents.async_session import AsyncSession
@@ -20,6 +21,7 @@ pytestmark = [
         "matplotlib" not in data_package.wheels(),
         reason="matplotlib is not installed: python3 make.py data plots",
     ),
+    OTHER_MODE_NIGHTLY,
 ]
 
 PYPLOT = {"packages": ["matplotlib"], "imports": ["matplotlib.pyplot"]}

@@ -4,10 +4,11 @@ import random
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware.wasm.python import data_package
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 PRELUDE = """
 import multiprocessing, os, random, threading, time
@@ -23,6 +24,7 @@ def draws(seed):
     return [[generator.random(), generator.randrange(99), round(generator.gauss(), 9)] for _ in range(3)]
 
 
+@pytest.mark.slow
 @POOLS
 async def test_seeding_the_random_module_in_a_pool_worker_affects_only_that_worker(node, pool):
     source = f"""{PRELUDE}
@@ -39,6 +41,7 @@ len({{each[0][0] for each in unseeded}}), seeded, draws(None)"""
     assert result.value == [3, [draws(seed) for seed in range(3)], draws(7)], result.stderr
 
 
+@pytest.mark.slow
 @POOLS
 async def test_changing_directory_in_a_worker_affects_only_that_worker_and_its_threads(node, pool):
     source = f"""{PRELUDE}
@@ -58,6 +61,7 @@ places, os.getcwd(), [os.listdir(name) for name in "abc"]"""
     assert result.value == [["/tmp/a", "/tmp/b", "/tmp/c"], "/tmp", [["file"]] * 3], result.stderr
 
 
+@ISOLATED_TOO
 async def test_chdir_in_a_pool_initializer_affects_the_worker_but_not_the_result_callbacks(node):
     source = f"""{PRELUDE}
 seen = []
@@ -68,6 +72,7 @@ seen"""
     assert (await node.run(source)).value == ["/", "/tmp"]
 
 
+@pytest.mark.slow
 async def test_resumed_session_has_the_directory_and_random_state_of_the_main_program_not_of_a_pool_worker(
     node,
 ):

@@ -2,11 +2,12 @@
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
 from wetware.wasm.python.command_files import shell_commands
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 DRAW = """
 import random, sqlite3

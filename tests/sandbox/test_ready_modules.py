@@ -4,6 +4,9 @@ import zipfile
 from io import BytesIO
 
 import pytest
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 READY = "import sys\nfrom wetware.guest.runner import ready_modules as ready\n"
 DESCRIBE = """
@@ -34,6 +37,7 @@ async def test_every_common_standard_module_is_imported_from_its_preloaded_copy(
     assert await value(node, source) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "chosen", ["['statistics', 'doctest']", pytest.param("ready.COMMON_MODULES", marks=pytest.mark.slow)]
 )
@@ -62,6 +66,7 @@ async def test_importing_a_preloaded_module_respects_an_earlier_replacement_in_s
     assert await value(node, source + "import argparse\nargparse._('a')") == "A"
 
 
+@ISOLATED_TOO
 async def test_module_sees_the_environment_of_its_process(node):
     source = "import _pyrepl.trace as trace\ntrace.trace_filename"
     assert await value(node, source, env={"PYREPL_TRACE": "/tmp/trace"}) == "/tmp/trace"

@@ -7,6 +7,7 @@ from pathlib import Path
 import coverage
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from memory_cluster import Cluster
 from test_installing import fetched, index  # noqa: F401 - fixtures
 from tiny_wheels import make_wheel
@@ -14,7 +15,7 @@ from tiny_wheels import make_wheel
 from wetware.wasm.python.command_files import shell_commands
 
 needs_shell = pytest.mark.skipif(not shell_commands(), reason="the shell package is not installed")
-pytestmark = [*PYTHON_GUESTS, needs_shell, pytest.mark.slow]
+pytestmark = [*PYTHON_GUESTS, needs_shell, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
 BACK_ENDS = {
     "setuptools": "setuptools.build_meta",
@@ -63,7 +64,6 @@ def leaf(index):  # noqa: F811 - a fixture
         *(pytest.param(each, "", "old", marks=pytest.mark.nightly) for each in BACK_ENDS),
     ],
 )
-@pytest.mark.one_case
 async def test_local_project_installs_without_a_grant(node, back_end, option, printed):
     async with node.interpreter(files=project(back_end)) as python:
         said = await sh(
@@ -97,7 +97,6 @@ async def test_script_installs_only_what_is_installable(node, fetched, where):  
             assert await sh(python, "echo 'pip install -q tree' > s && bash s && leaf") == "leaf 1.0\n"
 
 
-@pytest.mark.one_case
 @pytest.mark.usefixtures("leaf")
 async def test_granted_package_has_its_command_and_yields_to_another_version(node, index):  # noqa: F811 - a fixture
     async with node.interpreter(packages=["leaf==1.0", index], installable=["*"]) as python:

@@ -4,13 +4,14 @@ import asyncio
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from memory_cluster import Cluster
 
 from wetware import Limits
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 
 @pytest.fixture
@@ -33,12 +34,14 @@ async def test_remote_snippet_gets_inputs_and_returns_value_and_files(there):
     assert (result.value, result.files, result.reason) == (42, {"out": b"text"}, Exited(0)), result.stderr
 
 
+@pytest.mark.slow
 async def test_limits_apply_to_a_remote_snippet(there):
     assert (await there.run("while True: pass", limits=Limits(cpu="100ms"))).reason.which == "cpu"
     result = await there.run("while True: print('x' * 9999)", limits=Limits(output="100kB"))
     assert (result.reason.which, len(result.stdout_bytes)) == ("output", 100_000)
 
 
+@pytest.mark.slow
 async def test_cancellation_kills_the_remote_process(there):
     running = asyncio.create_task(there.run("while True: pass"))
     while not await there.ps():  # noqa: ASYNC110 - nobody tells
@@ -50,7 +53,7 @@ async def test_cancellation_kills_the_remote_process(there):
         await asyncio.sleep(0.001)
 
 
-async def test_remote_interpreter_keeps_state_after_a_timeout(there, patient):
+async def test_remote_interpreter_keeps_state_after_a_timeout(there):
     async with there.interpreter() as python:
         await python.run("x = 1")
         assert (await python.run("while True: x += 1", timeout=0.2)).reason.kind == "limit"
@@ -58,6 +61,7 @@ async def test_remote_interpreter_keeps_state_after_a_timeout(there, patient):
         assert (await python.run("x > 0")).value is True
 
 
+@pytest.mark.slow
 async def test_modules_can_be_preloaded_for_a_run_on_a_remote_node(there):
     result = await there.run("import sys\n'decimal' in sys.modules", imports=["decimal"])
     assert result.value is True, result.stderr

@@ -2,12 +2,13 @@
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
 from wetware.sandbox import installer
 from wetware.wasm.python.wheels import read_wheel
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
 INSTALL = "from wetware.guest.pip_command import run; run(['install', 'leaf==2'])[0]"
 VERSIONS = "import leaf.part, importlib.metadata as m; [leaf.N, leaf.part.N, int(m.version('leaf'))]"

@@ -3,9 +3,12 @@
 import json
 
 import pytest
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware.base.steps import finish
 from wetware.sandbox.replies import MAX_REPLY_BYTES, extracting_reply, result_fields
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 TOKEN = "0" * 32
 
@@ -61,6 +64,7 @@ def test_repr_that_is_not_text_is_dropped():
     assert result_fields({"repr": 10**5000})["value_repr"] == ""
 
 
+@ISOLATED_TOO
 def test_error_of_a_reply_is_checked_and_bounded():
     valid = dict.fromkeys(("name", "message", "traceback"), "x" * (5 << 20))
     error = result_fields({"error": valid})["error"]

@@ -11,7 +11,7 @@ from wetware.kept.node.sandbox_server import KeptSandboxServer
 from wetware.sandbox import interpreter, old_guests
 from wetware.sandbox.replies import Snippet
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.one_mode]
+pytestmark = PYTHON_GUESTS
 
 SWITCHES = {"__inline_figures__": 1, "__survive_exit__": 2, "__call_with_variables__": 3}
 SEEN = f"import os; [os.getuid(), *map(globals().get, {[*SWITCHES]})]"
@@ -25,6 +25,7 @@ def ignore(*_output):
     pass
 
 
+@pytest.mark.slow
 async def test_values_with_the_names_of_old_switches_are_only_values(node):
     assert (await node.run(SEEN, values=SWITCHES)).value == [0, 1, 2, 3]
     assert (await node.run(Snippet(SEEN, inline_figures=True))).value == [1000, None, None, None]
@@ -39,6 +40,7 @@ async def test_script_that_looks_like_a_file_name_runs_as_source(node):
     assert "NameError" in (await node.run(Snippet("main.py", script=True))).stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("modes", "expected"), [({}, 22), ({"keep_modules": True}, 1)])
 async def test_a_mode_and_not_the_source_decides_whether_modules_are_reloaded(node, modes, expected):
     python = node.interpreter()
@@ -62,6 +64,7 @@ async def test_guest_obeys_the_values_and_source_of_a_host_without_a_version(nod
         assert (await python.run(READ_MODULE)).value == 1
 
 
+@pytest.mark.slow
 async def test_current_guest_runs_none_of_the_source_for_old_ones(node, monkeypatch):
     monkeypatch.setattr(old_guests, "_action_source", lambda *_: "__import__('os')._exit(9)")
     async with node.interpreter() as python:
@@ -72,6 +75,7 @@ async def test_current_guest_runs_none_of_the_source_for_old_ones(node, monkeypa
         assert python.notice.startswith("Saving the session ended the thread")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("report", "shown"), [("[1]", ""), ("'\\n' + 'a' * 9999", "a" * 299)])
 async def test_forged_report_of_ended_work_is_checked_and_bounded(node, report, shown):
     async with node.interpreter() as python:

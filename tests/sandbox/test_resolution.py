@@ -13,6 +13,7 @@ from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from test_real_pip import needs_shell, sh
 from tiny_wheels import make_wheel
 
@@ -25,7 +26,7 @@ from wetware.wasm.python.accelerated import works_without_native_code
 from wetware.wasm.python.index_wheels import fetch_index_wheels
 from wetware.wasm.python.pip_choices import MAX_OLDER_RELEASES
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 LINUX = "cp314-cp314-manylinux2014_x86_64"
 EMSCRIPTEN = "cp314-cp314-pyemscripten_2026_0_wasm32"
@@ -123,6 +124,7 @@ def test_linux_wheel_is_usable_only_if_its_native_code_is_optional(tmp_path, fil
     assert works_without_native_code(make_wheel(tmp_path, "p", files=files, tag=LINUX)) == works
 
 
+@ISOLATED_TOO
 @pytest.mark.slow
 async def test_each_package_comes_in_its_newest_usable_form(index):
     module = {"fast.cpython-314-wasm32-emscripten.so": LIBRARY}
@@ -240,6 +242,7 @@ async def test_receiver_gets_nothing_that_it_cannot_use(index):
     assert "oldie-1.tar.gz" not in index.requests
 
 
+@ISOLATED_TOO
 @pytest.mark.slow
 async def test_cache_serves_one_account_and_configuration_and_lets_releases_appear(
     index, tmp_path, monkeypatch
@@ -265,6 +268,7 @@ async def test_cache_serves_one_account_and_configuration_and_lets_releases_appe
     assert not list(tmp_path.glob("cache/downloads/*/*"))
 
 
+@ISOLATED_TOO
 @pytest.mark.slow
 async def test_download_ends_with_its_sandbox(node, index, monkeypatch):
     with socket.create_server(("127.0.0.1", 0)) as silent:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 import wetware
 from wetware import Dir, Limits
@@ -13,11 +14,12 @@ from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited
 from wetware.sandbox.run import MAX_FILE_BYTES
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
 
+@ISOLATED_TOO
 async def test_run_accepts_strings_for_its_stdin_and_its_limits(node):
     result = await node.run(
         "print(sum(map(int, input().split())))", stdin="1 2 3", limits=Limits(memory="64MiB", cpu="20s")
@@ -43,6 +45,7 @@ async def test_run_accepts_paths_bytes_and_loaded_programs(node):
         await node.run(EXAMPLES / "hello.wat", values={"a": 1})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "value",
     [
@@ -99,12 +102,14 @@ async def test_exit_code_reflects_an_uncaught_exception_or_a_call_of_sys_exit(no
     assert (await node.run("import sys; sys.exit(7)")).exit_code == 7
 
 
+@ISOLATED_TOO
 async def test_snippet_can_use_top_level_await_or_call_asyncio_run(node):
     assert (await node.run("import asyncio\nawait asyncio.sleep(0, 5)")).value == 5
     result = await node.run("import asyncio\nasync def main(): return 6\nasyncio.run(main())")
     assert result.value == 6
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "value"),
     [
@@ -126,6 +131,7 @@ async def test_recursion_through_c_does_not_crash(node, source, value):
     assert (result.value, result.stderr, result.reason) == (value, "", Exited(0))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "value"),
     [
@@ -202,6 +208,7 @@ seen
     assert result.files == {"q/e/f.txt": b"hi", "q/log": b"1\n"}
 
 
+@pytest.mark.slow
 async def test_file_size_is_limited(node):
     with pytest.raises(LimitError, match="files are too large"):
         await node.run("1", files={"a": bytes(MAX_FILE_BYTES + 1)})
@@ -209,6 +216,7 @@ async def test_file_size_is_limited(node):
     assert "No space left on device" in result.stderr
 
 
+@ISOLATED_TOO
 async def test_snippet_can_read_both_a_granted_directory_and_its_input_files(node, tmp_path):
     (tmp_path / "a").write_text("of the host")
     result = await node.run(
@@ -257,6 +265,7 @@ async def test_blocking_run_works_inside_a_running_loop():
     assert wetware.run("print('notebook')").stdout == "notebook\n"
 
 
+@pytest.mark.slow
 async def test_concurrent_runs_return_their_own_results(node):
     results = await asyncio.gather(*(node.run("x + 1", values={"x": i}) for i in range(20)))
     assert [result.value for result in results] == list(range(1, 21))

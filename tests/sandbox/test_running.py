@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from memory_cluster import Cluster
 
 from wetware.errors import BrokenError, LocalError
@@ -11,7 +12,7 @@ from wetware.process.reasons import Exited, NodeLost
 from wetware.sandbox.replies import new_token, with_length_prefix
 from wetware.sandbox.running import ActiveRun
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 WAITS = "print('tëa', flush=True)\nimport asyncio\nawait asyncio.sleep(100)"
 
@@ -26,6 +27,7 @@ async def place(request, node):
         yield (await cluster.client()).node
 
 
+@pytest.mark.slow
 async def test_output_callback_receives_output_while_the_snippet_runs(place):
     told = []
 
@@ -44,6 +46,7 @@ async def test_output_callback_receives_output_while_the_snippet_runs(place):
     assert told[0].startswith("question")
 
 
+@pytest.mark.slow
 async def test_stopped_run_delivers_its_partial_output(place):
     told, printed = [], asyncio.Event()
 
@@ -62,6 +65,7 @@ async def test_stopped_run_delivers_its_partial_output(place):
     assert ("".join(told), result.reason.which) == (result.stdout, "deadline")
 
 
+@pytest.mark.slow
 async def test_exception_in_on_output_ends_the_run(place):
     def fail(text):
         raise ValueError(text)

@@ -13,6 +13,7 @@ import sys
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware import Dir, Limits, Node
 from wetware.errors import LimitError, LocalError, RemoteError
@@ -32,7 +33,7 @@ from wetware.wasm.python.session_format import (
 from wetware.wasm.wasi2.file_tree import FileTree, SavedFile, StorageSpace
 from wetware.wasm.wasi2.saved_files import SavedFiles
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 
 @pytest.fixture
@@ -76,6 +77,7 @@ file.write("two"); file.seek(0); nameless.seek(0)
 EXPECTED = [["first", "next"], 2, 8, "later", "one two", b"nameless", 1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_all_state_survives_save_and_fork(node, isolation):
     async with node.interpreter(isolation=isolation) as python:
@@ -104,6 +106,7 @@ async def test_each_fork_gets_a_new_random_seed_unless_same_random_is_set(node):
             await fork.close()
 
 
+@pytest.mark.slow
 async def test_monotonic_clock_and_cpu_time_are_not_reset_when_a_session_resumes(node):
     async with node.interpreter(limits=Limits(cpu="60s")) as python:
         await python.run("import time\nfor _ in range(10**6): pass\nbegan = time.monotonic()")
@@ -115,6 +118,7 @@ async def test_monotonic_clock_and_cpu_time_are_not_reset_when_a_session_resumes
         assert python._process.info().cpu > used / 2 > 0
 
 
+@pytest.mark.slow
 async def test_capabilities_are_granted_again_on_resume(node):
     def price():
         return 1
@@ -129,6 +133,7 @@ async def test_capabilities_are_granted_again_on_resume(node):
         assert "no capability 'stock' was granted; granted by name: price" in result.stderr
 
 
+@pytest.mark.slow
 async def test_unsavable_open_file_is_named_in_the_error(node, tmp_path):
     (tmp_path / "data").mkdir()
     (tmp_path / "data/a.csv").write_text("a,b\n" * 10_000)
@@ -165,6 +170,7 @@ both = asyncio.gather(*tasks)
 """
 
 
+@pytest.mark.slow
 async def test_waiting_asyncio_tasks_continue_after_their_session_is_saved_and_resumed(node):
     """The tasks are started without `await`, and the session is saved after each snippet."""
     start = None
@@ -223,6 +229,7 @@ def full_port():
         yield listener.getsockname()[1]
 
 
+@pytest.mark.slow
 async def test_tasks_waiting_on_a_connection_get_an_error(node, full_port):
     """The error says that the connection was not saved, and the session can reconnect."""
 
@@ -260,6 +267,7 @@ async def test_tasks_waiting_on_a_connection_get_an_error(node, full_port):
             await writer.wait_closed()
 
 
+@pytest.mark.slow
 async def test_limits_are_saved_and_can_only_be_lowered(node):
     async with node.interpreter(limits=Limits(memory="128MiB")) as python:
         await python.run("x = bytearray(20 << 20)")
@@ -281,6 +289,7 @@ async def test_limits_are_saved_and_can_only_be_lowered(node):
         assert (await python.run("len(x)")).value == 20 << 20
 
 
+@pytest.mark.slow
 async def test_session_resumes_on_another_node(node, tmp_path):
     """It resumes both from the session object, and by name as after a restart."""
     async with node.interpreter(imports=["decimal"]) as python:
@@ -299,7 +308,6 @@ async def test_session_resumes_on_another_node(node, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize("isolation", ["process", "shared"])
 async def test_chain_of_saves_stores_only_changed_pages(node, tmp_path, monkeypatch, isolation):
     """Each state shares the unchanged pages of all earlier ones."""
@@ -318,6 +326,7 @@ async def test_chain_of_saves_stores_only_changed_pages(node, tmp_path, monkeypa
             assert (await python.run("[number, len(table), table[-1]]")).value == [number, 8 << 20, ord("x")]
 
 
+@pytest.mark.slow
 async def test_isolated_save_has_pages_that_returned_to_their_first_content(node):
     async with node.interpreter(isolation="process") as python:
         await python.run("table = bytearray(b'x') * (8 << 20)")
@@ -332,6 +341,7 @@ async def used(folder):
     return sum(path.stat().st_blocks * 512 for path in (folder / "blobs" / "contents").iterdir())
 
 
+@pytest.mark.slow
 async def test_saved_session_cannot_be_read_by_another_account(node):
     async with node.interpreter() as python:
         saved = await python.save()
@@ -342,6 +352,7 @@ async def test_saved_session_cannot_be_read_by_another_account(node):
     assert await node.blobs.read(saved.cid, "session.json")
 
 
+@pytest.mark.slow
 async def test_damaged_or_forged_saved_session_does_not_harm_the_node(node, tmp_path):
     async with node.interpreter() as python:
         await python.run("x = 1")
@@ -389,6 +400,7 @@ async def test_damaged_or_forged_saved_session_does_not_harm_the_node(node, tmp_
     assert (await node.run("1")).value == 1
 
 
+@pytest.mark.slow
 async def test_compromised_worker_cannot_forge_saved_state(node):
     """The state that the worker describes is refused unless it lies within the worker's own file."""
     async with node.interpreter(isolation="process") as python:
@@ -404,6 +416,7 @@ async def test_compromised_worker_cannot_forge_saved_state(node):
             os.ftruncate(file.descriptor, 0)
 
 
+@pytest.mark.slow
 def test_mutated_session_metadata_is_refused_or_refers_only_to_saved_memory_and_files():
     """An accepted description refers only to its own memory and files."""
     rng = random.Random(7)
@@ -478,6 +491,8 @@ def content_of(python):
     return os.pread(image.fileno(), image.size, 0)
 
 
+@ISOLATED_TOO
+@pytest.mark.slow
 async def test_files_that_hold_session_memory_are_closed_without_garbage_collection(tmp_path):
     """Sessions hold page files open, so a program that rarely collects would run out of descriptors."""
     # The nodes of earlier tests can become garbage at any time, for example when a cache drops an entry.

@@ -4,6 +4,7 @@ import json
 import math
 
 import pytest
+from isolation_modes import OTHER_MODE_NIGHTLY
 from science_cases import RESULTS, cases, program
 
 from wetware import Limits
@@ -16,6 +17,7 @@ pytestmark = [
         "scikit-learn" not in data_package.wheels(),
         reason="scikit-learn is not installed: python3 make.py data science",
     ),
+    OTHER_MODE_NIGHTLY,
 ]
 
 LIMITS = Limits(memory="1GiB", deadline="20m")

@@ -5,6 +5,7 @@ from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
+from isolation_modes import OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
 from wetware.admin.command_error import CommandError
@@ -13,6 +14,8 @@ from wetware.sandbox import packages
 from wetware.sandbox.packages import script_with_packages
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, create_archive, unbundle
 from wetware.wasm.python.declared import is_index_requirement
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 HEAD = "# /// script\n# dependencies = [{}]\n# ///\nimport first\n"
 
@@ -53,6 +56,7 @@ def build(*requirements):
     return script_with_packages(head.encode(), lambda _line: None)
 
 
+@pytest.mark.slow
 def test_declared_packages_and_dependencies_are_bundled(index):
     index("first", files={"first.py": "import second"}, requires=["second>=1"])
     index("second", files={"second.py": "value = 2"})
@@ -69,6 +73,7 @@ def test_script_without_dependencies_is_unchanged():
     assert script_with_packages(b"# /// script\n# ///\n", print) is None
 
 
+@pytest.mark.slow
 def test_script_dependencies_are_installed_only_for_single_file_python_programs(index, tmp_path):
     index("first", files={"first.py": ""})
     script, source = tmp_path / "app.py", HEAD.format('"first"')
@@ -90,6 +95,7 @@ def test_script_dependencies_are_installed_only_for_single_file_python_programs(
     assert "--no-fetch" in refused.value.hint
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("needed", ["second.tar.gz", "second-1.0-py3-none-any.whl"])
 def test_direct_url_dependency_is_refused_without_a_request(index, needed):
     index("first", files={"first.py": ""}, requires=[f"second @ {index.url}/{needed}"])

@@ -4,11 +4,12 @@ import logging
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO
 from web_server import WebServer
 
 from wetware import Http
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 SECRET = "Bearer kept-from-snippets"
 
@@ -21,6 +22,7 @@ async def servers():
             yield site, other
 
 
+@ISOLATED_TOO
 async def test_secret_header_is_sent_only_to_its_configured_host(node, servers, caplog):
     site, other = servers
     http = Http(

@@ -10,12 +10,13 @@ from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Node
 
 SOURCE = Path(__file__).parents[2] / "examples" / "sandbox_service" / "service.py"
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 
 @pytest.fixture(scope="module")
@@ -54,6 +55,7 @@ async def service(node, module):
     thread.join()
 
 
+@pytest.mark.slow
 async def test_concurrent_users_get_their_own_results(service):
     answers = await asyncio.gather(
         *(service(f"key {i % 2 + 1}", {"source": "print(input())", "stdin": str(i)}) for i in range(8))
@@ -91,6 +93,7 @@ async def test_service_returns_429_if_a_user_is_over_quota_and_503_if_the_queue_
     assert (await service("key 2", {"source": "1"}))[0] == 503
 
 
+@pytest.mark.slow
 async def test_sessions_survive_a_restart_of_the_service(module, tmp_path):
     asked = {"source": "n = globals().get('n', 0) + 1; print(n)", "session": "a"}
     for number in range(1, 3):

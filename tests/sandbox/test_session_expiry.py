@@ -1,10 +1,12 @@
 """An interpreter's `expires` applies only to a named session."""
 
 import pytest
+from isolation_modes import ISOLATED_TOO
 
 from wetware.sandbox.named_interpreter import interpreter
 
 
+@ISOLATED_TOO
 @pytest.mark.parametrize("keep", [None, "ada"])
 def test_expires_without_keep_is_reported(keep, caplog):
     interpreter(None, "1m", {}, None, keep, "1d")

@@ -5,6 +5,7 @@ import stat
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import DEFAULT_MODE_ONLY, ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from waiting import until
 
 from wetware import Node
@@ -15,7 +16,7 @@ from wetware.wasm.python.resumed import initial_files
 from wetware.wasm.wasi2.saved_files import CHUNK_BYTES, SavedFiles, SavedNode
 from wetware.wasm.wasi2.tree_changes import FilesBuilder
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 
 @pytest.fixture
@@ -24,6 +25,7 @@ async def node(tmp_path):
         yield running
 
 
+@ISOLATED_TOO
 async def test_loaded_files_are_charged_for_as_long_as_a_sandbox_holds_them(node, monkeypatch):
     sessions, memory = node.sessions, node.guests.executor.memory
     nameless = SavedFiles({9: SavedNode(stat.S_IFREG, 0, (bytes(CHUNK_BYTES),) * 128)})  # no process pays
@@ -54,7 +56,7 @@ async def test_charge_for_loaded_files_ends_with_the_session(node, isolation):
 
 
 @pytest.mark.slow
-@pytest.mark.one_mode  # it reads the tree in the node
+@DEFAULT_MODE_ONLY  # it reads the tree in the node
 async def test_handle_of_an_ended_process_does_not_hold_its_kept_files(node):
     async with node.interpreter() as python:
         await python.files.write("a", "text")

@@ -4,10 +4,11 @@ import random
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Node
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
 BEGIN = """
 import asyncio, collections, contextvars, dataclasses, decimal, heapq, itertools, random, sqlite3, weakref

@@ -6,11 +6,12 @@ from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from resident_memory import anonymous_bytes
 
 from wetware import Node
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 TURNS = int(os.environ.get("WW_TEST_TURNS", "2000"))
 MAX_OPEN_SESSION_FILES = 3 * 80

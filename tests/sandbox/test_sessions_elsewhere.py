@@ -6,6 +6,7 @@ import gc
 import pytest
 from blob_nodes import blob_nodes
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from node_fleet import WAIT_SECONDS, Fleet
 
 from wetware import Limits, RemoteNode, connect
@@ -13,7 +14,7 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
 BEGIN = """
 def squares():
@@ -27,8 +28,6 @@ async def keeping(world):
     return [n for n, node in enumerate(world.nodes) if (await node.sessions.index()).all()]
 
 
-@pytest.mark.slow
-@pytest.mark.one_case
 async def test_session_is_stored_on_the_requested_number_of_nodes(tmp_path):
     async with blob_nodes(tmp_path, 3) as world:
         async with world.nodes[0].interpreter() as python:

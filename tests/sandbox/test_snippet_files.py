@@ -4,11 +4,12 @@ import gzip
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware import Dir, Limits
 from wetware.process.reasons import Exited, Limit
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
 WRITES = """
 import gzip
@@ -50,6 +51,7 @@ again = runpy.run_path("helper.py")["x"]
     assert sorted(result.files) == ["kept", "notes.db"]
 
 
+@ISOLATED_TOO
 async def test_open_files_are_flushed_at_exit_even_if_a_function_still_references_them(run):
     source = """
 import gzip
@@ -167,7 +169,8 @@ with open("/data/own", "a+") as own:
     assert [result.stderr for result in results] == [""] * 3
 
 
-async def test_oversized_result_value_or_output_is_reported_as_an_exceeded_limit(node, patient):
+@ISOLATED_TOO
+async def test_oversized_result_value_or_output_is_reported_as_an_exceeded_limit(node):
     number = 10**5000
     result = await node.run("[-(10 ** 5000), {1: 10 ** 5000}]")
     assert (result.value, result.ok) == ([-number, {1: number}], True)

@@ -1,9 +1,12 @@
 """A file name passed as Python source is rejected with advice."""
 
 import pytest
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware.errors import LocalError
 from wetware.sandbox.source_text import reject_file_name
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 
 @pytest.mark.parametrize(
@@ -29,6 +32,7 @@ def test_source_that_is_the_path_of_an_existing_file_is_rejected_even_with_space
         reject_file_name(str(path))
 
 
+@ISOLATED_TOO
 @pytest.mark.parametrize(
     "source",
     [

@@ -8,10 +8,11 @@ from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware.process.reasons import Exited
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 DATES = """
 import json, os, sqlite3, time
@@ -38,6 +39,7 @@ holder.executescript("create table t(x); begin; insert into t values (1)")
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/usr/share/zoneinfo/Europe").is_dir(), reason="the C library has no time zones")
 async def test_localtime_and_utc_modifiers_match_linux(node):
     result = await node.run(DATES)
@@ -66,7 +68,7 @@ db.execute("create index i on t(time(x, 'localtime'))")"""
 
 
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
-async def test_interpreter_survives_a_timeout_during_a_long_wait_for_a_lock(node, patient, isolation):
+async def test_interpreter_survives_a_timeout_during_a_long_wait_for_a_lock(node, isolation):
     async with node.interpreter(isolation=isolation) as python:
         await python.run(LOCKED)
         assert not (await python.run("waiter.execute('insert into t values (2)')", timeout=0.2)).ok

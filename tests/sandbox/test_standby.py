@@ -8,7 +8,7 @@ from guests_fixtures import PYTHON_GUESTS
 from wetware import Limits, Node
 from wetware.errors import LocalError
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.one_mode]
+pytestmark = PYTHON_GUESTS
 COUNT = 4
 
 

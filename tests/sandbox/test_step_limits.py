@@ -6,13 +6,14 @@ import contextlib
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolated_node import BOTH_WAYS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from kept_cluster import kept_cluster
 from memory_cluster import Cluster, until
 
 from wetware import Limits, Node
 from wetware.errors import LocalError, WetwareError
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 SPIN = "while True: pass"
 COMPUTE = "import time\nend = time.process_time() + {}\nwhile time.process_time() < end: pass"
@@ -31,12 +32,14 @@ async def remote():
 
 
 @pytest.fixture(params=[*BOTH_WAYS, "remote"])
-def interpreter(request, node, patient):
+def interpreter(request, node):
     if request.param == "remote":
         return request.getfixturevalue("remote").interpreter
     return lambda **spec: node.interpreter(isolation=request.param, **spec)
 
 
+@ISOLATED_TOO
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("which", "allowed", "source"),
     [("cpu", 0.05, SPIN), ("deadline", 0.05, "time.sleep(600)"), ("output", 2000, "print('x' * 3000)")],
@@ -51,6 +54,7 @@ async def test_step_over_its_limit_is_interrupted_and_the_session_survives(
         assert (await python.run("x", timeout=60)).value == 7
 
 
+@pytest.mark.slow
 async def test_neither_cpu_time_nor_waiting_adds_up(interpreter):
     async with interpreter(step_limits=Limits(cpu=0.1, deadline=0.1)) as python:
         for _ in range(4):
@@ -59,13 +63,15 @@ async def test_neither_cpu_time_nor_waiting_adds_up(interpreter):
         assert (await python.run("time.sleep(0.15)", timeout=60)).ok
 
 
-async def test_limits_remain_the_budget_of_the_whole_session(node, patient):
+@pytest.mark.slow
+async def test_limits_remain_the_budget_of_the_whole_session(node):
     async with node.interpreter(limits=Limits(cpu=0.3), step_limits=Limits(cpu=0.05)) as python:
         while python.alive:
             await python.run(SPIN)
         assert (python.ended.which, python.ended.allowed) == ("cpu", 0.3)
 
 
+@ISOLATED_TOO
 async def test_step_that_ignores_the_interruption_is_killed(node, monkeypatch):
     monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 0.05)
     async with node.interpreter(step_limits=Limits(cpu=0.05)) as python:
@@ -73,6 +79,8 @@ async def test_step_that_ignores_the_interruption_is_killed(node, monkeypatch):
         assert not python.alive
 
 
+@ISOLATED_TOO
+@pytest.mark.slow
 async def test_code_that_computes_after_its_reply_is_killed(interpreter, monkeypatch):
     monkeypatch.setattr("wetware.sandbox.interpreter.MIN_CPU_BETWEEN_STEPS", 0.0)
     async with interpreter(step_limits=Limits(cpu=0.2)) as python:
@@ -89,7 +97,8 @@ async def test_output_after_the_reply_does_not_fill_the_client(remote, monkeypat
         assert len(python._streams.output) < 4000
 
 
-async def test_threads_count_in_a_step_and_rest_between_steps(node, patient, monkeypatch):
+@pytest.mark.slow
+async def test_threads_count_in_a_step_and_rest_between_steps(node, monkeypatch):
     monkeypatch.setattr("wetware.sandbox.interpreter.MIN_CPU_BETWEEN_STEPS", 0.0)
     source = f"import threading\nt = threading.Thread(target=exec, args=[{SPIN!r}])\nt.start()\nt.join()"
     async with node.interpreter(step_limits=Limits(cpu=0.15)) as python:
@@ -101,7 +110,7 @@ async def test_threads_count_in_a_step_and_rest_between_steps(node, patient, mon
 
 
 @pytest.mark.slow
-async def test_kept_session_and_its_fork_exchange_lifetime_limits_for_step_limits(tmp_path, patient):
+async def test_kept_session_and_its_fork_exchange_lifetime_limits_for_step_limits(tmp_path):
     async with Node(blob_dir=tmp_path) as node:
         async with node.interpreter(keep="ada", limits=Limits(cpu=20, deadline=600)) as python:
             await python.run("x = 7\n" + COMPUTE.format(0.2))
@@ -115,7 +124,6 @@ async def test_kept_session_and_its_fork_exchange_lifetime_limits_for_step_limit
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_remote", [False, True])
-@pytest.mark.usefixtures("patient")
 async def test_saved_session_has_its_step_limits_unless_others_are_given(tmp_path, is_remote):
     async def allowed_output(python):
         return getattr((await python.run("print('x' * 3000)")).reason, "allowed", None)

@@ -5,6 +5,7 @@ import urllib.request
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from pausing import check_pause_and_resume
 from threaded_programs import PRELUDE, PROGRAMS
 
@@ -13,7 +14,7 @@ from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, Trapped
 from wetware.wasm.threads import DEADLOCK_MESSAGE
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
 ISOLATED = pytest.param({"isolation": "process"}, marks=pytest.mark.slow, id="process")
 BOTH_WAYS = pytest.mark.parametrize("where", [pytest.param({}, id="shared"), ISOLATED])
@@ -27,6 +28,7 @@ async def node(tmp_path):
         assert running.ps() == [], "something was left running"
 
 
+@pytest.mark.slow
 @BOTH_WAYS
 async def test_threaded_programs_print_the_same_output_as_on_native_cpython(node, where):
     for name, (source, printed) in PROGRAMS.items():
@@ -71,6 +73,7 @@ b"".join(call.result() for call in calls)"""
     assert (result.stderr, result.value) == ("", b"0\n1\n2\n3\n")
 
 
+@pytest.mark.slow
 async def test_closed_socket_stays_connected_until_a_thread_blocked_on_it_returns(node):
     closed, received = asyncio.Event(), asyncio.Queue()
 
@@ -107,6 +110,7 @@ await both_ended()
     assert (result.stderr, result.value) == ("", [[None, None], b"late"])
 
 
+@pytest.mark.slow
 async def test_several_threads_in_a_snippet_can_call_a_granted_function_concurrently(node):
     arrived = asyncio.Barrier(3)
 
@@ -123,6 +127,7 @@ others = pool.map(call, [4, 5]) if all(pool.map(call, [1, 2, 3])) else ()
     assert (result.stderr, result.value) == ("", [12, 8, 10])
 
 
+@pytest.mark.slow
 @BOTH_WAYS
 @pytest.mark.parametrize("first", ["await asyncio.sleep(0)", "await echo('x' * 200_000)"])
 async def test_threads_can_call_a_granted_function_while_a_task_blocks_the_event_loop(node, where, first):
@@ -170,6 +175,7 @@ async def app(scope, receive, send):
 
 
 # --- limits ---
+@pytest.mark.slow
 async def test_threads_count_against_the_memory_limit(node):
     source = "never = threading.Event()\nwhile True: start(never.wait, daemon=True); print(end='.')"
     result = await node.run(PRELUDE + source, limits=Limits(memory="64MiB"))
@@ -193,6 +199,7 @@ for _ in range(10): start(recurse, daemon=True); deep.acquire()"""
     assert getattr(result.reason, "which", "") == "memory" or "can't start new thread" in result.stderr
 
 
+@ISOLATED_TOO
 @BOTH_WAYS
 async def test_cpu_limit_counts_all_threads(node, where):
     source = f"{SPIN}start(spin); start(spin).join()"
@@ -200,6 +207,7 @@ async def test_cpu_limit_counts_all_threads(node, where):
     assert result.reason.which == "cpu"
 
 
+@ISOLATED_TOO
 @BOTH_WAYS
 async def test_pause_and_kill_act_on_all_threads(node, tmp_path, where):
     path = tmp_path / "program.py"
@@ -211,6 +219,7 @@ async def test_pause_and_kill_act_on_all_threads(node, tmp_path, where):
     assert await process.monitor() == Killed()
 
 
+@pytest.mark.slow
 async def test_process_ends_if_its_threads_deadlock_or_one_of_them_calls_os_exit(node):
     result = await node.run(f"{PRELUDE}start(queue.Queue().get).join()")
     assert result.reason == Trapped(DEADLOCK_MESSAGE)
@@ -220,7 +229,7 @@ async def test_process_ends_if_its_threads_deadlock_or_one_of_them_calls_os_exit
 # --- sessions ---
 @pytest.mark.slow
 @BOTH_WAYS
-async def test_threads_keep_running_between_snippets(node, patient, where):
+async def test_threads_keep_running_between_snippets(node, where):
     source = """
 stop = False
 def chatter():
@@ -249,7 +258,7 @@ start(lambda: setattr(local, "held", Held())); ending.wait(); gate.set()"""
 
 @pytest.mark.slow
 @BOTH_WAYS
-async def test_timeout_interrupts_blocking_calls_and_keeps_the_interpreter(node, patient, where):
+async def test_timeout_interrupts_blocking_calls_and_keeps_the_interpreter(node, where):
     source = """
 import fcntl, multiprocessing, sqlite3
 held = open("lock", "w"); fcntl.flock(held, fcntl.LOCK_EX)
@@ -275,6 +284,7 @@ first, second = (sqlite3.connect("a.db", timeout=60) for _ in range(2)); first.e
                 assert (call, python.alive, stopped) == (call, True, True)
 
 
+@pytest.mark.slow
 @BOTH_WAYS
 async def test_session_can_be_saved_with_idle_thread_pools_but_not_with_running_threads(node, where):
     source = """
@@ -294,6 +304,7 @@ use(); start(stop.wait, name="watcher")"""
         assert (await python.run("use()")).value == [1, 2, 3]
 
 
+@pytest.mark.slow
 async def test_durable_function_is_not_suspended_until_its_threads_are_idle(node):
     source = """
 from wetware.guest.functions import ask, begin, go_on
@@ -313,6 +324,7 @@ await begin("name", function, [], {}, 0.02)"""
 
 
 # --- pools of processes ---
+@pytest.mark.slow
 async def test_process_pool_works_on_copies_of_its_arguments_and_warns_that_it_is_not_parallel(node):
     source = """
 import itertools, multiprocessing
@@ -344,6 +356,7 @@ print(mine, 1 <= len(started) <= 2)"""
     assert result.stderr.startswith("<snippet>:9: RuntimeWarning")
 
 
+@pytest.mark.slow
 async def test_process_pool_initializers_run_as_on_linux(node):
     source = """
 import multiprocessing, signal

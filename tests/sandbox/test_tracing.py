@@ -6,6 +6,7 @@ import sys
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from isolation_modes import OTHER_MODE_NIGHTLY
 from memory_cluster import Cluster
 from web_server import WebServer
 
@@ -23,6 +24,8 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 
 @pytest.fixture

@@ -2,6 +2,8 @@
 
 import random
 
+import pytest
+
 from wetware.services.blobs.core.download import (
     HEDGE_DELAY_SECONDS,
     MAX_BATCH_BYTES,
@@ -105,6 +107,7 @@ def test_failed_hedged_request_is_not_retried_while_its_duplicate_is_pending():
     assert download.next_request("slow", HEDGE_DELAY_SECONDS) is not None
 
 
+@pytest.mark.slow
 def test_download_completes_with_one_honest_holder():
     """Other holders lie, fail or stall, and each byte is counted once."""
     for seed in range(300):

@@ -138,6 +138,7 @@ async def test_concurrent_fetches_share_one_transfer(blob, fetcher):
     await fetcher.fetch(blob.cid)  # a local blob causes no request
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [lambda piece: piece[:-1], lambda piece: b"", lambda piece: b"x" + piece[1:], lambda piece: piece + b"x"],
@@ -215,6 +216,7 @@ class Moving(Kept):
         return await self._serve("pieces", **arguments)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("move", [("held", 1, 0), ("manifest", 1, 0), ("pieces", 4, 3)], ids=str)
 async def test_fetch_continues_if_the_only_holder_changes_its_address(blob, fetcher, move):
     fetcher.peers = holder = Moving(blob, *move)
@@ -294,6 +296,7 @@ async def test_empty_file_is_fetched(fetcher, tmp_path):
     assert fetcher.store.read(empty.cid, "", 0, 9) == b""
 
 
+@pytest.mark.slow
 async def test_slow_holder_is_asked_for_one_chunk_at_a_time(blob, fetcher, monkeypatch):
     monkeypatch.setattr("wetware.services.blobs.core.download.MAX_QUEUE_SECONDS", 0)
     received, in_flight = [0], []

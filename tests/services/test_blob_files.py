@@ -86,6 +86,7 @@ def test_file_changed_after_scan_is_detected(data):
         blob.read_pieces(0, 1)
 
 
+@pytest.mark.slow
 async def test_cancellation_stops_hashing(tmp_path):
     with (tmp_path / "large").open("wb") as file:
         file.truncate(1 << 36)  # would take minutes to hash

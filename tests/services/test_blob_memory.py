@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 from node_fleet import START, WAIT_SECONDS, Fleet, NodeProcess
 
+pytestmark = pytest.mark.usefixtures("real_processes")
+
 GROWTH = 120 << 20
 """Allowed growth of a node's memory in bytes, for any file size. About 30 chunks are in flight."""
 

@@ -66,6 +66,7 @@ def test_newer_store_format_is_refused(store):
         BlobStore(store.root)
 
 
+@pytest.mark.slow
 def test_store_is_consistent_after_a_kill_at_any_syscall(tmp_path):
     source = write_files(tmp_path / "data", {"a": MANY, "b": b"x", "c": b"y"})
     cid = scan(source).cid

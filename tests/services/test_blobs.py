@@ -23,6 +23,7 @@ def data(tmp_path):
     return write_files(tmp_path / "data", FILES)
 
 
+@pytest.mark.slow
 async def test_blob_round_trips_between_nodes(tmp_path, data):
     async with blob_nodes(tmp_path, 2) as world:
         one, two = [blobs_of((await world.client(number)).session) for number in range(2)]
@@ -95,6 +96,7 @@ async def test_policy_controls_blob_access(tmp_path):
         assert await berts.read(cid) == b"for all"
 
 
+@pytest.mark.slow
 async def test_saved_sessions_of_other_accounts_are_unreadable(tmp_path):
     """An account that knows a session's CID can make nodes store it, but cannot read it anywhere."""
     saved = {"session.json": b"{}", "interpreter.image": b"image", "pages/0": b"password"}
@@ -122,6 +124,7 @@ async def test_saved_sessions_of_other_accounts_are_unreadable(tmp_path):
             assert await world.nodes[number].blobs.read(cid, "pages/0") == b"password"
 
 
+@pytest.mark.slow
 async def test_number_of_open_blob_handles_is_limited_per_account(tmp_path, data, monkeypatch):
     monkeypatch.setitem(server._ACCOUNT_LIMITS, server._UPLOAD_QUOTA, 2)
     monkeypatch.setitem(server._ACCOUNT_LIMITS, server._DIRECTORY_QUOTA, 2)
@@ -145,6 +148,7 @@ async def test_number_of_open_blob_handles_is_limited_per_account(tmp_path, data
             waiting.cancel()
 
 
+@pytest.mark.slow
 async def test_pinned_bytes_are_limited_per_account(tmp_path, data):
     policy = Policy("allow", Grant(everything=True, limits=AccountLimits(blobs=3_500_000)))
     async with blob_nodes(tmp_path, 1, policy=policy) as world:

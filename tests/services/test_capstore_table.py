@@ -145,6 +145,7 @@ class Watcher:
         return bool(changes)
 
 
+@pytest.mark.slow
 @pytest.mark.interpreted  # patches constants
 @pytest.mark.seeds(range(30), quick=5)
 def test_watcher_state_matches_the_table(seed, monkeypatch):

@@ -317,6 +317,7 @@ class History:
         assert set(self.quota.used.values()) == {0}
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(60), quick=20)
 def test_generated_histories_keep_channel_invariants(seed):
     history = History(seed)
@@ -326,6 +327,7 @@ def test_generated_histories_keep_channel_invariants(seed):
     assert len(history.got) > 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("capacity", [0, 1, 7])
 def test_values_arrive_in_order_despite_redeliveries(capacity):
     """Uses one sender and one receiver."""

@@ -149,6 +149,7 @@ async def test_each_value_is_delivered_once_with_two_senders_and_receivers(place
 
 
 # --- nothing is lost ---
+@pytest.mark.slow
 async def test_no_value_is_lost_when_a_receive_call_is_cancelled(place):
     """The receive is cancelled at every point."""
     for channel in (local_one := Channel.make(str, 4)), place.over(local_one)[1]:
@@ -463,6 +464,7 @@ async def test_select_chooses_about_equally_often_between_two_ready_channels():
     assert 50 < sum(chosen) < 150
 
 
+@pytest.mark.slow
 async def test_each_value_is_delivered_exactly_once_when_several_clients_select_on_the_same_channels(place):
     """Selects with sends and receives run at both ends of the connections."""
     left, right = Channel.make(str), Channel.make(str)
@@ -495,6 +497,7 @@ async def test_each_value_is_delivered_exactly_once_when_several_clients_select_
     assert sorted(value for sends, value in got if not sends) == sent
 
 
+@pytest.mark.slow
 async def test_select_across_nodes_supports_receiving_but_not_sending(place):
     """Values of cases that are not chosen keep their position."""
     hosts = [Channel.make(str, 50), Channel.make(str, 50)]

@@ -6,10 +6,11 @@ from unittest.mock import Mock
 
 import pytest
 from http_components import FILLER, ISOLATIONS, Code, error_of
+from isolated_node import ON_BOTH_NODES
 from stream_server import stream_server
 from web_server import WebServer, certificate
 
-from wetware import Http, Limits, Node
+from wetware import Http, Limits
 from wetware.capnp.client import hook_of
 from wetware.errors import RemoteError
 from wetware.process.reasons import Limit
@@ -27,8 +28,8 @@ POST = 2
 
 
 @pytest.fixture
-async def node():
-    async with Node(runners=1, features=False) as node:
+async def node(shared_node, node_class):
+    async with shared_node(node_class, runners=1, features=False) as node:
         yield node
 
 
@@ -64,6 +65,7 @@ async def run(node, program, **spec):
     return error_of(await process.wait()), await process.stdout.read()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 async def test_request_gets_the_secret_headers_of_its_grant_and_a_long_response(node, isolation):
     async with WebServer({"/": b"u" * 700_000}) as server:
@@ -75,6 +77,7 @@ async def test_request_gets_the_secret_headers_of_its_grant_and_a_long_response(
     assert not {"transfer-encoding", "content-length"} & asked.headers.keys()
 
 
+@pytest.mark.slow
 async def test_get_with_a_connect_timeout_declares_no_body(node):
     async with WebServer({"/": "hello"}) as server:
         assert await run(node, fetching(connect=600), http=f"api.test={server.at}") == (0, b"hello")
@@ -104,6 +107,8 @@ async def test_plugin_sends_requests_during_its_calls(node, isolation):
         assert await process.stdout.read() == b"hellohello"
 
 
+@ON_BOTH_NODES
+@pytest.mark.slow
 async def test_https_request_is_encrypted_although_a_tcp_grant_has_the_host(node, tmp_path):
     serving, trusting = certificate(tmp_path, "api.test")
     async with WebServer({"/": "secret"}, serving) as server:
@@ -114,6 +119,7 @@ async def test_https_request_is_encrypted_although_a_tcp_grant_has_the_host(node
         assert await run(node, fetching(https=True), http=http) == ("TLS-certificate-error", b"")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 @pytest.mark.parametrize("first", [False, True])
 async def test_long_body_is_sent_also_if_it_is_written_before_its_request(node, first, isolation):
@@ -123,6 +129,8 @@ async def test_long_body_is_sent_also_if_it_is_written_before_its_request(node, 
     assert server.asked[0].body == b"x" * 720_000
 
 
+@ON_BOTH_NODES
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options", [{"finishes": False}, {"headers": [(b"content-length", b"11")]}], ids=["dropped", "short"]
 )
@@ -162,6 +170,7 @@ def test_error_that_a_poll_finds_is_reported_by_the_next_write():
         stream.writable_byte_count(caller)
 
 
+@pytest.mark.slow
 async def test_body_that_is_too_long_to_wait_for_its_request_fails(node, monkeypatch):
     monkeypatch.setattr("wetware.wasm.wasi2.http.bodies.MAX_UNSENT_BYTES", 100_000)
     async with WebServer({"/": "thanks"}) as server:
@@ -194,6 +203,8 @@ def sending(content, *, closes=True):
 HALF = b"HTTP/1.1 200 OK\r\ncontent-length: 8\r\n\r\nhalf"
 
 
+@ON_BOTH_NODES
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("content", "limits", "expected"),
     [
@@ -209,6 +220,7 @@ async def test_failed_response_has_its_error_code(node, content, limits, expecte
         assert await run(node, fetching(), http=Http(f"api.test=127.0.0.1:{port}", **limits)) == expected
 
 
+@pytest.mark.slow
 async def test_failed_connection_has_its_error_code(node):
     async def resolve(_host, _port):
         raise RemoteError("no such host").with_code("host-not-found")
@@ -225,6 +237,7 @@ async def test_failed_connection_has_its_error_code(node):
     assert await run(node, fetching(connect=0.01), http=silent) == ("connection-timeout", b"")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("content", "timeouts", "expected"),
     [
@@ -238,6 +251,7 @@ async def test_timeouts_of_a_request_apply(node, content, timeouts, expected):
         assert await run(node, fetching(**timeouts), http=f"api.test=127.0.0.1:{port}") == expected
 
 
+@pytest.mark.slow
 async def test_request_whose_body_never_begins_is_still_checked_and_timed(node, monkeypatch):
     monkeypatch.setattr(component_requests, "_GATHER_SECONDS", 0)
     code = Code()
@@ -275,6 +289,8 @@ async def test_kill_or_revocation_ends_a_request_in_progress(node, how, isolatio
         await closed.wait()
 
 
+@ON_BOTH_NODES
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "value", "case"),
     [(b"a", b"b\r\nc: d", 0), (b"a: b\r\nc", b"d", 0), (b"Host", b"a", 1), (b"transfer-encoding", b"a", 1)],
@@ -286,6 +302,7 @@ async def test_header_that_could_split_or_redirect_a_message_is_refused(node, na
     assert await run(node, code.command()) == (1 + 2 * case, b"")
 
 
+@ON_BOTH_NODES
 async def test_headers_are_bounded(node):
     code = Code()
     fields = code("fields")
@@ -294,6 +311,7 @@ async def test_headers_are_bounded(node):
     assert "too many HTTP headers" in str(await (await node.spawn(code.command())).monitor())
 
 
+@ON_BOTH_NODES
 @pytest.mark.parametrize("what", ["headers", "bodies", "requests"])
 async def test_headers_and_bodies_count_towards_the_memory_limit(node, what):
     code = Code()
@@ -316,6 +334,7 @@ async def test_headers_and_bodies_count_towards_the_memory_limit(node, what):
     assert f"HTTP {what}" in str(reason)
 
 
+@pytest.mark.slow
 async def test_dropped_headers_and_bodies_are_no_longer_charged(node):
     code = Code()
     code("fields.append", fields := code("fields"), b"a", FILLER, 60_000)

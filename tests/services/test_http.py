@@ -179,6 +179,7 @@ async def test_request_body_is_streamed_from_a_capability(web, http):
         await http.request(request=asked | {"body": b"x"})
 
 
+@pytest.mark.slow
 async def test_decompression_bomb_hits_the_limit(web):
     bomb = gzip.compress(bytes(50 << 20))
     assert len(bomb) < 100_000

@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 from wetware.services.pubsub.packed_messages import PackedBatchError, pack_messages, unpack_messages
 
 
+@pytest.mark.slow
 @given(st.lists(st.binary(max_size=40), max_size=30))
 def test_packed_messages_unpack_to_the_originals(messages):
     sizes, contents = pack_messages(messages)

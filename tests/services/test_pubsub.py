@@ -239,6 +239,7 @@ async def test_revoked_account_loses_topics_and_subscriptions(node):
     await ready(node, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.interpreted  # patches a constant
 async def test_quota_records_of_idle_accounts_are_discarded_when_too_many_accounts_are_tracked(
     node, monkeypatch

@@ -111,6 +111,7 @@ def test_nested_quota_counts_against_its_parent():
     other.acquire("topics", 2)
 
 
+@pytest.mark.slow
 @given(
     st.lists(
         st.one_of(

@@ -120,6 +120,7 @@ async def test_half_close_still_allows_reading(peer):
         await drained(connection)
 
 
+@pytest.mark.slow
 async def test_slow_server_applies_backpressure(peer):
     """No data is lost."""
     connection = (await client(Tcp(peer.at)).connect()).connection

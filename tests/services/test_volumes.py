@@ -206,6 +206,7 @@ async def test_spawn_is_refused_if_a_volume_is_unknown_or_does_not_belong_to_the
     assert await there.ps() == []
 
 
+@pytest.mark.slow
 async def test_volume_passed_through_another_node_is_usable_only_on_its_own_node(world, files):
     """A volume capability passed through another node still belongs to its own node."""
     entry = await world.place.start(await world.stack.enter_async_context(Node(runners=1)))
@@ -237,6 +238,7 @@ async def test_policy_grants_volumes_by_name(tmp_path):
         await there.spawn(SLEEP, dirs={"/data": there.volume("kept")})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["directory", "blob"])
 async def test_revocation_reaches_volumes_that_another_account_holds(world, kind):
     ada, bob = await world.client(key := ephemeral_key()), await world.client()

@@ -129,6 +129,7 @@ CONVERSATION = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("answers", [True, False])
 @pytest.mark.parametrize("at_once", [True, False])
 @pytest.mark.interpreted  # compiled code rejects the scripted worker

@@ -9,10 +9,11 @@ import h11
 import pytest
 from http_client import Client, get
 from http_components import FILLER, ISOLATIONS, Code
+from isolated_node import ON_BOTH_NODES
 from waiting import until
 from web_server import WebServer
 
-from wetware import Dir, Limits, Node, Serve
+from wetware import Dir, Limits, Serve
 from wetware.errors import LocalError
 from wetware.serving.core.scaling import MAX_STARTING, Scaling
 
@@ -20,8 +21,8 @@ LOCAL = "127.0.0.1:0"
 
 
 @pytest.fixture
-async def node():
-    async with Node(runners=2) as node:
+async def node(shared_node, node_class):
+    async with shared_node(node_class, runners=2) as node:
         yield node
 
 
@@ -71,6 +72,7 @@ async def test_each_request_gets_a_fresh_instance(node, isolation):
         assert (await client.ask("/", headers=upgrade)).status == 200
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 async def test_bodies_stream_in_both_directions(node, isolation):
     site = (await served(node, echoing(), isolation=isolation)).site
@@ -85,6 +87,7 @@ async def test_bodies_stream_in_both_directions(node, isolation):
         await end_upload(client)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 async def test_long_body_can_be_written_before_its_response_is_set(node, isolation):
     code = Code()
@@ -97,6 +100,7 @@ async def test_long_body_can_be_written_before_its_response_is_set(node, isolati
     assert (await get(site.address)).body == b"x" * 1_200_000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 async def test_first_chunk_arrives_while_the_handler_computes(node, isolation):
     code = Code()
@@ -107,6 +111,7 @@ async def test_first_chunk_arrives_while_the_handler_computes(node, isolation):
         await client.reader.readuntil(b"first")
 
 
+@pytest.mark.slow
 async def test_client_is_told_to_continue_when_the_body_is_read(node):
     code = Code()
     response, body, stream = code.begin_response(send=False)
@@ -152,6 +157,7 @@ async def test_request_waits_while_no_further_instance_is_allowed(node, tmp_path
         await end_upload(second)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("bound", ["total_memory", "node"])
 async def test_instances_on_demand_leave_memory_for_growth(node, bound):
     code = Code()
@@ -206,6 +212,8 @@ def test_scaling_follows_the_waiting_requests():
     assert not scaling.should_add(100)
 
 
+@ON_BOTH_NODES
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("failure", "status", "logged"),
     [
@@ -233,6 +241,8 @@ async def test_failing_handler_fails_only_its_request(node, caplog, failure, sta
     assert (await get(site.address)).status == 200
 
 
+@ON_BOTH_NODES
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["return", "unreachable", "drop", "trailers", "short"])
 async def test_unfinished_response_never_looks_complete(node, ending):
     code = Code()
@@ -259,6 +269,7 @@ async def test_request_body_of_a_client_that_leaves_does_not_read_as_finished(no
     assert await instance.wait() == 107  # connection-terminated
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", [b"GET", b"HEAD"])
 async def test_instance_that_sends_nothing_to_a_closed_client_is_killed(node, method):
     code = Code()
@@ -283,6 +294,7 @@ async def test_instance_that_sends_nothing_to_a_closed_client_is_killed(node, me
         assert (await instance.monitor()).kind == "killed"
 
 
+@pytest.mark.slow
 async def test_instance_can_work_after_its_response_but_not_for_ever(node):
     code = Code()
     code.finish(*code.begin_response()[1:])
@@ -359,6 +371,7 @@ async def test_drain_lets_a_request_finish(node):
     assert await process.wait() == 0
 
 
+@pytest.mark.slow
 async def test_options_that_do_not_fit_a_component_are_refused(node):
     with pytest.raises(LocalError, match="it has no application 'other'"):
         await node.spawn(echoing(), serve=Serve(LOCAL, "other"))
@@ -368,6 +381,7 @@ async def test_options_that_do_not_fit_a_component_are_refused(node):
         await node.spawn(echoing())
 
 
+@pytest.mark.slow
 async def test_trap_of_a_handler_is_logged_with_its_backtrace(node, caplog):
     code = Code()
     code.lines.append("unreachable")

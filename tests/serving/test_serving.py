@@ -10,6 +10,7 @@ import pytest
 from certificates import make_certificate
 from guests_fixtures import PYTHON_GUESTS
 from http_client import Client, Socket, get
+from isolated_node import ON_BOTH_NODES
 from waiting import until
 from web_server import WebServer
 from wsproto.events import AcceptConnection, BytesMessage, CloseConnection, RejectConnection, TextMessage
@@ -25,8 +26,8 @@ APP = Path(__file__).parent.parent / "support" / "served_app.py"
 
 
 @pytest.fixture
-async def node():
-    async with wetware.Node() as node:
+async def node(shared_node, node_class):
+    async with shared_node(node_class) as node:
         yield node
 
 
@@ -43,6 +44,7 @@ async def url(node):
 
 
 # --- requests and responses ---
+@pytest.mark.slow
 async def test_get_returns_status_headers_and_body(url):
     answer = await get(url)
     assert (answer.status, answer.body) == (200, b"hello")
@@ -51,6 +53,7 @@ async def test_get_returns_status_headers_and_body(url):
     assert answer.headers["date"].endswith(" GMT")
 
 
+@pytest.mark.slow
 async def test_application_receives_the_asgi_scope(url):
     answer = await get(url, "/scope/%C3%A9?a=1&b=%20", headers=[("X-Test", "a, b"), ("Cookie", "c=d")])
     scope = json.loads(answer.body)
@@ -73,6 +76,7 @@ async def test_application_receives_the_asgi_scope(url):
     }
 
 
+@pytest.mark.slow
 async def test_connection_is_kept_alive(url):
     async with Client(url) as client:
         for _ in range(3):
@@ -81,6 +85,7 @@ async def test_connection_is_kept_alive(url):
         assert (await client.ask("/hello")).body == b"hello"
 
 
+@pytest.mark.slow
 async def test_pipelined_requests_are_answered_in_order(url):
     async with Client(url) as client:
         client.writer.write(
@@ -97,6 +102,7 @@ async def test_pipelined_requests_are_answered_in_order(url):
         )
 
 
+@pytest.mark.slow
 async def test_large_bodies_stream_both_ways(url):
     answer = await get(url, "/upload", method="POST", body=b"x" * 3_000_000)
     assert answer.body == b"3000000 True"
@@ -105,6 +111,7 @@ async def test_large_bodies_stream_both_ways(url):
     assert answer.headers["transfer-encoding"] == "chunked"
 
 
+@pytest.mark.slow
 async def test_application_pauses_its_response_while_the_client_does_not_read(node):
     """Only the buffers on both sides hold data of an endless response."""
     process = await served(node)
@@ -118,6 +125,7 @@ async def test_application_pauses_its_response_while_the_client_does_not_read(no
         assert len((await client.answer()).body) == 60_000_000
 
 
+@pytest.mark.slow
 async def test_server_stops_answering_pipelined_requests_while_the_client_does_not_read(node):
     process = await served(node)
     async with Client(process.site.address) as client:
@@ -132,11 +140,13 @@ async def test_server_stops_answering_pipelined_requests_while_the_client_does_n
             content += len(await client.reader.read(1 << 20))
 
 
+@pytest.mark.slow
 async def test_early_response_closes_the_connection(url):
     answer = await get(url, "/hello", method="POST", body=b"x" * 20_000_000)
     assert (answer.status, answer.headers["connection"]) == (200, "close")
 
 
+@pytest.mark.slow
 async def test_client_disconnect_reaches_the_application(node):
     process = await served(node)
     async with Client(process.site.address) as client:
@@ -145,6 +155,7 @@ async def test_client_disconnect_reaches_the_application(node):
     assert b"the client has gone" in await process.stdout.read(100)
 
 
+@pytest.mark.slow
 async def test_one_process_serves_concurrent_requests(url):
     waiting = [asyncio.ensure_future(get(url, "/wait")) for _ in range(20)]
     while int((await get(url, "/count")).body) < 21:
@@ -154,6 +165,7 @@ async def test_one_process_serves_concurrent_requests(url):
 
 
 # --- refused requests ---
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("content", "status"),
     [
@@ -173,6 +185,7 @@ async def test_invalid_requests_get_an_error_status(node, content, status):
     assert answer.startswith(b"HTTP/1.1 %d " % status)
 
 
+@pytest.mark.slow
 async def test_oversized_streamed_body_gets_413(node):
     process = await served(node, Serve("127.0.0.1:0", body="1MB"))
     async with Client(process.site.address) as client:
@@ -182,6 +195,7 @@ async def test_oversized_streamed_body_gets_413(node):
     assert (await get(process.site.address)).status == 200
 
 
+@pytest.mark.slow
 async def test_connection_beyond_the_connection_limit_gets_503(node):
     process = await served(node, Serve("127.0.0.1:0", connections=2))
     url = process.site.address
@@ -222,6 +236,7 @@ class Stamp(Signer.Server):
         return {"signed": b"stamped " + bytes(challenge)}
 
 
+@pytest.mark.slow
 async def test_application_can_use_its_capabilities(node):
     async with WebServer({"/": "from outside"}) as web:
         http = Http(f"site.test={web.at}")
@@ -242,6 +257,7 @@ async def test_application_can_use_its_capabilities(node):
 
 
 # --- programs that fail ---
+@pytest.mark.slow
 async def test_application_exception_gets_500(node):
     process = await served(node)
     assert (await get(process.site.address, "/raise")).status == 500
@@ -249,12 +265,14 @@ async def test_application_exception_gets_500(node):
     assert (await get(process.site.address)).status == 200
 
 
+@ON_BOTH_NODES
 async def test_response_header_with_a_line_break_results_in_status_500(url):
     """A header value with a line break would inject another header or response."""
     answer = await get(url, "/smuggle")
     assert (answer.status, answer.headers["connection"]) == (500, "close")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["trap", "exit"])
 async def test_ended_process_is_replaced(node, how, caplog):
     process = await served(node)
@@ -268,6 +286,7 @@ async def test_ended_process_is_replaced(node, how, caplog):
     await until(lambda: "has ended" in caplog.text)  # may be logged after the response
 
 
+@pytest.mark.slow
 async def test_looping_process_is_replaced(node, caplog):
     process = await served(node, Serve("127.0.0.1:0", processes=2))
     site = process.site
@@ -309,6 +328,7 @@ async def test_requests_are_spread_over_several_processes(node):
     assert [answer.status for answer in await asyncio.gather(*waiting)] == [502] * 3
 
 
+@pytest.mark.slow
 async def test_each_request_gets_a_new_process_if_the_fresh_option_is_set(node):
     process = await served(node, Serve("127.0.0.1:0", processes=2, fresh=True))
     async with Client(process.site.address) as client:
@@ -317,6 +337,7 @@ async def test_each_request_gets_a_new_process_if_the_fresh_option_is_set(node):
     assert {answer.body for answer in several} == {b"1"}
 
 
+@pytest.mark.slow
 async def test_serving_process_exits_if_the_application_fails_during_startup(node):
     process = await node.spawn(APP, serve="127.0.0.1:0", stderr="capture", env={"FAIL": "1"})
     assert not await process.site.ready()
@@ -324,6 +345,7 @@ async def test_serving_process_exits_if_the_application_fails_during_startup(nod
     assert await process.stderr.read() == b"no database\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("app", "said"),
     [
@@ -376,6 +398,7 @@ async def test_drain_finishes_in_flight_requests(node):
     assert b"shut down" in await process.stdout.read()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fresh", [False, True])
 async def test_draining_site_still_serves_connections_that_were_waiting_to_be_accepted(
     node, fresh, monkeypatch
@@ -395,6 +418,7 @@ async def test_draining_site_still_serves_connections_that_were_waiting_to_be_ac
 
 
 # --- TLS ---
+@pytest.mark.slow
 async def test_https_is_served(node):
     certificate, key = make_certificate()
     process = await served(node, Serve("127.0.0.1:0", certificate=certificate, key=key))
@@ -422,6 +446,7 @@ async def test_https_key_is_rejected_if_it_is_invalid_or_does_not_match_the_cert
 
 
 # --- WebSockets ---
+@pytest.mark.slow
 async def test_websocket_exchanges_text_and_binary_messages(node):
     process = await served(node)
     async with Socket(process.site.address, subprotocols=["chat", "other"]) as socket:
@@ -444,6 +469,7 @@ async def test_websocket_exchanges_text_and_binary_messages(node):
     assert await process.stdout.read(100) == b"closed with 1000\n"
 
 
+@pytest.mark.slow
 async def test_application_can_close_a_websocket(url):
     async with Socket(url) as socket:
         await socket.next()
@@ -452,6 +478,7 @@ async def test_application_can_close_a_websocket(url):
         assert (closed.code, closed.reason) == (4000, "as you wish")
 
 
+@pytest.mark.slow
 async def test_refused_websocket_gets_403(url):
     async with Socket(url, "/refused") as socket:
         refused = await socket.next()
@@ -459,6 +486,7 @@ async def test_refused_websocket_gets_403(url):
         assert refused.status_code == 403
 
 
+@pytest.mark.slow
 async def test_application_with_a_busy_task_still_gets_requests(node, tmp_path):
     (program := tmp_path / "app.py").write_text("""
 import asyncio
@@ -474,6 +502,7 @@ async def app(scope, receive, send):
         assert [(await get(process.site.address)).status for _ in range(3)] == [200] * 3
 
 
+@pytest.mark.slow
 async def test_application_sleeps_while_the_host_refuses_its_output(node, tmp_path):
     (program := tmp_path / "app.py").write_text("""
 import asyncio
@@ -495,6 +524,7 @@ async def app(scope, receive, send):
         assert (await get(process.site.address)).body == b"ab[5]"
 
 
+@pytest.mark.slow
 async def test_ending_an_application_logs_no_crash(caplog):
     async with wetware.Node() as node:
         async with await served(node) as process:

@@ -14,14 +14,14 @@ from waiting import until
 import wetware
 from wetware import Limits
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 APP = Path(__file__).parent.parent / "support" / "served_app.py"
 
 
 @pytest.fixture
-async def node():
-    async with wetware.Node() as node:
+async def node(shared_node):
+    async with shared_node(wetware.Node) as node:
         yield node
 
 

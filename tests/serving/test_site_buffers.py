@@ -58,6 +58,7 @@ def traced(action):
     return result, sum(each.size for each in groups if __file__ in {at.filename for at in each.traceback})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", HOARDS)
 def test_charge_covers_what_visitors_keep_alive(kind, monkeypatch):
     if kind in ("body", "queued requests"):  # no process is free to take them

@@ -6,7 +6,7 @@ from wetware import Node
 
 
 @pytest.fixture
-async def node():
-    async with Node() as running:
+async def node(shared_node):
+    async with shared_node(Node) as running:
         yield running
         assert running.ps() == [], "something was left running"

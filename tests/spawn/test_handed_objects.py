@@ -146,6 +146,7 @@ async def test_invalid_call_limits_are_rejected():
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("isolation", ["shared", "process"])
     async def test_program_calls_host_objects(self, node, program, isolation):
         result = await node.run(program(PROGRAM), capabilities=GIVEN, isolation=isolation)
@@ -168,6 +169,7 @@ class TestInside:
         result = await node.run(program(PARENT), capabilities=GIVEN, executor=True)
         assert (result.stdout, result.stderr) == ("21 2.5\n", "")
 
+    @pytest.mark.slow
     async def test_call_limits_are_shared_by_all_holders(self, node, program):
         given = {"shop": exported(Shop, most={"email": 2}), "price": exported(price, most=3), "own": price}
         source = """

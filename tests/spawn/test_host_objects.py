@@ -115,6 +115,7 @@ class TestInside:
         result = await node.run("await notes.get('a')", capabilities={"notes": Notes})
         assert result.stderr.endswith("KeyError: 'a'\n")
 
+    @pytest.mark.slow
     async def test_snippet_sees_error_details_only_for_mistakes_in_its_own_call(self, node, caplog):
         def fail() -> None:
             raise OSError("the password is 1234")
@@ -169,6 +170,7 @@ if getattr(notes, 'put', None): await use(copy.copy(notes.put))"""
             result = await python.run(source)
             assert (result.ok, result.stderr) == (True, "")
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
     async def test_idle_guest_sends_replies_of_any_size(self, node, tmp_path, isolation):
         (program := tmp_path / "actor.py").write_text("""

@@ -8,6 +8,8 @@ from wetware.base.limit_table import DEFAULTS, LIMITS
 from wetware.sandbox.interpreter import Interpreter
 from wetware.tokens import session as token_session
 
+pytestmark = pytest.mark.slow
+
 SAMPLES = {"size": (96 << 20, 128 << 20, 512 << 20), "duration": (200, 250, 280), "count": (30, 40, 50)}
 LOWER, CEILING, HIGHER = ({name: SAMPLES[LIMITS[name].unit][at] for name in LIMITS} for at in range(3))
 """`CEILING` is set in the policy, for a guest's parent, and in saved sessions."""
@@ -128,7 +130,6 @@ async def test_each_limit_alone(enforced, path):
         await check_cells(enforced, path, [name])
 
 
-@pytest.mark.slow
 async def test_limits_of_zero_take_effect(tmp_path):
     spin, spawn = "while True: pass", "import subprocess; subprocess.run(['python', '-c', ''])"
     sources = {"deadline": spin, "cpu": spin, "total_cpu": spin, "output": "print(1)"}
@@ -147,7 +148,6 @@ async def test_limits_of_zero_take_effect(tmp_path):
                     assert result.reason.which == name.replace("_", "-")
 
 
-@pytest.mark.slow
 async def test_remote_session_keeps_its_output_limit(tmp_path):
     async with spawn_paths(tmp_path, limits={"output": 10}) as world:
         await world.plan("remote_keep", limits={"cpu": 60})

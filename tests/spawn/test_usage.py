@@ -89,6 +89,7 @@ async def test_usage_includes_the_cpu_time_of_descendants_whether_they_exit_firs
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
+    @pytest.mark.slow
     async def test_usage_sums_local_and_remote_runs(self, node):
         async with Cluster() as cluster, WebServer({"/": "hello"}) as web:
             there = (await cluster.client()).node
@@ -103,6 +104,7 @@ class TestInside:
                 assert (usage.calls, usage.requests) == (3, 2)
                 assert usage.bytes > call_bytes + 300
 
+    @pytest.mark.slow
     async def test_usage_includes_the_processes_that_serve_requests(self, node, tmp_path):
         path, usage = tmp_path / "app.py", Usage()
         path.write_text(APP)

@@ -4,7 +4,7 @@ import pytest
 
 from wetware import Node
 
-__all__ = ["BOTH_WAYS", "IN_THE_NODE", "NODES", "IsolatedNode"]
+__all__ = ["BOTH_WAYS", "IN_THE_NODE", "NODES", "ON_BOTH_NODES", "IsolatedNode"]
 
 
 class IsolatedNode(Node):
@@ -19,11 +19,15 @@ class IsolatedNode(Node):
 
 
 NODES = {"shared": Node, "process": IsolatedNode}
-BOTH_WAYS = ["shared", pytest.param("process", marks=[pytest.mark.slow, pytest.mark.one_case])]
-"""Fixture parameters for tests that apply to both isolation modes.
-
-The quick suite runs every case with "shared". The integration suite runs one case of each test with
-"process", and the nightly suite runs the rest.
-"""
+BOTH_WAYS = ["shared", pytest.param("process", marks=pytest.mark.slow)]
+"""Parameters for tests that apply to both isolation modes."""
+ON_BOTH_NODES = pytest.mark.parametrize(
+    "node_class",
+    [
+        pytest.param(Node, id=pytest.HIDDEN_PARAM),
+        pytest.param(IsolatedNode, id="process", marks=pytest.mark.slow),
+    ],
+)
+"""Runs one test in both modes, in a file whose other tests are not isolated."""
 IN_THE_NODE = pytest.mark.parametrize("node", ["shared"], indirect=True)
 """Marks a test that applies only to processes that share the node's OS process."""

@@ -1,15 +1,31 @@
-"""A pytest plugin that finds the test functions that no suite runs (`--check-suites`).
+"""A pytest plugin that checks what the suites cover (`--check-suites`).
 
-It compares the functions in the source files with the collected cases. A test that is skipped because a
-requirement is missing still belongs to its suite.
+1. Every test function belongs to a suite, even if it is skipped because a requirement is missing.
+2. No case of a test that AUDITING.md names is nightly.
+3. The quick suite has a test of each guarantee, and of each folder that is not wholly nightly.
 """
 
 import ast
 from collections import Counter
 from collections.abc import Generator, Iterator
+from pathlib import Path
 
+import audit_lists
 import pytest
-from cpu_record import function_of
+from suites import Suite, suite_of
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.getgroup("suites").addoption(
+        "--check-suites",
+        metavar="PATHS",
+        help="fail if the suites leave out a test or a guarantee, given the slow suites' paths with commas",
+    )
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.option.check_suites is not None:
+        config.pluginmanager.register(SuiteCheck(config))
 
 
 def declared_tests(body: list[ast.stmt], prefix: str) -> Iterator[str]:
@@ -21,9 +37,24 @@ def declared_tests(body: list[ast.stmt], prefix: str) -> Iterator[str]:
             yield f"{prefix}::{node.name}"
 
 
-def is_slow(item: pytest.Item) -> bool:
-    """Return whether a mark keeps a case out of the quick suite."""
-    return bool(item.get_closest_marker("slow") or item.get_closest_marker("nightly"))
+def _coverage_gaps(page: Path, items: list[pytest.Item]) -> Iterator[str]:
+    """Yield what a change, or the README's command, would leave untested."""
+    named = audit_lists.named_tests(page.read_text(encoding="utf-8"))
+    regular = []
+    for item in items:
+        if suite_of(item) is not Suite.NIGHTLY:
+            regular.append(item)
+        elif item.originalname in named:
+            yield f"{item.nodeid}: {page.name} names it, but it is nightly; mark it `slow`"
+    quick = [item for item in regular if suite_of(item) is Suite.QUICK]
+    for file in sorted(named & {item.path.name for item in items} - {item.path.name for item in regular}):
+        yield f"{file}: {page.name} names it, but all its tests are nightly; add a short form"
+    quick_names = {name for item in quick for name in (item.originalname, item.path.name)}
+    for guarantee in audit_lists.guarantees(page):
+        if not audit_lists.named_tests(guarantee) & quick_names:
+            yield f'"{guarantee[:40]}": this guarantee names no quick test; leave one of its cases unmarked'
+    for folder in sorted({item.path.parent for item in regular} - {item.path.parent for item in quick}):
+        yield f"{folder.name}/: this folder has no quick test; leave one of its cases unmarked"
 
 
 def _is_always_skipped(case: pytest.Item) -> bool:
@@ -38,8 +69,7 @@ def _is_always_skipped(case: pytest.Item) -> bool:
 class SuiteCheck:
     """Ends the collection with an error that lists the functions, each with the reason."""
 
-    def __init__(self, config: pytest.Config, always_quick: set[str]) -> None:
-        self._always_quick = always_quick
+    def __init__(self, config: pytest.Config) -> None:
         self._root = config.rootpath
         self._slow_paths = [self._root / path for path in config.option.check_suites.split(",") if path]
         self._skipped_files: set[str] = set()
@@ -52,21 +82,15 @@ class SuiteCheck:
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None, None, None]:
         cases: dict[str, list[pytest.Item]] = {}
         for item in items:
-            cases.setdefault(function_of(item.nodeid), []).append(item)
+            cases.setdefault(item.nodeid.partition("[")[0], []).append(item)
         problems = [
             f"{name}: {reason}"
             for name, count in Counter(self._declared()).items()
             if (reason := self._reason(count, cases.get(name, [])))
         ]
-        problems += [
-            f"{name}: always_quick.toml lists it, but it has no unmarked case; update the list"
-            for name in sorted(self._always_quick)
-            if all(map(is_slow, cases.get(name, [])))
-        ]
+        problems += _coverage_gaps(self._root / audit_lists.PAGE.name, items)
         if problems:
-            raise pytest.UsageError(
-                "\n".join(["these test functions are missing from the suites:", *problems])
-            )
+            raise pytest.UsageError("\n".join(["the suites are incomplete:", *problems]))
         return (yield)
 
     def _declared(self) -> Iterator[str]:

@@ -5,7 +5,7 @@ import gc
 import inspect
 import time
 
-WAIT_SECONDS = 120.0
+WAIT_SECONDS = 60.0
 """The time after which a waiting test fails."""
 
 _MIN_PAUSE_SECONDS = 0.001  # a busy loop would hold the GIL against the runners for 5 ms at a time

@@ -80,6 +80,7 @@ async def refund(amount):
     return round((time.time() - began) / 86400)
 
 
+@pytest.mark.slow
 async def test_function_gets_its_answers_and_skips_its_timers(ww_run_function):
     shop = Fake(pay=None)
     run = await ww_run_function(refund, 150, answers=[True], capabilities={"shop": shop})
@@ -96,6 +97,7 @@ async def test_function_gets_its_answers_and_skips_its_timers(ww_run_function):
     assert (await ww_run_function("def count(n): continue_as_new(n + 1)", 1)).successor == [2]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("answers", "message"),
     [

@@ -157,6 +157,7 @@ def extras(tmp_path, monkeypatch):
     monkeypatch.setattr("wetware.wasm.python.data_package.find_spec", lambda _: found)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("extras")
 async def test_e2b_interpreter_has_the_extras_unless_the_operator_decides_otherwise(world):
     account, tokens = (await world.session_of("ada")).account, world.node.features.tokens
@@ -191,6 +192,7 @@ def test_extra_that_does_not_fit_into_the_program_is_left_out_with_a_warning(mon
     assert "lacks pandas" in caplog.text
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("extras")
 async def test_e2b_interpreter_has_only_the_core_packages_if_its_saves_must_stay_small(world, monkeypatch):
     account = (await world.session_of("ada")).account
@@ -355,6 +357,7 @@ async def test_node_that_cannot_read_the_store_ends_its_sessions(world, monkeypa
         await session.call("ended")
 
 
+@pytest.mark.slow
 async def test_stall_ends_no_session_and_lets_no_revoked_token_start_work(world, monkeypatch):
     tokens, called = world.node.features.tokens.service(), []
     kept, revoked = await world.session_of("ada"), await world.session_of("bob")
@@ -385,6 +388,7 @@ async def test_stall_ends_no_session_and_lets_no_revoked_token_start_work(world,
     ended.cancel()
 
 
+@pytest.mark.slow
 async def test_node_stops_checking_a_token_whose_sessions_were_released(world):
     await (await world.session_of("ada")).call("templates")
     tokens = world.node.features.tokens.service()

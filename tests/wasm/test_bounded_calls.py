@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 
 import pytest
+from isolated_node import ON_BOTH_NODES
 
 from wetware import Dir, Node
 from wetware.process.reasons import Exited
@@ -48,11 +49,12 @@ def calling(code):
       (memory (export "memory") 1000) (func (export "_start") {code}))""".encode()
 
 
+@ON_BOTH_NODES
 @pytest.mark.slow
 @pytest.mark.parametrize("call", ["$random", "$args", "$unlink (i32.const 3)"])
-async def test_cpu_limit_stops_a_long_row_of_large_calls_without_a_loop(call, tmp_path):
+async def test_cpu_limit_stops_a_long_row_of_large_calls_without_a_loop(node_class, call, tmp_path):
     program = calling(f"(drop (call {call} (i32.const 0) (i32.const 20000000)))" * 1000)
-    async with Node(runners=1, features=False) as node:
+    async with node_class(runners=1, features=False) as node:
         process = await node.spawn(
             program,
             args=["a"] * 100_000 * (call == "$args"),

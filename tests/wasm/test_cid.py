@@ -100,6 +100,7 @@ def test_invalid_binary_cid_is_refused_with_an_error_that_says_why(binary, reaso
         Cid(binary)
 
 
+@pytest.mark.slow
 @given(st.text(max_size=130))
 def test_arbitrary_text_parses_or_raises_invalid_cid(text):
     try:

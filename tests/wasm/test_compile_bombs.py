@@ -50,6 +50,7 @@ async def none_but(before):
             await asyncio.sleep(0.01)
 
 
+@pytest.mark.slow
 async def test_compile_bomb_hits_the_deadline(node, monkeypatch):
     before = children()
     monkeypatch.setattr(compiling, "TRUSTED_PROGRAM_LIMITS", CompileLimits(seconds=0.5))
@@ -59,6 +60,7 @@ async def test_compile_bomb_hits_the_deadline(node, monkeypatch):
     assert await (await node.spawn(nested_loops(30))).wait() == 0
 
 
+@pytest.mark.slow
 async def test_compile_deadline_is_configurable():
     async with Node(cache=False, load_seconds=0.5) as node:
         with pytest.raises(CompileLimitError, match=r"longer than 0\.5 seconds; raise the limit"):
@@ -79,6 +81,7 @@ async def test_compile_progress_is_reported(node):
     assert node.compile_progress is None
 
 
+@pytest.mark.slow
 async def test_compile_bomb_hits_the_memory_limit(node, monkeypatch):
     monkeypatch.setattr(compiling, "TRUSTED_PROGRAM_LIMITS", CompileLimits(memory_bytes=160 << 20))
     with pytest.raises(CompileLimitError, match="bytes of memory"):
@@ -148,6 +151,7 @@ async def test_compiler_waits_for_the_thread_of_a_cancelled_load_before_it_close
     assert all(code.closed for code in done)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("bomb", [nested_loops, loops_over_many_variables])
 async def test_only_tiny_programs_are_compiled_without_a_child_process(node, bomb, monkeypatch):
     """The threshold is the code size. Anything larger compiles in a child process."""

@@ -252,6 +252,7 @@ print("bad", bad)
 """
 
 
+@pytest.mark.slow
 def test_several_processes_share_the_cache(tmp_path):
     environment = {**os.environ, "PYTHONPATH": str(Path(wetware.__file__).parent.parent)}
     writers = [
@@ -378,6 +379,7 @@ def test_path_that_overlaps_the_cache_cannot_be_granted(cache, tmp_path):
             check_grantable([path])
 
 
+@pytest.mark.slow
 def test_cache_does_not_scan_its_directory_every_time_an_entry_is_stored(tmp_path, monkeypatch):
     """The cost of storing does not grow with the cache's size, either below or at the limit."""
     cache = CompiledCache(tmp_path / "cache", max_bytes=1000 * (100 + TRAILER))

@@ -107,6 +107,7 @@ async def test_invalid_module_is_refused_with_a_one_line_error(output):
     assert isinstance(error.value, LocalError)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("compiler", "message"),
     [
@@ -134,6 +135,7 @@ async def test_deadline_kills_the_compiler(output, children):
     assert gone(children[0]._process.pid)
 
 
+@pytest.mark.slow
 async def test_cpu_limit_kills_the_compiler(output):
     with pytest.raises(CompileLimitError, match="1 seconds of CPU") as error:
         await run(output, "compute_forever", cpu_seconds=1)
@@ -147,6 +149,7 @@ async def test_exceeding_the_compiler_memory_limit_raises_compile_limit_error(ou
     assert (error.value.limit, error.value.allowed) == ("compile-memory", 4 << 30)
 
 
+@pytest.mark.slow
 async def test_wasmtime_running_out_of_memory_raises_compile_limit_error(output):
     """The address space is too small, so the engine aborts, while this process survives."""
     functions = "".join(f"(func (drop (i32.const {n})))" for n in range(60_000))
@@ -194,6 +197,7 @@ async def test_compiler_process_is_reused_for_the_next_module(output, processes)
         await run(output, "reverse", processes=processes)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("compiler", ["crash", "abort", "take_memory", "nothing", "leave"])
 async def test_failed_compiler_process_is_not_reused(output, processes, compiler):
     first = await whose(output, processes)
@@ -226,6 +230,7 @@ async def test_compiler_process_is_not_reused_after_a_large_module(output, proce
     assert gone(first)
 
 
+@pytest.mark.slow
 async def test_compile_limits_are_reset_for_each_module(output, processes):
     """One module's CPU time does not count against the next, and no rlimit persists."""
     for _ in range(3):
@@ -288,6 +293,7 @@ def test_compiler_message_is_one_line():
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("turns", [*range(0, 12, 2), 50])
 async def test_cancelling_at_any_moment_leaves_no_resources_behind(output, turns):
     """This includes cancellation while the child is starting, both once and repeatedly."""

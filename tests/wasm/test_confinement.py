@@ -155,6 +155,7 @@ while True:
 """
 
 
+@pytest.mark.slow
 def test_cpu_rlimit_signal_is_reported_as_the_cpu_limit():
     """This is the fallback if the node does not stop the worker. It must not be reported as a crash."""
     child = subprocess.run([sys.executable, "-c", ENDLESS], check=False)

@@ -18,6 +18,7 @@ def file_of(content):
     return file
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(50), quick=5)
 def test_layers_of_pages_give_the_content_of_the_topmost(seed):
     chance = random.Random(seed)

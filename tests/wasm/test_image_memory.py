@@ -52,6 +52,7 @@ def write(memory, rng, count):
         memory.mapping.write(at, rng.randbytes(8))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("resident", [ROOM, 8 * PAGE_BYTES, PAGE_BYTES])
 @pytest.mark.parametrize("reserved", [0, 4 << 30])
 @pytest.mark.parametrize("seed", range(4))

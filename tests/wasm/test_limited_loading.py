@@ -51,6 +51,7 @@ def with_native_module(static_bytes, text=b"(module)"):
     return create_archive({"__main__.py": b"", "own.abi3.so": library})
 
 
+@pytest.mark.slow
 async def test_text_modules_and_components_are_parsed_outside_the_node(node, monkeypatch):
     monkeypatch.setattr(inspection, "read_module", forbidden)
     monkeypatch.setattr(inspection, "wat_to_wasm", forbidden)
@@ -118,6 +119,7 @@ async def test_compilation_for_workers_belongs_to_one_account_and_ends_with_its_
             await asyncio.wait([spawn, compilation])
 
 
+@pytest.mark.slow
 async def test_native_code_of_a_sent_program_is_limited_by_its_size(node, monkeypatch):
     monkeypatch.setattr(compiler, "EXTRA_CODE_BYTES", 500_000)
     with pytest.raises(LimitError, match="compiles to") as caught:
@@ -232,6 +234,7 @@ async def test_few_interpreters_wait_for_background_compilation(node):
     assert len(cancelled) == worker_code.MAX_BACKGROUND_COMPILATIONS
 
 
+@pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 async def test_files_that_are_kept_for_workers_are_limited(monkeypatch):
     monkeypatch.setattr(worker_code, "MAX_KEPT_SOURCE_BYTES", 2500)

@@ -100,6 +100,7 @@ def test_engine_refuses_a_memory_that_does_not_meet_its_request(lacking, monkeyp
     store.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_out_of_bounds_read_traps(inside, isolation):
     """Covers a node, and a worker whose code has no bounds checks."""
@@ -111,6 +112,8 @@ async def test_out_of_bounds_read_traps(inside, isolation):
             assert await process.monitor() == BEYOND, place
 
 
+@pytest.mark.usefixtures("real_processes")
+@pytest.mark.slow
 def test_out_of_bounds_read_traps_in_ww_run(inside, tmp_path):
     """`ww run` compiles without bounds checks. A trap exits with 134, and a crash with a signal."""
     ran = []
@@ -229,6 +232,7 @@ def test_reused_memory_is_reset(pages, reserved):
         memories.release(again)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_several_memories_share_one_limit(isolation):
     """Each memory can grow into the part of the limit that the others do not use."""

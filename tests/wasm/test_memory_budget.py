@@ -41,6 +41,7 @@ def grown(tables, cap):
     return total
 
 
+@pytest.mark.slow
 @given(MEMORIES, TABLES, LIMITS)
 def test_budgets_for_memories_and_tables_add_up_to_the_memory_limit(memories, tables, limit):
     at_first = sum(memory.minimum_bytes for memory in memories)
@@ -95,6 +96,7 @@ GROWS_EVERYTHING = b"""(module
     (if (i32.ne (i32.add (memory.size $a) (memory.size $b)) (i32.const %d)) (then unreachable))))"""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", [1 * MB, 3 * MB + 12345, 8 * MB])
 async def test_process_can_grow_its_memory_and_tables_exactly_up_to_the_memory_limit(limit):
     elements = 1 + (limit // 16 // TABLE_ELEMENT_BYTES - 1) // 64 * 64

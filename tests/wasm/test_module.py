@@ -87,6 +87,7 @@ def agrees(engine, binary):
     return info
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", build.names("c"))
 def test_parser_agrees_with_wasmtime_on_c_programs(engine, c_program, name):
     info = agrees(engine, c_program(name).read_bytes())
@@ -283,6 +284,7 @@ WRONG = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("binary", WRONG, ids=lambda binary: repr(binary[:24]))
 def test_invalid_bytes_are_refused_with_a_reason(binary):
     kind, message = WRONG[binary]

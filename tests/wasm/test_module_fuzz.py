@@ -46,6 +46,7 @@ def mutate(random_, binary):
     return mutate_bytes(random_, binary, CORPUS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_mutated_modules_parse_or_are_refused(seed):
     random_ = random.Random(seed)
@@ -66,6 +67,7 @@ def test_every_truncation_parses_or_is_refused():
             read(binary[:size])
 
 
+@pytest.mark.slow
 @settings(max_examples=300, deadline=None)
 @given(st.binary(max_size=200))
 def test_arbitrary_bytes_parse_or_are_refused(data):
@@ -73,6 +75,7 @@ def test_arbitrary_bytes_parse_or_are_refused(data):
     read(EMPTY + data)
 
 
+@pytest.mark.slow
 @settings(max_examples=300, deadline=None)
 @given(st.binary(max_size=300))
 def test_scan_for_grow_instructions_stays_in_bounds_on_arbitrary_bytes(data):
@@ -84,6 +87,7 @@ def test_scan_for_grow_instructions_stays_in_bounds_on_arbitrary_bytes(data):
         assert 0 <= growth.start < growth.end <= len(data)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_scan_for_grow_instructions_tolerates_mutated_code(seed):
     random_ = random.Random(seed)
@@ -97,6 +101,7 @@ def test_scan_for_grow_instructions_tolerates_mutated_code(seed):
             continue
 
 
+@pytest.mark.slow
 def test_parser_accepts_every_mutated_module_that_wasmtime_accepts():
     """We accept every mutation that the engine accepts, with the same imports and exports."""
     config = wasmtime.Config()

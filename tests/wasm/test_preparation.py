@@ -71,6 +71,7 @@ async def test_start_function_also_runs_when_the_program_is_loaded_from_the_cach
             assert await ran(other, OPENS, dirs=[Dir(tmp_path, "/")]) == (Exited(0), b"content\nlater\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("granted", [False, True])
 @pytest.mark.parametrize(
     ("init", "reason"),

@@ -17,6 +17,7 @@ def exiting(code):
     )
 
 
+@pytest.mark.slow
 async def test_file_rewritten_within_one_clock_tick_is_reloaded(tmp_path):
     """The file is rewritten in place with the same size, so only its content changes."""
     path = tmp_path / "program.wat"

@@ -21,11 +21,12 @@ def growing(before="(table $t 1 funcref)", name="$t", type="func", count=1_000_0
 
 
 @pytest.fixture
-async def node():
-    async with Node(runners=1, cache=False) as node:
+async def node(shared_node):
+    async with shared_node(Node, runners=1, cache=False) as node:
         yield node
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "source",
     [

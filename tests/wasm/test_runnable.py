@@ -23,6 +23,7 @@ def problems(text):
     return check_runnable(read_module(wasmtime.wat2wasm(text)), PROVIDED_IMPORTS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", build.names("wat"))
 def test_runnability_check_agrees_with_wasmtime(wat_program, name):
     binary = wasmtime.wat2wasm(wat_program(name).read_text())

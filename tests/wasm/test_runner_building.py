@@ -37,6 +37,7 @@ def gone(pid):
     return False
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("turns", [*range(8), 30, 100])
 async def test_cancelling_at_any_moment_leaves_no_resources_behind(builder, turns):
     """This includes repeated cancellation while the child is starting."""

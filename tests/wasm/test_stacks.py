@@ -4,6 +4,8 @@ import signal
 import subprocess
 import sys
 
+import pytest
+
 from wetware import Node
 from wetware.wasm.engine import FIBER_STACK_BYTES, Engine, wat_to_wasm
 from wetware.wasm.memory import stacks
@@ -59,6 +61,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.slow
 def test_invalid_memory_access_in_host_code_causes_a_segfault_instead_of_a_guest_trap():
     """The engine turns a guest's faults into traps. Any other fault keeps its default behavior."""
     done = subprocess.run([sys.executable, "-c", FAULT], stdout=subprocess.PIPE, check=False)

@@ -66,6 +66,7 @@ def change_randomly(tree, rng, opened):
         rng.choice(calls)()
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(500), quick=10)
 def test_saved_files_equal_the_tree_after_random_changes_and_restarts(seed):
     rng, tree, opened = random.Random(seed), new_tree(), [3]
@@ -136,6 +137,7 @@ async def test_unfinished_changes_of_a_killed_worker_have_no_effect():
     assert (list(files.nodes), ended) == ([9], "")
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(500), quick=10)
 async def test_mutated_changes_are_refused_or_give_usable_files(seed):
     rng, tree, opened, good = random.Random(seed), new_tree(), [3], []

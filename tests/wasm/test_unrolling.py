@@ -115,6 +115,7 @@ def check(seeds, parts=1):
     assert unrolled > len(seeds) / 2
 
 
+@pytest.mark.slow
 def test_generated_functions_give_the_same_results_after_unrolling():
     check(range(40))
 

@@ -6,10 +6,10 @@ import re
 import struct
 from pathlib import Path
 
+import audit_lists
 import pytest
 from wasmtime import _bindings as declared
 
-import audit_lists
 import wetware
 from wetware.wasm.unsafe import capi
 
@@ -258,6 +258,7 @@ def test_trusted_code_is_no_larger_than_documented():
     assert set(UNSAFE.glob("*.py")) - listed == {UNSAFE / "__init__.py"}
 
 
+@pytest.mark.slow
 def test_every_invariant_and_guarantee_names_tests_that_exist():
     sources = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "tests").rglob("test_*.py"))
     for claim in [*map(" ".join, audit_lists.table("Invariants")), *audit_lists.guarantees()]:

@@ -57,6 +57,7 @@ async def test_function_accepts_an_answer_only_from_the_person_who_was_asked(clu
     assert (await shop.client.functions.wait("r")).value == [False, "fraud", 7]
 
 
+@pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 async def test_answers_that_earlier_versions_stored_need_no_record(cluster):
     shop = await cluster.login("shop")
@@ -89,6 +90,7 @@ async def test_removing_a_function_removes_the_records_of_who_answered(cluster):
     assert [item async for item in shop.node.work.items()] == []
 
 
+@pytest.mark.slow
 async def test_tenant_cannot_use_up_the_reserve_in_which_others_answer(tmp_path, monkeypatch):
     monkeypatch.setattr(signals, "SHARE_BYTES", 2500)
     async with tenant_cluster(tmp_path, 2, greedy=TENANT, modest=TENANT) as cluster:

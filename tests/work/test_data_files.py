@@ -220,6 +220,7 @@ await jobs.add(["k"], files={{"k": {{name: header + marshal.dumps(compile("print
     assert {"own", "added"} & {*done.stdout.split()} == {"own"}, done.stdout + done.stderr
 
 
+@pytest.mark.slow
 async def test_only_the_account_can_replace_a_file_of_the_queue(node):
     jobs = await node.jobs("q")
     await jobs.use("import rules\nrules.N", files={"rules.py": "N = 1"})
@@ -230,6 +231,7 @@ async def test_only_the_account_can_replace_a_file_of_the_queue(node):
     assert done["own"].value == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["/", "/lib"])
 async def test_data_file_does_not_shadow_a_directory_of_the_queue(node, tmp_path, place):
     (folder := tmp_path / "lib").mkdir()
@@ -244,6 +246,7 @@ async def test_data_file_does_not_shadow_a_directory_of_the_queue(node, tmp_path
     assert done.value == [1, None], done.stderr
 
 
+@pytest.mark.slow
 async def test_retried_files_stay_data_and_are_kept_from_older_nodes(node):
     jobs = await node.jobs("q")
     await add_as_guest(node, jobs, {"extra.py": ""})
@@ -258,6 +261,7 @@ async def test_retried_files_stay_data_and_are_kept_from_older_nodes(node):
     assert "No module named 'extra'" in done["k"].stderr
 
 
+@pytest.mark.slow
 async def test_queue_can_run_a_data_file_on_purpose(node):
     jobs = await node.jobs("q")
     await jobs.use("import runpy\nrunpy.run_path('script.py')['N']")

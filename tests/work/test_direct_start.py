@@ -78,6 +78,7 @@ async def test_starting_a_job_counts_toward_the_policy_limit_on_spawn_calls(tmp_
         assert "spawn" in str(state.reason or state.waiting[0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["http", "tcp"])
 async def test_job_fails_if_its_stored_arguments_ask_for_access_to_network_hosts(tmp_path, name):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:

@@ -82,6 +82,7 @@ async def retried(function, *arguments, **named):
             return await function(*arguments, **named)
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(100), quick=2)
 def test_backlog_that_filled_the_store_drains_despite_failing_nodes_and_a_greedy_client(seed, monkeypatch):
     async def history():
@@ -128,6 +129,7 @@ def test_queue_and_schedule_can_be_paused_and_resumed_in_a_full_store(monkeypatc
     virtual_time.run(history())
 
 
+@pytest.mark.slow
 def test_jobs_wait_with_a_reason_while_retained_results_fill_the_reserve(monkeypatch):
     async def history():
         cluster = Simulation(monkeypatch)
@@ -224,6 +226,7 @@ def test_results_after_a_cursor_transfer_no_older_records_and_await_the_whole_ba
     virtual_time.run(history())
 
 
+@pytest.mark.slow
 def test_reasons_for_an_accounts_refused_jobs_do_not_use_up_the_reserve(monkeypatch):
     async def refuse(*_):
         raise LocalError("x" * 200)

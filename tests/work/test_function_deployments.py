@@ -108,6 +108,7 @@ async def fail_and_deploy(node):
     return failed
 
 
+@pytest.mark.slow
 async def test_retry_repeats_the_failed_turn_with_its_old_code_answers_and_keys(node, shop, records):
     functions, failed = node.functions, await fail_and_deploy(node)
     frames = [line.strip() for line in failed.stderr.splitlines() if "File " in line]
@@ -137,6 +138,7 @@ async def test_retry_repeats_the_failed_turn_with_its_old_code_answers_and_keys(
     assert [item.key async for item in records.items("")] == []
 
 
+@pytest.mark.slow
 async def test_restart_uses_the_new_code_and_keys_and_none_of_the_old_answers(node, shop, records):
     await fail_and_deploy(node)
     for number in range(70):  # so many that the node has to delete the real one
@@ -170,6 +172,7 @@ async def count(total):
 """
 
 
+@pytest.mark.slow
 async def test_successor_gets_new_arguments_and_code_and_waits_for_space(node, monkeypatch):
     async def full(*_):
         raise LimitError("over its quota")
@@ -192,6 +195,7 @@ async def test_successor_gets_new_arguments_and_code_and_waits_for_space(node, m
     assert await functions.start("count", 1, name="f") == "f"
 
 
+@pytest.mark.slow
 async def test_execution_timeout_wakes_a_suspended_function_and_allows_no_successor(node, records):
     source = "async def f():\n try: await expect()\n finally: print('released'); continue_as_new()"
     await node.functions.start(source, name="f", execution_timeout="1h")
@@ -211,6 +215,7 @@ async def test_execution_timeout_wakes_a_suspended_function_and_allows_no_succes
         await node.functions.start(source, execution_timeout=0)
 
 
+@pytest.mark.slow
 async def test_traceback_of_a_python_function_has_the_lines_of_its_file(node):
     def divide():
         return 1 / 0
@@ -232,6 +237,7 @@ async def f():
 """
 
 
+@pytest.mark.slow
 async def test_blocked_function_ends_with_a_restart_and_keeps_its_output_if_cancelled(
     node, shop, monkeypatch
 ):
@@ -247,6 +253,7 @@ async def test_blocked_function_ends_with_a_restart_and_keeps_its_output_if_canc
         await node.functions.retry("f")
 
 
+@pytest.mark.slow
 async def test_function_stopped_with_its_node_keeps_its_output_and_the_reason(tmp_path, shop, monkeypatch):
     monkeypatch.setattr("wetware.work.node.worker.LAST_WRITES_SECONDS", WAIT_SECONDS)
     async with (
@@ -276,6 +283,7 @@ async def test_function_that_ended_under_an_older_release_says_what_is_missing(n
             await action("f")
 
 
+@pytest.mark.slow
 async def test_kept_records_expire_with_the_result_even_if_an_older_node_deleted_it(
     node, records, monkeypatch
 ):
@@ -290,12 +298,14 @@ async def test_kept_records_expire_with_the_result_even_if_an_older_node_deleted
     assert {item.key.split("/")[1] async for item in records.items("")} == {"h"}
 
 
+@pytest.mark.slow
 async def test_function_that_waits_for_a_slot_says_so(node, monkeypatch):
     monkeypatch.setattr(function_runner.FunctionRunner, "free_slots", 0)
     await node.functions.start("def f(): pass", name="f")
     await state_when(node, lambda each: "no free slot" in str(each.stays))
 
 
+@pytest.mark.slow
 async def test_function_that_ends_in_a_full_store_frees_its_arguments(node, monkeypatch):
     await node.functions.start("async def f(text): 1 / await expect()", "x" * 100_000, name="f")
     await suspended(node)

@@ -66,6 +66,7 @@ async def _state(functions, name, ready):
         await asyncio.sleep(0.02)
 
 
+@pytest.mark.slow
 async def test_function_is_suspended_at_each_wait_and_resumes_with_the_answer(node):
     shop, functions = Shop(), node.functions
     await node.cap_store.set("cluster/shop", wetware.exported(shop))
@@ -110,6 +111,7 @@ async def rent():
 """
 
 
+@pytest.mark.slow
 async def test_function_with_a_reused_name_gets_new_idempotency_keys_and_reply_addresses(node):
     functions, paid = node.functions, {}
 
@@ -132,6 +134,7 @@ async def test_function_with_a_reused_name_gets_new_idempotency_keys_and_reply_a
         await functions.remove("rent")
 
 
+@pytest.mark.slow
 async def test_new_function_does_not_receive_an_answer_that_an_earlier_one_left_behind(node):
     functions = node.functions
     await functions.start("async def first(): pass", name="other")
@@ -158,6 +161,7 @@ async def decide():
 """
 
 
+@pytest.mark.slow
 async def test_approval_is_true_only_if_the_person_answers_yes(node):
     functions = node.functions
     questions = FunctionQuestions(lambda: Store(node.guests.store.service.internal_handle("")))
@@ -194,6 +198,7 @@ async def report():
 """
 
 
+@pytest.mark.slow
 async def test_result_includes_the_files_and_display_output_from_before_each_suspension(node):
     functions = node.functions
     await functions.start(WHOLE, name="f")
@@ -225,6 +230,7 @@ async def reserve():
 """
 
 
+@pytest.mark.slow
 async def test_function_whose_state_cannot_be_saved_keeps_running_and_can_still_be_cancelled(
     node, monkeypatch
 ):
@@ -427,7 +433,6 @@ async def work():
 
 
 @pytest.mark.slow
-@pytest.mark.one_case
 @pytest.mark.parametrize("isolation", ["account", "shared"])
 async def test_cpu_limit_applies_to_each_turn_and_an_unfinished_thread_is_named(node, isolation):
     await node.functions.start(BUSY, name="f", limits={"cpu": "1s"}, isolation=isolation)

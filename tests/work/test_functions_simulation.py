@@ -27,6 +27,8 @@ from wetware.work.node import worker as worker_module
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.worker import Worker
 
+pytestmark = pytest.mark.slow
+
 NODES = 3
 FUNCTIONS = 6
 WAITS = 4
@@ -245,7 +247,6 @@ def test_simulated_faults_lose_neither_functions_nor_answers(monkeypatch):
     assert max(calls.values()) > 1  # some turns were repeated
 
 
-@pytest.mark.slow
 @pytest.mark.seeds(range(100, 300))
 def test_simulated_faults_lose_neither_functions_nor_answers_for_many_seeds(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))

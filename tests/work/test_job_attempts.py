@@ -233,6 +233,7 @@ async def test_job_that_has_stopped_polling_takes_its_slot_again(world):
     assert await states(jobs) == {"a": "running", "b": "running", "c": "waiting"}
 
 
+@pytest.mark.slow
 @simulated
 async def test_waiting_parents_free_their_slots_but_do_not_all_start(world):
     children = world.queue("children")

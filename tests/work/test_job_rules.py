@@ -468,6 +468,7 @@ def test_results_of_a_long_queue_are_fetched_in_batches_unless_the_caller_is_beh
     simulate(scenario)
 
 
+@pytest.mark.slow
 @simulated
 async def test_clear_leaves_no_records_of_a_long_queue_whose_jobs_keep_finishing(world):
     jobs = world.queue()

@@ -32,6 +32,7 @@ def double(item):
     return 2 * item
 
 
+@pytest.mark.slow
 async def test_function_runs_once_for_each_distinct_key(jobs):
     await jobs.use(double)
     assert await jobs.add({str(number): number for number in range(30)}) == 30
@@ -47,6 +48,7 @@ async def test_function_runs_once_for_each_distinct_key(jobs):
     assert await jobs.add({"7": 1}) == 1
 
 
+@pytest.mark.slow
 async def test_results_can_be_read_starting_after_a_given_version(jobs):
     await jobs.use("item")
     await jobs.add({"a": 1, "b": 2, "c": 3})
@@ -57,6 +59,7 @@ async def test_results_can_be_read_starting_after_a_given_version(jobs):
     assert (await all_of(jobs.results(first[-1].version))).keys() == {"d"}
 
 
+@pytest.mark.slow
 async def test_failed_job_is_retried_and_its_last_result_is_stored(jobs, monkeypatch):
     monkeypatch.setattr("wetware.work.core.retries.FIRST_RETRY_SECONDS", 0.01)
     await jobs.use("print('tried')\n1 / item", max_attempts=3)
@@ -73,6 +76,7 @@ async def test_failed_job_is_retried_and_its_last_result_is_stored(jobs, monkeyp
     ]
 
 
+@pytest.mark.slow
 async def test_job_item_is_passed_to_a_program_file_as_command_line_arguments(jobs, tmp_path):
     program = tmp_path / "say.py"
     program.write_text("import sys\nprint(sys.argv[1:])\n")
@@ -83,6 +87,7 @@ async def test_job_item_is_passed_to_a_program_file_as_command_line_arguments(jo
     assert "arguments" in str(found["c"].reason)
 
 
+@pytest.mark.slow
 async def test_large_items_and_values_are_stored_as_blobs(jobs):
     await jobs.use("item * 2", max_attempts=2)
     await jobs.add({"large": "ab" * 200_000, "small": "ab"})
@@ -98,6 +103,7 @@ async def test_large_items_and_values_are_stored_as_blobs(jobs):
     assert (await all_of(jobs.results()))["large"].value == 400_000
 
 
+@pytest.mark.slow
 async def test_results_of_scheduled_jobs_expire_after_the_retention_time(jobs):
     await jobs.schedule("beat", "x", every=1)
     await jobs.schedule("never", cron="0 0 29 2 *", zone="Asia/Tokyo")
@@ -111,6 +117,7 @@ async def test_results_of_scheduled_jobs_expire_after_the_retention_time(jobs):
         await asyncio.sleep(0.05)
 
 
+@pytest.mark.slow
 async def test_job_with_the_highest_priority_starts_first(jobs):
     await jobs.add({"low": 1, "late": 2}, priority=-1)
     await jobs.add({"high": 3}, priority=1)
@@ -122,6 +129,7 @@ async def test_job_with_the_highest_priority_starts_first(jobs):
         await jobs.add(["x"], delay="soon")
 
 
+@pytest.mark.slow
 async def test_arguments_that_cannot_be_stored_are_rejected(jobs, tmp_path):
     for spec, problem in (
         ({"capabilities": {"f": print}}, "cannot store the capability 'f'"),
@@ -136,6 +144,7 @@ async def test_arguments_that_cannot_be_stored_are_rejected(jobs, tmp_path):
         await jobs.add({"a": "x" * 20_000_000})
 
 
+@pytest.mark.slow
 async def test_job_receives_its_own_files_and_can_return_large_files(jobs):
     await jobs.use(
         "open('out', 'w').write(open('shared').read() + open('own').read() * item)", files={"shared": "s"}
@@ -172,6 +181,7 @@ async def decide(item):
     return list(job.current())
 
 
+@pytest.mark.slow
 async def test_job_reads_its_key_and_attempt_and_decides_about_retries(jobs):
     await jobs.use(decide, max_attempts=2, backoff="1h")
     await jobs.add({"bad": None, "Zoë": "10ms", "date": "Wed, 21 Oct 2015 07:28:00 GMT", "never": 0})
@@ -181,6 +191,7 @@ async def test_job_reads_its_key_and_attempt_and_decides_about_retries(jobs):
     assert "max_attempts is 2" in found["never"].attempts[-1].error
 
 
+@pytest.mark.slow
 async def test_output_of_a_running_job_can_be_read_and_survives_cancelling(jobs):
     await jobs.use("import time\nprint('charged')\ntime.sleep(3600)")
     await jobs.add(["a"])

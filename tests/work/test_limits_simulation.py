@@ -27,6 +27,8 @@ from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.timer_runners import ScheduleRunner
 from wetware.work.node.worker import Worker
 
+pytestmark = pytest.mark.slow
+
 NODES = 3
 JOBS = 30
 INTERVAL_SECONDS = 0.7

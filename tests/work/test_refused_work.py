@@ -82,6 +82,7 @@ async def test_refused_replica_is_never_claimed_and_waiting_for_it_reports_the_r
     assert [(each.state, each.ends) for each in (await service.state()).copies] == [("waiting", 0)]
 
 
+@pytest.mark.slow
 async def test_replica_without_capacity_causes_no_writes_until_it_can_start(cluster, monkeypatch):
     node, client = cluster
     probes, probe = asyncio.Queue(), task_runner.TaskRunner._resume_if_startable
@@ -111,6 +112,7 @@ async def test_replica_without_capacity_causes_no_writes_until_it_can_start(clus
 class TestFunctions:
     pytestmark = PYTHON_GUESTS
 
+    @pytest.mark.slow
     async def test_function_state_warns_if_the_account_asked_for_approval_is_not_allowed_to_answer(
         self, cluster
     ):

@@ -36,6 +36,7 @@ def programs_after(monkeypatch):
     return lambda scenario: virtual_time.run(run(scenario))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "release",
     [{"replicas": 1}, {"replicas": 5}, {"replicas": 1, "max_surge": 1}, {"replicas": 1, "where": ["a=b"]}],
@@ -45,6 +46,7 @@ def test_nodes_restore_the_number_of_replicas_without_a_client(programs_after, r
     assert programs_after(lambda service: service.run(b"broken", **release)) == [b"good"] * 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("then", "expected"),
     [
@@ -63,6 +65,7 @@ def test_number_of_replicas_after_a_change_during_a_failing_update(programs_afte
     assert programs_after(scenario) == expected
 
 
+@pytest.mark.slow
 def test_rollback_returns_to_the_number_of_the_last_good_release_whose_repetition_ends_the_report(
     programs_after,
 ):
@@ -80,6 +83,7 @@ def test_rollback_returns_to_the_number_of_the_last_good_release_whose_repetitio
     assert programs_after(scenario) == [b"second"]
 
 
+@pytest.mark.slow
 def test_overtaken_release_fails_and_names_the_newer_one(programs_after):
     async def scenario(service):
         await service.run(b"second")
@@ -91,6 +95,7 @@ def test_overtaken_release_fails_and_names_the_newer_one(programs_after):
     assert programs_after(scenario) == [b"third"] * 3
 
 
+@pytest.mark.slow
 def test_restart_replaces_each_replica_one_at_a_time(programs_after):
     async def scenario(service):
         before = {each.process for each in (await service.state()).replicas}
@@ -103,6 +108,7 @@ def test_restart_replaces_each_replica_one_at_a_time(programs_after):
     assert programs_after(scenario) == [b"good"] * 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("phase", "age", "crashes_again", "seconds"),
     [("ready", 0, True, 20), ("starting", 0, False, 62), ("ready", 3600, False, 0)],
@@ -128,6 +134,7 @@ def test_apply_judges_a_crash_loop_by_the_current_run(monkeypatch, phase, age, c
     assert ("has exited 4 times" if crashes_again else "ready") in virtual_time.run(scenario())
 
 
+@pytest.mark.slow
 def test_apply_fails_if_no_node_matches_a_new_service(programs_after):
     async def scenario(service):
         await (other := Service(service._access, "other")).run(b"other", where=["a=b"])

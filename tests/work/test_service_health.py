@@ -227,6 +227,7 @@ async def test_paused_replica_is_reported_but_not_replaced(cluster, web, app):
     assert await get(address) == 200
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("before", [None, 1])
 async def test_large_program_can_get_the_maximum_number_of_replicas(web, monkeypatch, before):
     monkeypatch.setattr("wetware.work.services.MAX_INLINE_PROGRAM_BYTES", 0)
@@ -245,6 +246,7 @@ async def test_replica_that_never_uses_its_executor_becomes_ready(web):
     assert str(await web.ready()) == "ready"
 
 
+@pytest.mark.slow
 async def test_rollback_returns_to_the_previous_version_or_says_that_there_is_none(cluster, web):
     async def running():
         await web.ready()

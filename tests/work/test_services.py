@@ -28,6 +28,7 @@ async def node(tmp_path, monkeypatch):
         yield node
 
 
+@pytest.mark.slow
 async def test_service_can_be_run_updated_scaled_and_removed(node, monkeypatch):
     wait_until_ready = ReplicaRunner._wait_until_ready
 
@@ -64,6 +65,7 @@ async def test_service_can_be_run_updated_scaled_and_removed(node, monkeypatch):
         await service.state()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", ["update", "readiness timeout"])
 async def test_replica_starts_only_after_its_predecessor_has_exited(node, monkeypatch, cause):
     kill, start, running_at_start = RemoteProcess.kill, ReplicaRunner._start, []
@@ -129,6 +131,7 @@ async def test_update_that_fixes_a_crash_loop_skips_the_backoff(node, monkeypatc
     assert [(copy.ends, copy.why) for copy in (await service.ready()).copies] == [(0, "")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "spec", [{"where": ["zone=nroth"]}, {"secrets": {"TOKEN": "missing"}}, {"limits": {"memory": "1GiB"}}]
 )

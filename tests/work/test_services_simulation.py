@@ -187,6 +187,7 @@ async def _until_done(function, *arguments, **named):
         await asyncio.sleep(0.1)
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(2), quick=1)
 def test_replica_count_recovers_after_node_failures(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))
@@ -230,6 +231,7 @@ async def busy_singleton(monkeypatch, count, seed=0):
             await node.die()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [1, NODES])
 @pytest.mark.parametrize("surged", [False, True], ids=["first slot", "second slot"])
 @pytest.mark.parametrize("command", ["scale", "remove"])

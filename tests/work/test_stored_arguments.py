@@ -75,6 +75,7 @@ async def test_queue_with_malformed_arguments_waits_with_a_reason(tmp_path):
         assert "invalid dirs" in str(state.waiting[0])
 
 
+@pytest.mark.slow
 async def test_stored_source_does_not_reveal_whether_the_node_has_a_file(tmp_path):
     (tmp_path / "there.py").touch()
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:

@@ -85,6 +85,7 @@ async def history(seed, monkeypatch):
     }
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(range(300), quick=1)
 def test_each_scheduled_time_adds_one_job_despite_faults(seed, monkeypatch):
     for name, times in virtual_time.run(history(seed, monkeypatch)).items():

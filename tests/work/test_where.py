@@ -73,8 +73,7 @@ def test_previous_release_can_read_conditions_only_of_services():
 
 
 @pytest.mark.slow
-async def test_work_waits_with_a_reason_only_until_a_node_for_it_joins(cluster, caplog, monkeypatch):
-    monkeypatch.setattr("wetware.work.node.function_step.CANCEL_GRACE_SECONDS", 200)
+async def test_work_waits_with_a_reason_only_until_a_node_for_it_joins(cluster, caplog):
     client, functions = cluster.client, cluster.client.functions
     await (service := await client.service("web")).run(SLEEPER)
     assert "declines work" in caplog.text

@@ -10,7 +10,7 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError
 from wetware.kv.client import Store
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 QUEUE = """
 assert await jobs.add({"good": 1, "bad": 0}) == 2

@@ -58,6 +58,7 @@ def test_account_over_its_quota_can_pause_but_store_nothing_more(before, after, 
 class TestOnANode:
     pytestmark = PYTHON_GUESTS
 
+    @pytest.mark.slow
     async def test_policy_quota_rejects_jobs_until_results_are_removed(self, tmp_path):
         policy = Policy.parse('[login]\npolicy = "allow"\ngrant = "all"\nlimits = { jobs = "8KiB" }')
         where = {"ns": "quota", "runtime": RuntimeDirectory(tmp_path / "run")}

@@ -86,6 +86,7 @@ async def test_key_rotation_deletes_the_blob_encrypted_with_the_old_key(tmp_path
         assert store.cids() == []
 
 
+@pytest.mark.slow
 async def test_only_a_new_value_changes_the_revision(tmp_path):
     async with started(tmp_path, OLD) as (node, cluster, secrets):
 
@@ -112,6 +113,7 @@ async def test_only_a_new_value_changes_the_revision(tmp_path):
         assert await secrets.value(ME, "mail") == "third"
 
 
+@pytest.mark.slow
 async def test_revision_is_right_after_each_write_of_competing_key_rotations(tmp_path, monkeypatch):
     """A node can crash, and `ww apply` can run, between any two of them."""
     async with started(tmp_path, OLD) as (node, _, secrets):
@@ -159,6 +161,7 @@ async def test_invalid_secrets_and_invalid_references_to_them_are_rejected(tmp_p
 class TestWork:
     pytestmark = PYTHON_GUESTS
 
+    @pytest.mark.slow
     async def test_secrets_are_passed_to_jobs_as_environment_variables_and_headers(self, tmp_path):
         """The node's own secret header is not replaced, and the account's leash still applies."""
         leashed = Grant(everything=True, leashes={"http": {"most": 2}})

@@ -24,6 +24,8 @@ from wetware.work.node import job_runner, worker
 from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.worker import Worker
 
+pytestmark = pytest.mark.slow
+
 NODES = 4
 JOBS = 60
 TRIES = 50
@@ -113,7 +115,6 @@ def test_no_job_is_lost_and_each_has_one_result(seed, monkeypatch):
     assert all(done.begun <= TRIES for done in found.values())
 
 
-@pytest.mark.slow
 @pytest.mark.seeds(range(100, 400))
 def test_no_job_is_lost_in_300_simulations(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))

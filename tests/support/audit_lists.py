@@ -3,12 +3,22 @@
 import re
 from pathlib import Path
 
-PAGE = Path(__file__).parents[1] / "AUDITING.md"
+PAGE = Path(__file__).parents[2] / "AUDITING.md"
 
 
-def guarantees():
+def named_tests(text):
+    """Return the names of the test functions and test files in a text."""
+    return set(re.findall(r"\btest_\w+(?:\.py)?", text))
+
+
+def is_named(item, names):
+    """Return whether a case's function or file is among `names`."""
+    return item.originalname in names or item.path.name in names
+
+
+def guarantees(page=PAGE):
     """Return each guarantee as one line, without emphasis and link targets."""
-    text, heading, _ = PAGE.read_text(encoding="utf-8").partition("\n## Memory safety\n")
+    text, heading, _ = page.read_text(encoding="utf-8").partition("\n## Memory safety\n")
     items = re.findall(r"(?m)^- (.*(?:\n+  .*)*)", text)
     assert heading
     assert items

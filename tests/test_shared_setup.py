@@ -1,0 +1,143 @@
+"""What all tests share: forked commands, a file's node, generous timers, and the helper that waits."""
+
+import json
+import re
+import signal
+import subprocess
+import sys
+
+import pytest
+from node_fleet import START, environment
+from small_projects import run_pytest, write_project
+from timers import GENEROUS_SECONDS
+from virtual_time import in_virtual_time
+from waiting import block_until, until
+
+from wetware.sandbox import interpreter, step_runner
+from wetware.sandbox.run import with_default_limits
+
+DESCRIBE = f"""
+import json, os, sys
+is_forked = "wetware.node" in sys.modules
+from wetware.sandbox.step_runner import INTERRUPT_GRACE_SECONDS
+facts = [os.getppid(), os.getcwd(), sys.argv, sys.path, os.environ["WW_DATA"], os.listdir("/proc/self/fd")]
+print(json.dumps([is_forked, INTERRUPT_GRACE_SECONDS, [*facts, input(), sys.stdout.seekable()]]))
+{START}"""
+
+
+def describe(folder, variables=(), **options):
+    """Return whether a command was forked, its grace for interruptions, and what else it has observed."""
+    done = subprocess.run(
+        [sys.executable, "-c", DESCRIBE, "nonsense"],
+        env=environment(folder, **dict(variables)),
+        cwd=folder,
+        input=b"hello",
+        capture_output=True,
+        check=False,
+        **options,
+    )
+    is_forked, grace, facts = json.loads(done.stdout)
+    return is_forked, grace, [done.returncode, done.stderr, *facts]
+
+
+@pytest.mark.slow
+def test_forked_command_differs_from_a_real_one_only_in_imports_and_timers(tmp_path, forker, monkeypatch):
+    monkeypatch.setattr(forker, "is_enabled", True)
+    is_forked, grace, facts = describe(tmp_path)
+    assert (is_forked, grace) == (True, 30)
+    assert describe(tmp_path, start_new_session=True) == (False, 1, facts)
+    assert describe(tmp_path, {"PYTHONHASHSEED": "7"}) == (False, 1, facts)
+
+
+@pytest.mark.slow
+def test_fixture_gives_a_test_real_processes(tmp_path, real_processes):
+    assert describe(tmp_path)[:2] == (False, 1)
+
+
+@pytest.mark.slow
+def test_forked_nodes_have_their_own_identities_and_exit_codes(fleet):
+    one, other = fleet.start_many(2, "--no-multicast")
+    assert (one.peer != other.peer, one.server != other.server) == (True, True)
+    assert (one.stop(), other.stop(signal.SIGKILL)) == (0, -signal.SIGKILL)
+
+
+SHARING = """
+import asyncio, pytest, shared_nodes
+
+shared_nodes.EXIT_SECONDS = 0
+shared_nodes._TESTS = __file__
+nodes = []
+
+class Node:
+    _guests = None
+
+    async def __aenter__(self):
+        self.processes, self.loop = [], asyncio.get_running_loop()
+        nodes.append(self)
+        return self
+
+    async def __aexit__(self, *error):
+        print(f"<closed {nodes.index(self)}>")
+
+    def ps(self):
+        return self.processes
+
+@pytest.fixture
+async def node(shared_node):
+    async with shared_node(Node) as node:
+        assert node.loop is asyncio.get_running_loop()
+        print(f"<{nodes.index(node)}>")
+        yield node
+
+async def forever(): await asyncio.Event().wait()
+
+async def test_first(node): ...
+async def test_fresh(node, fresh_node): ...
+async def test_patching(node, monkeypatch): ...
+async def test_process(node): node.processes.append(1)
+async def test_task(node): node.task = asyncio.create_task(forever())
+async def test_failing(node): assert False
+async def test_last(node): assert node.loop is asyncio.get_running_loop()
+"""
+
+
+@pytest.mark.slow
+def test_node_is_shared_until_a_test_fails_or_leaves_something_behind(tmp_path):
+    write_project(tmp_path, {"test_a.py": SHARING})
+    done = run_pytest(
+        tmp_path,
+        "-p",
+        "pytest_asyncio.plugin",
+        "-p",
+        "shared_nodes",
+        "--asyncio-mode=auto",
+        "-s",
+        "--no-rerun",
+    )
+    events = "0, 1, closed 1, 2, closed 2, 0, closed 0, 3, closed 3, 4, closed 4, 5, closed 5"
+    assert re.findall(r"<((?:closed )?\d)>", done.stdout) == events.split(", ")
+    blamed = re.findall(r"(?m)^(?:FAILED|ERROR) \S*::test_(\w+)", done.stdout)
+    assert blamed == ["process", "task", "failing"]
+
+
+def test_fixture_restores_the_real_timers(real_timers):
+    assert with_default_limits(None).deadline == interpreter.DEFAULT_DEADLINE_SECONDS == 30
+    assert step_runner.INTERRUPT_GRACE_SECONDS == 1
+
+
+def test_timers_are_generous_by_default(generous_timers):
+    assert with_default_limits(None).deadline == interpreter.DEFAULT_DEADLINE_SECONDS > 30
+    assert [name for name, real in generous_timers.items() if real >= GENEROUS_SECONDS[name]] == []
+
+
+@in_virtual_time
+async def test_waiting_returns_the_result_or_reports_the_last_one():
+    numbers = iter(range(9))
+
+    async def read():
+        return next(numbers, "stuck")
+
+    assert block_until(lambda: next(numbers)) == 1
+    assert await until(read, lambda number: number > 3) == 4
+    with pytest.raises(AssertionError, match="waited 2 s in vain; the last result was 'stuck'"):
+        await until(read, lambda _: False, seconds=2)
