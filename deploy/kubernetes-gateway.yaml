@@ -31,7 +31,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: key # as for the nodes
-          image: localhost/wetware:0.3.0
+          image: localhost/wetware:0.4.0
           imagePullPolicy: IfNotPresent
           command:
             - sh
@@ -47,7 +47,7 @@ spec:
             - {name: account, mountPath: /account, readOnly: true}
       containers:
         - name: gateway
-          image: localhost/wetware:0.3.0
+          image: localhost/wetware:0.4.0
           imagePullPolicy: IfNotPresent
           args: ["gateway", "--peer=dns:wetware:7000", "--listen=*:49980", "--behind-proxy", "--domain=sandboxes.example.com", "--metrics=*:9100"]
           env:

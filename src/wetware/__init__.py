@@ -68,7 +68,7 @@ __all__ = [
     "run",
 ]
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 
 _MODULE_BY_NAME = {
     "AsyncSandbox": "api.async_sandbox",

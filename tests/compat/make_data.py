@@ -1,6 +1,6 @@
 """Writes data with one version of wetware, for the tests of all later versions to read.
 
-    python tests/compat/versions.py 11 tests/compat/make_data.py /tmp/data_v11
+    python tests/compat/versions.py 12 tests/compat/make_data.py /tmp/data_v12
 
 Then move the folder to `tests/compat/`. A store records its path, so write it outside your home directory.
 
@@ -25,6 +25,8 @@ The folder will contain:
 - `purged` (since format 11): a node's directory with two purged accounts, each with a pinned blob. The blob
   store has applied only the first purge.
 - `run/routed` (since format 11): an address that a load balancer may still use.
+- `versioned` (since format 12): an embedded node's directory, with work and templates that need 0.3, and the
+  other records that `programs/write_versioned.py` lists.
 - `cache`: one compiled program, of which only the name is valid.
 - `sent`: messages and tokens, as bytes.
 - `programs`: a C program and a Python program with a generated module, both from `ww build`.
@@ -417,6 +419,7 @@ def main(folder):
     expected["restricted"] = make_restricted(folder)
     expected["skipped"] = asyncio.run(make_skipped(folder))
     expected["purged"] = asyncio.run(make_purged(folder))
+    expected["versioned"] = json.loads(run_program(environment(TREE, folder), "write_versioned.py", folder))
     expected["endpoints"] = asyncio.run(make_route(folder / "run"))
     expected["full"] = asyncio.run(make_full_store(folder / "full"))
     (folder / "raft").mkdir()

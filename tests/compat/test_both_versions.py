@@ -21,6 +21,7 @@ from versions import (
     NodeProcess,
     checkout_or_skip,
     environment,
+    formats,
     python_path,
     ww,
 )
@@ -37,7 +38,8 @@ PROGRAMS = Path(__file__).parent / "programs"
 HELLO, SPIN = ROOT / "examples" / "hello.wat", ROOT / "examples" / "spin.wat"
 
 
-@pytest.fixture(scope="module", params=LATEST_FIRST)
+# The previous release is a node in every case, and other files test its clients and its Raft members.
+@pytest.fixture(scope="module", params=formats(always=[11]))
 def trees(request):
     """Provide the source trees of an earlier version and the current one."""
     return {"before": checkout_or_skip(request.param), "today": ROOT}
@@ -100,6 +102,7 @@ def keys_of(value):
     return {*value, *inside}
 
 
+@pytest.mark.parametrize("trees", LATEST_FIRST, indirect=True)
 def test_json_output_keeps_all_earlier_keys(cluster, tmp_path):
     """Runs each command of each version against the same cluster."""
     users, nodes = cluster

@@ -1,15 +1,16 @@
-"""A client of this release controls the guests of a node of the previous one, and the reverse."""
+"""A client of this release controls the guests of a node of an earlier one, and the reverse."""
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from versions import LOOPBACK, PREVIOUS_RELEASE, ROOT, NodeProcess, checkout_or_skip, environment, run_program
+from versions import LOOPBACK, RELEASES, ROOT, NodeProcess, checkout_or_skip, environment, run_program
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(900)]
 
 
+@pytest.mark.parametrize("version", RELEASES)
 @pytest.mark.parametrize("old", ["node", "client"])
-def test_modes_actions_and_variables_work_between_releases(old, tmp_path):
+def test_modes_actions_and_variables_work_between_releases(old, version, tmp_path):
     envs = dict.fromkeys(("node", "client"), environment(ROOT, tmp_path))
-    envs[old] = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path)
+    envs[old] = environment(checkout_or_skip(version), tmp_path)
     with NodeProcess(envs["node"], "--data", tmp_path / "node", *LOOPBACK):
         run_program(envs["client"], "control_guests.py")

@@ -1,6 +1,7 @@
-"""What the previous release does with newer records, and how nodes from before that release are refused."""
+"""What earlier releases do with newer records, and how nodes from before the previous release are refused."""
 
 import asyncio
+import contextlib
 import subprocess
 import sys
 from unittest.mock import AsyncMock
@@ -11,6 +12,7 @@ from memory_cluster import SLEEP
 from versions import (
     LOOPBACK,
     PREVIOUS_RELEASE,
+    RELEASES,
     ROOT,
     START,
     NodeProcess,
@@ -26,7 +28,8 @@ from versions import (
 from wetware import Node
 from wetware.admin.fleet import Fleet
 from wetware.admin.health import ClusterHealth
-from wetware.base.versions import CURRENT_VERSION, OutdatedNodesError
+from wetware.base import plain_data
+from wetware.base.versions import CURRENT_VERSION, OutdatedNodesError, with_version
 from wetware.cli.cluster.checks import CLUSTER_CHECKS
 from wetware.errors import WetwareError
 from wetware.kept.node import ledger
@@ -41,7 +44,7 @@ from wetware.work.node.secret_store import RECORD_PREFIX, Envelope
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
-REMEDIES = "upgrade all nodes to 0.2.0 first, or stop all nodes"
+REMEDIES = "upgrade all nodes to 0.3.0 first, or stop all nodes"
 
 
 def output_of(env, *words):
@@ -57,7 +60,7 @@ async def value_of(jobs, key):
     return result.value
 
 
-async def with_new_features(client):
+async def with_features_of_format_12(client):
     return [
         (await client.jobs("queue")).use("item", isolation="auto"),
         client.functions.start("def f(): return 2", name="f", isolation="auto"),
@@ -71,8 +74,11 @@ async def with_new_features(client):
 
 
 @NEEDS_PYTHON_GUESTS
-async def test_feature_is_refused_through_either_node_until_the_previous_release_has_left(tmp_path):
-    old_env, new_env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path), environment(ROOT, tmp_path)
+@pytest.mark.parametrize("version", RELEASES)
+async def test_feature_is_refused_through_either_node_until_the_release_without_it_has_left(
+    version, tmp_path
+):
+    old_env, new_env = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
     ww(new_env, "whoami", "--id")
     with (
         NodeProcess(old_env, *LOOPBACK) as old,
@@ -84,14 +90,17 @@ async def test_feature_is_refused_through_either_node_until_the_previous_release
                 with pytest.raises(OutdatedNodesError, match=f"magic needs .*upgrade {old.peer}"):
                     await ClientAccess(client).require_version(CURRENT_VERSION, "magic")
         async with client_of(new, tmp_path) as client:
-            for submit in await with_new_features(client):
-                with pytest.raises(WetwareError, match=f"needs wetware 0.3.*upgrade {old.peer}"):
+            for submit in await with_features_of_format_12(client):
+                refusal = pytest.raises(WetwareError, match=f"needs wetware 0.3.*upgrade {old.peer}")
+                with refusal if version < 12 else contextlib.nullcontext():
                     await submit
         assert old.stop() == 0
         new.event("left", peer=old.peer)
         async with client_of(new, tmp_path) as client:
             await ClientAccess(client).require_version(CURRENT_VERSION, "magic")
-            for submit in await with_new_features(client):
+            if version >= 12:  # the work has already been accepted
+                return
+            for submit in await with_features_of_format_12(client):
                 await submit
             await (jobs := await client.jobs("queue")).add({"job": 1})
             assert await value_of(jobs, "job") == 1
@@ -102,8 +111,11 @@ async def test_feature_is_refused_through_either_node_until_the_previous_release
 
 
 @NEEDS_PYTHON_GUESTS
-async def test_previous_release_leaves_alone_each_kind_of_record_that_needs_this_one(tmp_path, monkeypatch):
-    old, new = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path), environment(ROOT, tmp_path)
+@pytest.mark.parametrize("version", RELEASES)
+async def test_earlier_release_leaves_alone_each_kind_of_record_that_needs_this_one(
+    version, tmp_path, monkeypatch
+):
+    old, new = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
     words = *LOOPBACK, "--data", tmp_path / "node"
     ww(new, "cluster", "key", "create")
     ww(new, "whoami", "--id")
@@ -160,7 +172,9 @@ async def test_previous_release_leaves_alone_each_kind_of_record_that_needs_this
                 await client.functions.start("def f(): return 3", name="f")
                 await (await client.service("sleeper")).run(SLEEP)
             await newer.add({"plain": 2})
-            await node.work.put("plain/done/old", b'{"needs":"0.3","record":{"form":1}}')
+            await node.work.put(
+                "plain/done/old", plain_data.encode(with_version({"form": 1}, CURRENT_VERSION))
+            )
             submitted = [item async for item in node.work.items()]
             await plain.add({"later": 0})
             assert await value_of(plain, "later") == 0  # so the node has seen the earlier records
@@ -177,8 +191,11 @@ async def test_previous_release_leaves_alone_each_kind_of_record_that_needs_this
         assert (await (await client.reached()).sandboxes[box].run("x")).value == 42
 
 
-async def test_previous_release_does_not_roll_back_an_update_that_needs_this_one(tmp_path, monkeypatch):
-    env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path)
+@pytest.mark.parametrize("version", RELEASES)
+async def test_earlier_release_does_not_roll_back_an_update_that_needs_this_one(
+    version, tmp_path, monkeypatch
+):
+    env = environment(checkout_or_skip(version), tmp_path)
     ww(env, "cluster", "key", "create")
     ww(env, "whoami", "--id")
     with NodeProcess(env, *LOOPBACK, "--data", tmp_path / "node") as process:
@@ -221,7 +238,7 @@ def test_empty_node_creates_no_store_beside_an_outdated_one_nor_after_it_stops(v
                 until_shown(lambda: output_of(new_env, *words), lambda value: value == "old")
 
 
-@pytest.mark.parametrize("version", [6, pytest.param(10, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize("version", [11, 6, pytest.param(10, marks=pytest.mark.nightly)])
 async def test_outdated_node_gets_no_peering_and_creates_no_store(version, tmp_path):
     old_env, new_env = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
     with NodeProcess(new_env, *LOOPBACK, "--data", tmp_path / "new") as new:

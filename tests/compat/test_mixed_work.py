@@ -53,8 +53,9 @@ def name_server(name, arrivals):
             server.shutdown()
 
 
-@pytest.mark.one_case
-@pytest.mark.parametrize(("entry", "keeper"), [("old", "new"), ("new", "old")])
+@pytest.mark.parametrize(
+    ("entry", "keeper"), [("old", "new"), pytest.param("new", "old", marks=pytest.mark.nightly)]
+)
 async def test_old_and_new_nodes_share_jobs_and_suspended_functions(entry, keeper, tmp_path):
     """Work is submitted through `entry`; `keeper` holds the store, and finishes the functions."""
     envs = {
@@ -95,8 +96,7 @@ async def test_old_and_new_nodes_share_jobs_and_suspended_functions(entry, keepe
         }
 
 
-@pytest.mark.one_case
-@pytest.mark.parametrize("client", ["old", "new"])
+@pytest.mark.parametrize("client", ["old", pytest.param("new", marks=pytest.mark.nightly)])
 def test_service_moves_between_old_and_new_nodes(client, tmp_path):
     envs = {
         "old": environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path),

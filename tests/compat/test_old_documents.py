@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from versions import LATEST_FIRST, ROOT, START, TIMEOUT_SECONDS, checkout_or_skip, environment, ww
+from versions import LATEST_FIRST, ROOT, START, TIMEOUT_SECONDS, checkout_or_skip, environment, formats, ww
 
 pytestmark = pytest.mark.slow
 RUNNABLE = re.compile(r"^```(python|sh) run\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -20,7 +20,7 @@ QUIET = ["-W", "error", "-W", "ignore::DeprecationWarning"]
 OFFLINE = ("dial tcp", "lookup ", "module lookup disabled")
 
 
-@pytest.fixture(scope="module", params=LATEST_FIRST)
+@pytest.fixture(scope="module", params=formats(always=[11]))
 def before(request):
     """Provide the checkout of an earlier version."""
     return checkout_or_skip(request.param)
@@ -60,6 +60,7 @@ def documented_programs(tree: Path) -> list[tuple[str, str]]:
     return [block for text in texts for block in RUNNABLE.findall(text)]
 
 
+@pytest.mark.parametrize("before", LATEST_FIRST, indirect=True)
 @pytest.mark.parametrize("blocks", ["changed", pytest.param("all", marks=pytest.mark.nightly)])
 def test_programs_documented_in_earlier_versions_still_run(before, run, blocks):
     found = documented_programs(before)

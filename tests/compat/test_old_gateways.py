@@ -1,4 +1,4 @@
-"""`/run_code` between an old gateway and a current node, and the reverse for the previous release."""
+"""`/run_code` between an old gateway and a current node, and the reverse for earlier releases."""
 
 import base64
 import json
@@ -6,7 +6,7 @@ import json
 import httpx2
 import pytest
 from gateways import gateway_process
-from versions import LOOPBACK, PREVIOUS_RELEASE, ROOT, NodeProcess, checkout_or_skip, environment, ww
+from versions import LOOPBACK, RELEASES, ROOT, NodeProcess, checkout_or_skip, environment, ww
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -14,7 +14,8 @@ CODE = "print(input(), open('a').read()); open('b', 'w').write('b'); 'x' * 20_00
 
 
 @pytest.mark.parametrize(
-    ("old", "version"), [("node", PREVIOUS_RELEASE), pytest.param("gateway", 9, marks=pytest.mark.nightly)]
+    ("old", "version"),
+    [*(("node", each) for each in RELEASES), pytest.param("gateway", 9, marks=pytest.mark.nightly)],
 )
 def test_script_runs_between_an_old_and_a_current_process(version, old, tmp_path):
     envs = dict.fromkeys(("node", "gateway"), environment(ROOT, tmp_path))

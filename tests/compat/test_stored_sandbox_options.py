@@ -1,9 +1,8 @@
-"""The options of kept sandboxes in a data directory that format 9 and the current version open in turn."""
+"""The options of kept sandboxes in a data directory that an earlier and the current version open in turn."""
 
 import pytest
 from versions import (
     LOOPBACK,
-    PREVIOUS_RELEASE,
     ROOT,
     NodeProcess,
     checkout_or_skip,
@@ -21,11 +20,8 @@ TEMPLATE = 'accounts = "all"\nisolation = "shared"\nenv = { MODE = "template" }\
 PRINT_MODE = ["python", "-c", "import os; print(os.environ['MODE'], end='')"]
 
 
-@pytest.mark.nightly
 @pytest.mark.parametrize("version", formats(first=9, last=9))
-async def test_old_node_cannot_start_a_sandbox_without_internet_and_its_own_keep_their_rule(
-    version, tmp_path
-):
+async def test_old_node_cannot_start_a_sandbox_without_internet(version, tmp_path):
     old_env, new_env = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
     words, env = ["--data", tmp_path / "node", *LOOPBACK], {"MODE": "client"}
     (template := tmp_path / "template.toml").write_text(TEMPLATE)
@@ -45,7 +41,6 @@ async def test_old_node_cannot_start_a_sandbox_without_internet_and_its_own_keep
             for request in box.run("1"), box.files.read("f"), box.fork(), sandboxes.create(internet=False):
                 with pytest.raises(WetwareError, match="without internet, which needs a newer node"):
                     await request
-            earlier = await sandboxes.create(env=env)
         assert node.stop() == 0
 
     with NodeProcess(new_env, *words) as node:
@@ -53,15 +48,29 @@ async def test_old_node_cannot_start_a_sandbox_without_internet_and_its_own_keep
             sandboxes = (await client.reached()).sandboxes
             box = sandboxes[offline.id]
             assert (await box.files.read("f"), (await box.info()).internet) == (b"kept", False)
-            modes = [
-                (await sandboxes[each.id].commands.run(PRINT_MODE)).stdout for each in (offline, earlier)
-            ]
-            assert modes == ["client", "template"]
+            assert (await box.commands.run(PRINT_MODE)).stdout == "client"
         assert node.stop() == 0
 
 
-async def test_previous_release_preserves_a_key_and_its_fork_does_not_show_it(tmp_path):
-    old_env, new_env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path), environment(ROOT, tmp_path)
+@pytest.mark.nightly  # it builds the interpreter of format 9
+async def test_template_still_overrides_the_variables_of_a_sandbox_of_format_9(tmp_path):
+    old_env, words = environment(checkout_or_skip(9), tmp_path), ["--data", tmp_path / "node", *LOOPBACK]
+    (template := tmp_path / "template.toml").write_text(TEMPLATE)
+    with NodeProcess(old_env, *words) as node:
+        ww(old_env, "template", "set", "default", template)
+        async with client_of(node, tmp_path) as client:
+            earlier = await (await client.reached()).sandboxes.create(env={"MODE": "client"})
+        assert node.stop() == 0
+
+    with NodeProcess(environment(ROOT, tmp_path), *words) as node:
+        async with client_of(node, tmp_path) as client:
+            box = (await client.reached()).sandboxes[earlier.id]
+            assert (await box.commands.run(PRINT_MODE)).stdout == "template"
+        assert node.stop() == 0
+
+
+async def test_format_11_preserves_a_key_and_its_fork_does_not_show_it(tmp_path):
+    old_env, new_env = environment(checkout_or_skip(11), tmp_path), environment(ROOT, tmp_path)
     words = ["--data", tmp_path / "node", *LOOPBACK]
     ww(old_env, "run", "-", stdin=b"pass")  # builds its interpreter
     with NodeProcess(new_env, *words) as node:

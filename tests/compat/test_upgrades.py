@@ -74,8 +74,9 @@ async def check_old_work(client, addresses, sandboxes):
 
 
 @pytest.mark.nightly
-async def test_stopped_cluster_of_the_first_release_starts_with_all_its_work_and_sandboxes(start, tmp_path):
-    _, written = start_old_cluster(6, start, tmp_path)
+@pytest.mark.parametrize("version", [11, 6])
+async def test_stopped_outdated_cluster_starts_with_all_its_work_and_sandboxes(version, start, tmp_path):
+    _, written = start_old_cluster(version, start, tmp_path)
     ww(environment(ROOT, tmp_path), "stop", "--all")
     nodes = [start(ROOT, number) for number in range(3)]
     async with client_of(nodes[0], tmp_path) as client:

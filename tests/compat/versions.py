@@ -38,8 +38,11 @@ FORMATS = {
     9: "38a13816",
     10: "48373243",
     11: "cbd02977",
+    12: "b772ed28",
 }
-PREVIOUS_RELEASE = 11
+RELEASES = [12, 11]
+"""The formats of 0.3.0 and 0.2.0, whose code runs in the tests of every change."""
+PREVIOUS_RELEASE = 12
 """The only format whose nodes can run in a cluster with current ones."""
 WORK_FORMATS = [version for version in FORMATS if version >= 4]
 """The formats that have jobs, services, durable functions and secrets."""
@@ -53,15 +56,16 @@ TIMEOUT_SECONDS = 60.0
 """Seconds after which a wait fails."""
 
 
-def formats(*, first=1, last=None):
-    """Return test parameters: the integration suite tests the last format, the nightly suite all of them.
+def formats(*, first=1, last=None, always=None):
+    """Return formats as test parameters. Those that are not in `always` are marked `nightly`.
 
+    `always` defaults to `last` if that is given, and otherwise to `RELEASES`.
     A test of a feature that older versions lack must give `last`, or a new format would change its meaning.
     """
-    last = last or max(FORMATS)
+    always = always or ([last] if last else RELEASES)
     return [
-        pytest.param(version, marks=() if version == last else pytest.mark.nightly)
-        for version in range(last, first - 1, -1)
+        pytest.param(version, marks=() if version in always else pytest.mark.nightly)
+        for version in range(last or max(FORMATS), first - 1, -1)
     ]
 
 
@@ -88,12 +92,12 @@ def atomic_directory(target):
 
 
 def checkout(version):
-    """Return the source tree of a format, unpacked once into `build/`."""
+    """Return the source tree of a format, unpacked once into `build/`, without its recorded data."""
     commit = FORMATS[version]
     place = ROOT / "build" / "versions" / commit
     if not place.exists():
         packed = subprocess.run(
-            ["git", "-C", str(ROOT), "archive", "--format=zip", commit],
+            ["git", "-C", str(ROOT), "archive", "--format=zip", "-0", commit, ":!tests/compat"],
             capture_output=True,
             timeout=TIMEOUT_SECONDS,
             check=False,
@@ -156,6 +160,7 @@ def environment(tree, folder, **changes):
     return {
         **kept,
         "PYTHONPATH": python_path(tree),
+        "PYTHONDONTWRITEBYTECODE": "",  # or each process would compile the tree again
         "NO_COLOR": "1",
         "WW_CACHE": os.environ.get("WW_CACHE", str(ROOT / "build" / "cache")),
         "WW_RUNTIME": str(folder / "run"),
@@ -228,8 +233,8 @@ def client_of(node, folder):
 
 
 @contextlib.asynccontextmanager
-async def opened(folder, name):
-    """Start a node on a restored directory, and connect with the stored account."""
+async def opened(folder, name, **options):
+    """Start a node on a restored directory, and connect with the stored account. `Cluster` gets `options`."""
     from wetware import Cluster, Node, connect
     from wetware.cluster.keys.key_file import load_key
     from wetware.cluster.keys.key_paths import load_ring
@@ -237,7 +242,7 @@ async def opened(folder, name):
 
     ring, runtime = load_ring(folder / "home" / "cluster.key"), RuntimeDirectory(folder / "run")
     node_key, account = load_key(folder / name / "node.key"), load_key(folder / "home" / "account.key")
-    options = {"listen": "127.0.0.1:0", "multicast": False, "ring": ring, "runtime": runtime}
+    options |= {"listen": "127.0.0.1:0", "multicast": False, "ring": ring, "runtime": runtime}
     async with (
         Node(data=folder / name) as node,
         Cluster(node, key=node_key, **options),

@@ -12,7 +12,7 @@ from wetware import Node
 from wetware.admin.command_error import CommandError
 from wetware.admin.fleet import Fleet
 from wetware.admin.nodes import NodeRow
-from wetware.base.versions import PREVIOUS_VERSION, Version
+from wetware.base.versions import UNMARKED_VERSION, Version
 from wetware.cli.apply.application_file import ApplicationFile
 from wetware.cli.apply.deployment import Deployment
 from wetware.cli.cluster.node_selection import choose_nodes
@@ -62,14 +62,14 @@ def test_invalid_conditions_are_refused(where):
         stored_conditions(where)
 
 
-def test_previous_release_can_read_conditions_only_of_services():
+def test_conditions_need_a_version_except_in_services():
     function = FunctionDefinition(where=["a=b"])
     task = new_execution(function, 1.0).with_current_runtime()
     assert Function.read(task.content()).where == ["a=b"]
     for record in function, task, QueueConfig(where=["a=b"]):
         assert needed_version(record.content()) == Version(0, 3)
     for record in replicas.Version(where=["a=b"]), new_execution(FunctionDefinition(), 1.0), QueueConfig():
-        assert needed_version(record.content()) == PREVIOUS_VERSION
+        assert needed_version(record.content()) == UNMARKED_VERSION
 
 
 @pytest.mark.slow

@@ -20,8 +20,8 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-__all__ = ["CURRENT_VERSION", "PREVIOUS_VERSION", "OutdatedNodesError", "TooNewError", "Version"]
-__all__ += ["describe_outdated", "name_nodes", "readable_fields", "with_version"]
+__all__ = ["CURRENT_VERSION", "PREVIOUS_VERSION", "UNMARKED_VERSION", "OutdatedNodesError", "TooNewError"]
+__all__ += ["Version", "describe_outdated", "name_nodes", "readable_fields", "with_version"]
 
 T = TypeVar("T")
 
@@ -45,8 +45,11 @@ class Version(NamedTuple):
 
 
 CURRENT_VERSION: Final = Version(*map(int, __version__.split(".")[:2]))
-PREVIOUS_VERSION: Final = Version(0, 2)
+PREVIOUS_VERSION: Final = Version(0, 3)
 """The oldest version whose nodes can run in a cluster with this one."""
+UNMARKED_VERSION: Final = Version(0, 2)
+"""The version that a record without `needs` requires. A release does not raise it: an outdated node can still
+reach records in etcd, or through a node that accepts it, and a client can still connect to it."""
 
 
 class OutdatedNodesError(LocalError):

@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
 from wetware.base import plain_data
-from wetware.base.versions import PREVIOUS_VERSION, OutdatedNodesError, Version
+from wetware.base.versions import UNMARKED_VERSION, OutdatedNodesError, Version
 from wetware.capnp.rpc.exceptions import CallError, UnimplementedError
 from wetware.errors import LocalError
 from wetware.kv.client import Store
@@ -82,7 +82,7 @@ async def require_version(node: NodeSession, needs: Version, feature: str) -> No
     """Call `StoreService.require_version` through a session."""
     from wetware.schema.accounts_capnp import Accounts
 
-    if needs <= PREVIOUS_VERSION:
+    if needs <= UNMARKED_VERSION:
         return
     check_node_provides(node.session, "accounts")
     accounts = node.session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability
@@ -124,7 +124,7 @@ class VersionedStore(Store):
         lease: HeldLease | None,
         blobs: Collection[BlobCid | str],
     ) -> Committed:
-        confirmed = PREVIOUS_VERSION
+        confirmed = UNMARKED_VERSION
         for key, value in values.items():
             if (needs := needed_version(value)) > confirmed:
                 stored = await self.get(key)

@@ -4,7 +4,7 @@ Invariants:
 
 1. The cluster's version is the lowest among the running members to which the policy grants `peering`. Any
    holder of the cluster key can send a heartbeat, so other members cannot hold a feature back.
-2. A feature of the previous release is never refused for the cluster's version.
+2. A feature of 0.2.0 is never refused for the cluster's version. A later one is, even for an outdated member.
 3. A member from before the previous release is *outdated*, and gets neither peering nor the store.
 
 Tests: `tests/cluster/test_versions.py`.
@@ -15,7 +15,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware import __version__
-from wetware.base.versions import CURRENT_VERSION, PREVIOUS_VERSION, OutdatedNodesError, Version, name_nodes
+from wetware.base.versions import (
+    CURRENT_VERSION,
+    PREVIOUS_VERSION,
+    UNMARKED_VERSION,
+    OutdatedNodesError,
+    Version,
+    name_nodes,
+)
 from wetware.cluster.core.heartbeat import Reach
 
 if TYPE_CHECKING:
@@ -54,5 +61,5 @@ def is_outdated(beat: Heartbeat) -> bool:
 def check_cluster_version(members: Iterable[Heartbeat], needs: Version, feature: str) -> None:
     """Raise `OutdatedNodesError` if any of these members with `peering` is too old for a feature."""
     older = [beat.peer.text for beat in members if version_of(beat.meta, beat.reach.value) < needs]
-    if older and needs > PREVIOUS_VERSION:
+    if older and needs > UNMARKED_VERSION:
         raise OutdatedNodesError(f"{feature} needs wetware {needs} on all nodes: upgrade {name_nodes(older)}")

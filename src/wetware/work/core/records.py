@@ -36,7 +36,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
 from wetware.base import plain_data
 from wetware.base.versions import (
     CURRENT_VERSION,
-    PREVIOUS_VERSION,
+    UNMARKED_VERSION,
     TooNewError,
     Version,
     readable_fields,
@@ -169,7 +169,7 @@ def version_for_spec(spec: Mapping[str, object]) -> Version | None:
 def needed_version(content: bytes) -> Version:
     """Return the version that an encoded record or result needs, without decoding it."""
     found = _VERSIONED_RECORD.match(content)
-    return Version(int(found[1]), int(found[2])) if found else PREVIOUS_VERSION
+    return Version(int(found[1]), int(found[2])) if found else UNMARKED_VERSION
 
 
 def check_not_too_new(*items: Item | None) -> None:
