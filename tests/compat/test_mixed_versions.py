@@ -230,6 +230,8 @@ def test_empty_node_creates_no_store_beside_an_outdated_one_nor_after_it_stops(v
                 assert REMEDIES in output_of(new_env, *words, "--peer", new.address), words
             assert "may lack 'peering'" in output_of(new_env, "ls", "--peer", new.address)
             assert REMEDIES in new.event("warning")["message"]
+            # Until its next heartbeat, the old node announces an empty store.
+            until_shown((tmp_path / "new" / "store.known").exists, bool)
             ww(new_env, "stop", old.peer)
             new.event("left", peer=old.peer)
             assert "no node with a replica" in output_of(new_env, "kv", "put", "key", "new")

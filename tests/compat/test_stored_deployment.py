@@ -182,7 +182,7 @@ async def test_kept_sandboxes_wake_with_their_variables_and_files(version, tmp_p
         with NodeProcess(environment(ROOT, tmp_path), *words) as node:
             async with client_of(node, tmp_path) as client:
                 sandboxes = (await client.reached()).sandboxes
-                listed = {info.id: vars(info) for info in await sandboxes.list()}
+                listed = {info.id: json.loads(json.dumps(vars(info))) for info in await sandboxes.list()}
                 assert listed.keys() == {info["id"] for info in written.values()}
                 if visit == 1:
                     assert written["paused"].items() <= listed[written["paused"]["id"]].items()
