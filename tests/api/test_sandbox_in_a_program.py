@@ -145,7 +145,7 @@ def test_named_sandbox_that_is_left_open_is_saved_at_exit_and_survives_ctrl_c(tm
     assert output_of("print(Sandbox(name='ada').run('print(x)').stdout)", tmp_path) == "42\n\n"
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 def test_named_sandbox_of_a_killed_program_reports_its_loss_once(tmp_path):
     source = """
         import os
@@ -213,7 +213,7 @@ def test_deleting_a_named_session_leaves_that_of_another_account(cluster):
         box.kill()
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [None, "s"])
 async def test_sandbox_continues_on_the_node_to_which_its_client_has_moved(tmp_path, name):
     async with kept_cluster(tmp_path, 2) as nodes:

@@ -7,6 +7,7 @@ import random
 import pytest
 from virtual_time import in_virtual_time
 
+from wetware.base.stopwatch import Stopwatch
 from wetware.errors import LimitError, NodeStoppingError
 from wetware.host import memory_pressure, run_gate
 from wetware.host.run_clock import RunClock
@@ -184,6 +185,18 @@ async def test_wait_for_a_core_does_not_count_up_to_a_cap(sleep, share, limit, e
         await asyncio.wait([expired], timeout=sleep)
         process.wants_core, process.since = True, now()
         assert ((await expired).which, now() - began) == (limit, pytest.approx(elapsed, rel=0.03))
+
+
+@pytest.mark.parametrize(("share", "elapsed"), [(0, 23), (0.5, 6), (1, 3)])
+@in_virtual_time
+async def test_only_cpu_time_counts_while_a_call_awaits_approval(monkeypatch, share, elapsed):
+    approval, expired, began = Stopwatch(now), asyncio.Future(), now()
+    monkeypatch.setattr("wetware.host.run_clock.deciding", lambda _: [approval])
+    with contextlib.closing(RunClock(FakeProcess(wants_core=share > 0, share=share), 3, expired.set_result)):
+        approval.start()
+        await asyncio.wait([expired], timeout=20)
+        approval.stop()
+        assert ((await expired).which, now() - began) == ("deadline", pytest.approx(elapsed, rel=0.03))
 
 
 @in_virtual_time

@@ -34,6 +34,31 @@ def test_session_is_idle_only_after_its_last_request(saving, action):
     assert life.next_deadline(QUIET) == 521.0
 
 
+@pytest.mark.parametrize(
+    ("events", "overlaps"),
+    [
+        ("request reply snapshot stored", False),
+        ("request snapshot reply stored", True),
+        ("request snapshot stored reply", True),
+        ("snapshot request reply stored", True),
+        ("snapshot request stored reply", True),
+    ],
+)
+def test_session_is_saved_again_only_if_a_request_has_overlapped_its_save(events, overlaps):
+    life = Lifecycle(Saving.CHECKPOINTS, math.inf, 0.0)
+    for now, event in enumerate(events.split()):
+        match event:
+            case "request":
+                life.begin_use(now)
+            case "reply":
+                life.end_use(now)
+            case "snapshot":
+                save = life.begin_save(now)
+            case "stored":
+                life.saved(save, now)
+    assert life.is_save_due(1000.0, QUIET) == overlaps
+
+
 def test_files_of_an_unnamed_session_expire_and_one_loss_says_so():
     life = after_crash(Saving.NEVER, Rescue.KEPT)
     assert life.next_action(10.0, QUIET) is Action.EXPIRE
