@@ -4,6 +4,7 @@ The first tenant also starts a node of its own, which must get none of the other
 """
 
 import asyncio
+import contextlib
 import itertools
 import os
 import stat
@@ -35,6 +36,14 @@ limits = {{ processes = 500, memory = "64MiB", cpu = "1s", deadline = "20s" }}
 """
 
 
+def short_inputs():
+    """Return snippets and programs that reach their limits soon."""
+    names = "heap", "output", "spin", "hard links", "pipes", "threads", "special mode bits"
+    snippets = {name: greedy_programs.SNIPPETS[name] for name in names}
+    snippets["call"] = "await save([{'a': 1}] * 1000)"
+    return snippets, {"instances": greedy_programs._many_instances()}
+
+
 def memory_of(node, field):
     lines = Path(f"/proc/{node.process.pid}/status").read_text().splitlines()
     return next(int(line.split()[1]) << 10 for line in lines if line.startswith(field))
@@ -50,11 +59,11 @@ async def job_latency(jobs, number):
     return latency
 
 
-async def repeat(start, inputs, outcomes):
-    """Try all inputs in turn, at least twice, until the time is over."""
-    end = time.monotonic() + SECONDS
+async def repeat(start, inputs, outcomes, is_soak):
+    """Try all inputs in turn: once, or in a soak at least twice and until the time is over."""
+    rounds, end = (2, time.monotonic() + SECONDS) if is_soak else (1, 0)
     for attempt, name in enumerate(itertools.cycle(inputs)):
-        if attempt >= 2 * len(inputs) and time.monotonic() > end:
+        if attempt >= rounds * len(inputs) and time.monotonic() > end:
             return
         try:
             outcomes[name].append(str(await start(inputs[name])))
@@ -76,14 +85,19 @@ async def check_nested_volume_is_refused(target):
         await target.run("open('/work/./many/0', 'w')", dirs={"/work": "work", "/work/many": inner})
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 @pytest.mark.timeout(SECONDS + 900)
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_jobs_finish_and_the_node_stays_small_beside_a_hostile_tenant(fleet, isolation, capsys):
+@pytest.mark.parametrize(
+    "is_soak", [False, pytest.param(True, marks=pytest.mark.nightly)], ids=["short", "soak"]
+)
+async def test_jobs_finish_and_the_node_stays_small_beside_a_hostile_tenant(
+    fleet, isolation, is_soak, capsys
+):
     hostile, ordinary, policy = ephemeral_key(), ephemeral_key(), fleet.folder / "policy.toml"
     policy.write_text(POLICY.format(isolation=isolation, hostile=hostile.peer))
-    programs = greedy_programs.programs()
+    snippets, programs = (greedy_programs.SNIPPETS, greedy_programs.programs()) if is_soak else short_inputs()
     fleet.patch(f"import wetware.host.executor as e; e.default_node_memory_limit = lambda: {MAX_NODE_MEMORY}")
     options = ["--compile-time", "5s", "--compile-memory", "512MiB", "--connect", "unused.test:1=127.0.0.1:1"]
     greedy_programs.fill_volume(volume := fleet.folder / "volume")
@@ -119,23 +133,23 @@ async def test_jobs_finish_and_the_node_stays_small_beside_a_hostile_tenant(flee
         await check_nested_volume_is_refused(target)
         await jobs.use("item + 1")
         await job_latency(jobs, next(numbers))  # loads the interpreter
-        quiet = [await job_latency(jobs, next(numbers)) for _ in range(QUIET_JOBS)]
+        quiet = [await job_latency(jobs, next(numbers)) for _ in range(QUIET_JOBS if is_soak else 2)]
         before, busy, outcomes = memory_of(node, "VmRSS"), [], defaultdict(list)
         Path(f"/proc/{node.process.pid}/clear_refs").write_text("5")  # noqa: ASYNC240 - resets the peak
         async with asyncio.TaskGroup() as tasks:
             loops = [
-                tasks.create_task(repeat(run, greedy_programs.SNIPPETS, outcomes)),
-                tasks.create_task(repeat(spawn, programs, outcomes)),
+                tasks.create_task(repeat(run, snippets, outcomes, is_soak)),
+                tasks.create_task(repeat(spawn, programs, outcomes, is_soak)),
             ]
             tasks.create_task(use_pool(customer.pool(), loops))
-            while not all(loop.done() for loop in loops):
+            while len(busy) < 2 or not all(loop.done() for loop in loops):  # quantiles need two
                 busy.append(await job_latency(jobs, next(numbers)))
                 await asyncio.sleep(0.05)
         growth, left = memory_of(node, "VmHWM") - before, await target.ps()
     async with login(hostile, stranger) as spy:
         assert not await (await spy.reached()).ended()
 
-    with capsys.disabled():
+    with capsys.disabled() if is_soak else contextlib.nullcontext():
         print(f"\n{isolation}: the node's peak grew by {growth >> 20} MiB; calls had {saved[:6]} rows")
         for name, times in (("quiet", quiet), ("beside the hostile tenant", busy)):
             p50, p99 = (1000 * statistics.quantiles(times, n=100)[index] for index in (49, 98))
@@ -148,7 +162,9 @@ async def test_jobs_finish_and_the_node_stays_small_beside_a_hostile_tenant(flee
     assert (volume / "many").stat().st_mode & stat.S_ISVTX
     assert not (volume / "setuid").stat().st_mode & (stat.S_ISUID | stat.S_ISGID)
     # A snippet that was refused would have tested nothing.
-    assert not [seen for name in greedy_programs.SNIPPETS for seen in outcomes[name] if "refused:" in seen]
+    assert not [seen for name in snippets for seen in outcomes[name] if "refused:" in seen]
+    for name in "heap", "output", "spin", "instances":
+        assert any("limit" in seen for seen in outcomes[name]), outcomes[name]
     assert node.stop() == 0
     node.event("stopped")
     node.close()

@@ -33,13 +33,20 @@ async def main():
 asyncio.run(main())
 """
 ANSWER = """
-import asyncio, wetware
+import asyncio, os, sys, wetware
 from wetware.errors import BrokenError, LocalError
+
+def is_held_back(name, question):
+    # However fast the machine is, some functions must outlive each kill.
+    past_kills, all_kills = len(os.listdir(sys.argv[1])), int(sys.argv[2])
+    return question == "number 4" and past_kills < int(name[1:]) % (all_kills + 1)
 
 async def answer_all(functions):
     states = [state async for state in functions.states()]
     for state in states:
-        for address in state.asks or ():
+        for address, (_, question) in (state.asks or {}).items():
+            if is_held_back(state.name, question):
+                continue
             try:
                 await functions.answer(address, 10)
             except LocalError:  # the answer to this call was lost with a node
@@ -48,6 +55,7 @@ async def answer_all(functions):
 
 async def main():
     async with wetware.connect() as client:
+        print("connected", flush=True)
         while True:
             try:
                 if await answer_all(client.functions):
@@ -74,28 +82,44 @@ def run(fleet, program, cap=WAIT_SECONDS):
     return done.stdout.splitlines()
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 @pytest.mark.timeout(2400)
-@pytest.mark.parametrize(("count", "pause"), [(20, 2), (200, 15)])
-def test_no_function_is_lost_when_nodes_are_killed(fleet, count, pause):
-    """Each of three nodes is killed and restarted. The client knows only the first node."""
+@pytest.mark.parametrize(
+    ("count", "kills", "pause"),
+    [
+        (4, 1, 1),
+        pytest.param(20, 3, 2, marks=pytest.mark.nightly),
+        pytest.param(200, 3, 15, marks=pytest.mark.nightly),
+    ],
+)
+def test_no_function_is_lost_when_nodes_are_killed(fleet, count, kills, pause):
+    """Up to three nodes are killed and restarted in turn. The client knows only the first node."""
     places = [str(fleet.folder / f"node{number}") for number in range(3)]
     nodes = [fleet.start("--data", place) for place in places]
     run(fleet, START.format(count=count, waits=5), cap=300)
     fleet.meet(nodes)
     program = fleet.folder / "answer.py"
     program.write_text(ANSWER)
-    answering = subprocess.Popen([sys.executable, program], env=fleet.env, stdout=subprocess.PIPE, text=True)
-    for at, place in enumerate(places):
-        time.sleep(pause)
-        nodes[at].kill()
-        time.sleep(5)
-        nodes[at] = fleet.start("--data", place)
-    found = dict(line.split(" ", 1) for line in answering.communicate(timeout=1800)[0].splitlines())
+    (killed := fleet.folder / "kills").mkdir()
+    command = [sys.executable, program, killed, str(kills)]
+    with subprocess.Popen(command, env=fleet.env, stdout=subprocess.PIPE, text=True) as answering:
+        try:
+            assert answering.stdout.readline() == "connected\n"
+            for at, place in enumerate(places[:kills]):
+                time.sleep(pause)
+                nodes[at].kill()
+                assert answering.poll() is None, "the client has ended before the last kill"
+                (killed / str(at)).touch()
+                time.sleep(5)
+                nodes[at] = fleet.start("--data", place)
+            output, _ = answering.communicate(timeout=1800)
+        finally:
+            answering.kill()
+    found = dict(line.split(" ", 1) for line in output.splitlines())
     assert found == {f"f{number}": f"{1000 * number + 32} exited with code 0" for number in range(count)}
     fleet.meet(nodes)  # the last node has no quorum until it has found the others
-    shown = json.loads(fleet.ww("work", "logs", "functions", "f7", "--json", code=0).stdout)
-    assert shown["stdout"] == "added 7000\n"
+    shown = json.loads(fleet.ww("work", "logs", "functions", "f3", "--json", code=0).stdout)
+    assert shown["stdout"] == "added 3000\n"
 
 
 @pytest.mark.nightly

@@ -22,12 +22,31 @@ def nodes_of(fleet, name):
     return {copy["process"].partition("@")[2] for copy in service(fleet, name)["copies"]}
 
 
-@pytest.mark.nightly
-def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
-    program = tmp_path / "wait.py"
-    program.write_text("import os, time\nprint(os.environ['WW_COPY'], flush=True)\ntime.sleep(9999)\n")
+def check_rollback_and_removal(fleet, tmp_path):
     broken = tmp_path / "broken.py"
     broken.write_text("raise SystemExit('not today')\n")
+    failed = fleet.ww("service", "update", "waiters", str(broken), code=1)
+    assert b"rolled back: exited with code 1" in failed.stderr
+    assert b"not today" in failed.stderr
+    block_until(lambda: service(fleet, "waiters")["ready"] == 3)
+    fleet.ww("service", "run", "broken", "--detach", str(broken), code=0)
+    block_until(lambda: b"service broken: replica 0 has exited" in fleet.ww("ps", code=0).stderr)
+    assert b"nobody" in fleet.ww("service", "rm", "waiters", "broken", "nobody", code=127).stderr
+    block_until(lambda: not json.loads(fleet.ww("ps", "--json", code=0).stdout)["processes"])
+
+
+@pytest.mark.parametrize(
+    ("signals", "rolls_back"),
+    [
+        pytest.param([signal.SIGKILL], False, id="killed"),
+        pytest.param(
+            [signal.SIGKILL, signal.SIGSTOP], True, id="killed-and-frozen", marks=pytest.mark.nightly
+        ),
+    ],
+)
+def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path, signals, rolls_back):
+    program = tmp_path / "wait.py"
+    program.write_text("import os, time\nprint(os.environ['WW_COPY'], flush=True)\ntime.sleep(9999)\n")
     places = [str(fleet.folder / f"node{number}") for number in range(3)]
     nodes = [fleet.start("--data", place) for place in places]
     fleet.meet(nodes)
@@ -40,8 +59,9 @@ def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
     block_until(lambda: sorted(fleet.ww("service", "logs", "waiters", code=0).stdout.splitlines()) == lines)
 
     wait_for_three_voters(fleet, nodes[0])
-    for how in (signal.SIGKILL, signal.SIGSTOP):
-        at = next(at for at, node in enumerate(nodes) if node.peer in nodes_of(fleet, "waiters"))
+    for how in signals:
+        used = block_until(lambda: nodes_of(fleet, "waiters"))
+        at = next(at for at, node in enumerate(nodes) if node.peer in used)
         gone = nodes[at].peer
         nodes[at].process.send_signal(how)
         block_until(lambda gone=gone: gone not in nodes_of(fleet, "waiters"))
@@ -53,11 +73,5 @@ def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
         for node in nodes:  # the next command may connect to any of them
             wait_for_three_voters(fleet, node)
 
-    failed = fleet.ww("service", "update", "waiters", str(broken), code=1)
-    assert b"rolled back: exited with code 1" in failed.stderr
-    assert b"not today" in failed.stderr
-    block_until(lambda: service(fleet, "waiters")["ready"] == 3)
-    fleet.ww("service", "run", "broken", "--detach", str(broken), code=0)
-    block_until(lambda: b"service broken: replica 0 has exited" in fleet.ww("ps", code=0).stderr)
-    assert b"nobody" in fleet.ww("service", "rm", "waiters", "broken", "nobody", code=127).stderr
-    block_until(lambda: not json.loads(fleet.ww("ps", "--json", code=0).stdout)["processes"])
+    if rolls_back:
+        check_rollback_and_removal(fleet, tmp_path)

@@ -1,6 +1,6 @@
 """Random histories of kept sandboxes on real nodes, compared with `sandbox_model.py`.
 
-A seed shuffles a fixed list of steps, so every history has each kind. A failed test prints its steps.
+A seed shuffles a fixed list of steps, so none is left to chance. A failed test prints its steps.
 """
 
 import asyncio
@@ -15,6 +15,7 @@ from faulty_nodes import FaultyNodes, retried
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from sandbox_model import OBSERVE, ROOTS, Model, random_content
 
+from wetware.admin.kv_status import read_status
 from wetware.errors import BrokenError
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
 
@@ -41,6 +42,8 @@ CHANGES = Counter(write=3, upload=2, edit=3, append=2, rename=2, remove=1, write
 LIFECYCLE = Counter(start_work=5, time_out=2, exit=1, save=2, pause=2, expire=2, interrupt=1, fork=2, check=2)
 RARE = Counter(create=1, write_large=1, restart_all=1, back_up=1)
 FAULTS = Counter(kill_node=1, freeze_node=1, cut_node=1, shift_clock=1, restart_node=1)
+SHORT_USE = CHANGES + Counter(LIFECYCLE.keys()) + Counter(restart_all=1, back_up=1)
+SHORT_FAULTS = Counter(write=3, assign=2, save=2, pause=1, kill_node=1, cut_node=1)
 
 
 class History:
@@ -64,7 +67,8 @@ class History:
             print(number, step, model.id, f"on node {model.node}", *model.work, *model.at_risk)
             await getattr(self, step)(model)
         await self.check_all()
-        await self.restore()
+        if steps["back_up"]:
+            await self.restore()
 
     # --- requests
     def box(self, model):
@@ -372,8 +376,15 @@ class History:
                 else:
                     await self.wait_for(each, lambda info: not info.awake)
                     each.node = node
+            await self.check_unreachable(node)
         for each in victims:
             await self.check(each)
+
+    async def check_unreachable(self, node):
+        store = self.nodes.remote[(node + 1) % len(self.nodes.numbers)].store
+        status = await retried(lambda: read_status(store), BrokenError)
+        reachable = {row["peer"] for row in status.nodes if row["reachable"]}
+        assert self.nodes.processes[node].peer not in reachable, "the fault has had no effect"
 
     async def kill_node(self, model):
         await self.outage(model, self.nodes.killed(model.node), is_fatal=True)
@@ -402,15 +413,27 @@ async def play(fleet, count, seed, steps):
     assert not any(b"Traceback" in node.errors for node in fleet.nodes)
 
 
-@pytest.mark.nightly
 @pytest.mark.seeds(range(10))
-@pytest.mark.parametrize("rounds", [2, 4])
-async def test_random_use_loses_no_files(fleet, seed, rounds):
-    await play(fleet, 1, seed, [CHANGES, LIFECYCLE] * rounds + [RARE] * 2)
+@pytest.mark.parametrize(
+    "steps",
+    [
+        pytest.param([SHORT_USE], id="short"),
+        pytest.param([CHANGES, LIFECYCLE] * 2 + [RARE] * 2, id="medium", marks=pytest.mark.nightly),
+        pytest.param([CHANGES, LIFECYCLE] * 4 + [RARE] * 2, id="long", marks=pytest.mark.nightly),
+    ],
+)
+async def test_random_use_loses_no_files(fleet, seed, steps):
+    await play(fleet, 1, seed, steps)
 
 
-@pytest.mark.nightly
 @pytest.mark.seeds(range(1, 11))
-@pytest.mark.parametrize("rounds", [1, 3])
-async def test_faults_on_three_nodes_lose_only_unsaved_changes_and_report_them(fleet, seed, rounds):
-    await play(fleet, 3, seed, [CHANGES, LIFECYCLE, RARE, FAULTS] * rounds)
+@pytest.mark.parametrize(
+    "steps",
+    [
+        pytest.param([SHORT_FAULTS], id="short"),
+        pytest.param([CHANGES, LIFECYCLE, RARE, FAULTS], id="medium", marks=pytest.mark.nightly),
+        pytest.param([CHANGES, LIFECYCLE, RARE, FAULTS] * 3, id="long", marks=pytest.mark.nightly),
+    ],
+)
+async def test_faults_on_three_nodes_lose_only_unsaved_changes_and_report_them(fleet, seed, steps):
+    await play(fleet, 3, seed, steps)

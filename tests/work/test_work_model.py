@@ -7,6 +7,7 @@ a second account must still run.
 import asyncio
 import datetime as dt
 import random
+from collections import Counter
 from functools import partial
 from types import SimpleNamespace
 
@@ -132,8 +133,11 @@ async def nothing(*_arguments):
 
 
 class Work(RuleBasedStateMachine):
-    def __init__(self):
+    """Counts its valid and invalid calls in `calls`."""
+
+    def __init__(self, calls):
         super().__init__()
+        self.calls = calls
         self.runner, self.patch = asyncio.Runner(loop_factory=VirtualTimeLoop), pytest.MonkeyPatch()
         self.running, self.checks = [], 0
         self.jobs, self.schedules, self.services, self.functions, self.secrets = {}, {}, {}, {}, {}
@@ -198,6 +202,7 @@ class Work(RuleBasedStateMachine):
 
     def call(self, make, *, valid=True, idempotent=False):
         """Make a call, and let the node catch up. An invalid call must raise, and write nothing."""
+        self.calls["valid" if valid else "invalid"] += 1
 
         async def run():
             writes = len(self.store.written)
@@ -359,9 +364,11 @@ class Work(RuleBasedStateMachine):
         assert sorted(self.running) == sorted([("bobs", b"bob"), *replicas])
 
 
-@pytest.mark.nightly
-@pytest.mark.parametrize("examples", [10, 300])
+@pytest.mark.slow
+@pytest.mark.parametrize("examples", [5, pytest.param(300, marks=pytest.mark.nightly)])
 def test_random_api_calls_behave_like_the_reference_model_and_block_no_other_work(examples):
     fixed = examples <= 10  # only the long run explores new examples
     options = settings(max_examples=examples, stateful_step_count=30, deadline=None, derandomize=fixed)
-    run_state_machine_as_test(Work, settings=options)
+    calls = Counter()
+    run_state_machine_as_test(lambda: Work(calls), settings=options)
+    assert min(calls["valid"], calls["invalid"]) >= examples, calls
