@@ -27,12 +27,12 @@ def test_listed_modules_exist_and_are_unique():
     assert [module for module in MODULES if not (ROOT / "src" / "wetware" / module).is_file()] == []
 
 
-@pytest.mark.slow
 def test_every_package_with_compiled_modules_is_tested_with_them():
     tested = runpy.run_path(str(ROOT / "make.py"))["COMPILED_TESTS"]
     assert {module.partition("/")[0] for module in MODULES} <= set(tested)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("module", MODULES)
 def test_compiled_dataclasses_are_marked_so_that_they_can_be_pickled(module):
     """Native classes are picklable only if marked, and frozen ones never. Both failures are silent."""

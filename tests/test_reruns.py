@@ -190,6 +190,6 @@ def test_stress_repeats_the_selected_case_with_stalls_and_without_reruns(tmp_pat
     write_project(tmp_path, {"test_a.py": STALLED})
     options = ["-p", "pytest_asyncio.plugin", "--asyncio-mode=auto", "tests/test_a.py::test_race[100]"]
     assert run_pytest(tmp_path, *options).returncode == 0
-    done = run_pytest(tmp_path, *options, "--stress=3")
+    done = run_pytest(tmp_path, *options, *PARALLEL, "--dist=loadfile", "--stress=3")
     assert " 3 failed in " in done.stdout.splitlines()[-1]
     assert len(set(re.findall(r"E +assert not (.*)", done.stdout))) == 3

@@ -21,6 +21,8 @@ from wetware import WetwareError, connect
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
+pytestmark = pytest.mark.usefixtures("real_processes")
+
 SECONDS = float(os.environ.get("WW_TEST_SOAK", "120"))
 MAX_NODE_MEMORY = 384 << 20
 QUIET_JOBS = 300

@@ -262,7 +262,8 @@ async def test_small_replies_are_coalesced_without_being_delayed():
                 gathered.clear()
                 for call in calls:
                     pass_on(size)
-                    await until(lambda call=call: call.done)  # the answer came alone
+                    # The answer comes alone. A pause would outlast the coalescing.
+                    await until(lambda call=call: call.done, busy_turns=200)
                     gathered.append(sock.getsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT))
 
             echo = connection.bootstrap(Echo)

@@ -51,6 +51,7 @@ async def node(shared_node):
         yield node
 
 
+@pytest.mark.usefixtures("fresh_node")
 @pytest.mark.parametrize("isolation", [{"isolation": "process"}, {}])
 async def test_provided_interface_answers_concurrent_and_large_calls(guest, node, isolation):
     process = await node.spawn(guest, **isolation)

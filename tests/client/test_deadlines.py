@@ -15,8 +15,6 @@ from wetware.cluster.net.dialer import UnreachableError
 from wetware.cluster_client import MAX_CONSECUTIVE_FAILOVERS, ClusterClient
 from wetware.errors import BrokenError
 
-pytestmark = pytest.mark.usefixtures("real_timers")
-
 
 def stalling_client(timeout, *, silence=15):
     """Return a client, and a request that loses its connection after 15 s, as `nodes` does."""

@@ -128,6 +128,7 @@ async def test_detached_process_is_found_again_after_failover(tmp_path):
 
 async def test_client_connects_directly_and_falls_back_to_relaying(tmp_path, monkeypatch):
     """Direct connections survive the loss of the first node. Unreachable nodes are relayed through it."""
+    monkeypatch.setattr("wetware.cluster_client.DIRECT_CONNECT_TIMEOUT_SECONDS", WAIT_SECONDS)
     async with several(tmp_path, 2) as cluster:
         client, (first, second) = cluster.client, cluster.nodes
         far, same = await asyncio.gather(client.at(second.peer), client.at(second.peer))

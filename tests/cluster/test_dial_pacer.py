@@ -13,8 +13,6 @@ from wetware.cluster.net.dial_pacer import DIAL_INTERVAL_SECONDS, DialPacer
 from wetware.cluster.net.dialer import UnreachableError
 from wetware.cluster_client import DIRECT_CONNECT_TIMEOUT_SECONDS, ClusterClient
 
-pytestmark = pytest.mark.usefixtures("real_timers")
-
 
 def use_cpu(seconds):
     """Advance the virtual clock without running the event loop."""

@@ -7,6 +7,8 @@ import sys
 import pytest
 from versions import ROOT, START, TIMEOUT_SECONDS, environment
 
+pytestmark = pytest.mark.slow
+
 HELLO, SPIN = ROOT / "examples" / "hello.wat", ROOT / "examples" / "spin.wat"
 PROGRAMS = {
     "own.wat": """(module (import "wasi_snapshot_preview1" "proc_exit" (func $exit (param i32)))
@@ -42,6 +44,7 @@ def test_exit_codes_are_unchanged(tmp_path, code, words):
     assert done.returncode == code, done.stderr.decode()
 
 
+@pytest.mark.usefixtures("real_processes")
 @pytest.mark.parametrize(("sent", "code"), [("SIGHUP", 129), ("SIGINT", 130), ("SIGTERM", 143)])
 def test_signal_exit_codes_are_unchanged(tmp_path, sent, code):
     talks = tmp_path / "talks.wat"  # It prints that it is running, and never exits.

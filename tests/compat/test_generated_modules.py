@@ -9,6 +9,8 @@ from versions import FORMATS, ROOT, VersionMissing, checkout
 
 from wetware.capnp import Vat, drained, frame, from_dict, from_json, to_dict, to_json
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("common_capnp", "everything_capnp", "lab_capnp")
 
 

@@ -176,6 +176,7 @@ def test_documented_modules_can_be_imported(today):
     assert today["modules"].keys() == {module for _, module in everything("names")}
 
 
+@pytest.mark.slow
 def test_moved_module_warns_with_its_new_location():
     """The warning points to the importing line."""
     done = subprocess.run(
@@ -191,6 +192,7 @@ def test_moved_module_warns_with_its_new_location():
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("version", "module"),
     [
@@ -214,6 +216,7 @@ def test_renamed_setting_is_accepted():
     assert [Options(spares=value).spares for value in (True, False)] == [True, False]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("version", "command"), everything("commands"))
 def test_commands_accept_all_earlier_options(today, version, command):
     assert command in today["commands"], f"there is no `{command}`"

@@ -17,6 +17,8 @@ from versions import FORMATS, ROOT
 
 from wetware import Node
 
+pytestmark = pytest.mark.slow
+
 SCHEMA = Path(__file__).parent / "programs" / "shapes.capnp"
 MINUTES = pytest.mark.timeout(1200)
 """The first test that runs a Python or C guest has to build its prerequisites."""

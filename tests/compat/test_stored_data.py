@@ -107,6 +107,7 @@ async def member(folder, number):
             await node.stop()
 
 
+@pytest.mark.slow
 async def test_raft_members_resume_from_logs_written_by_an_earlier_version(stored, expected):
     """Two of three members are a majority, so they elect a leader and have all items."""
     async with member(stored, 1) as first, member(stored, 2) as second:
@@ -118,6 +119,7 @@ async def test_raft_members_resume_from_logs_written_by_an_earlier_version(store
         assert await second.get(b"new") == b"item"
 
 
+@pytest.mark.slow
 def test_old_key_files_are_read(stored, expected):
     keys = expected["node"]["cluster keys"]
     assert str(load_key(stored / "node" / "node.key").peer) == expected["node"]["peer"]
@@ -127,6 +129,7 @@ def test_old_key_files_are_read(stored, expected):
     assert RuntimeDirectory(stored / "run").key() == ClusterKey(secret)
 
 
+@pytest.mark.slow
 def test_node_starts_from_an_old_data_directory(stored, expected):
     """The peer id, blobs, cluster key, account and volume files are all preserved."""
     env = environment(ROOT, stored)
@@ -180,6 +183,7 @@ def value_of(told):
     return None if "deleted" in told else told["value"].encode()
 
 
+@pytest.mark.slow
 def test_blob_transfer_left_unfinished_by_an_earlier_version_keeps_its_chunks(stored, expected):
     """Chunks that were already received are not fetched again."""
     if "interrupted" not in expected["node"]:
@@ -195,6 +199,7 @@ def test_blob_transfer_left_unfinished_by_an_earlier_version_keeps_its_chunks(st
         assert set(here) == {0, 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("written", LATEST_FIRST, indirect=True)
 def test_native_code_cached_by_another_version_is_recompiled(stored):
     cache = stored / "cache" / "compiled"

@@ -144,6 +144,7 @@ async def test_full_store_keeps_its_reserve_and_replays_the_same_refusals(expect
             await store.commit(Transaction(deletes=("outcome",)))
 
 
+@pytest.mark.slow
 def test_snapshot_of_a_full_store_keeps_its_reserve(expected, tmp_path):
     def read():
         state.restore((yield from entries.read_snapshot((tmp_path / "full" / "snapshot").read_bytes())))

@@ -47,6 +47,7 @@ async def test_stored_job_with_account_isolation_runs(tmp_path):
         assert [done.ok async for done in jobs.results()] == [True]
 
 
+@pytest.mark.slow
 async def test_deployment_takes_the_same_lock_and_stops_an_earlier_one_from_pruning(expected, tmp_path):
     lock, pruning = expected["turn"]
     async with opened(tmp_path, "restricted") as client:

@@ -53,6 +53,7 @@ async def world(tmp_path, monkeypatch):
     """Node 0 holds the store. The gateway and the client are connected to node 1."""
     monkeypatch.setattr("os.getloadavg", lambda: (0, 0, 0))
     monkeypatch.setattr("wetware.client.routing._OFFER_TIMEOUT_SECONDS", 200)
+    monkeypatch.setattr("wetware.cluster_client.DIRECT_CONNECT_TIMEOUT_SECONDS", 200)
     monkeypatch.setattr("wetware.tokens.service.MAX_UNCONFIRMED_SECONDS", 200)
     monkeypatch.setattr("wetware.client.routing._PROBE_SECONDS", 200)
     monkeypatch.setattr("wetware.client.routing._AWAKE_SECONDS", 3000)

@@ -176,6 +176,7 @@ async def test_feeding_a_channel_signals_backpressure_while_the_guest_does_not_r
     await waiting  # the guest's exit releases the waiter
 
 
+@pytest.mark.usefixtures("fresh_node")
 async def test_host_that_is_blocked_on_a_full_channel_continues_when_the_guest_reads(node, channel_c, host):
     process = await spawn(node, channel_c, "echo")
     end = host(process)
@@ -296,6 +297,7 @@ async def test_guest_that_floods_an_unread_channel_blocks_and_can_be_killed(node
         assert await process.monitor() == Killed()
 
 
+@pytest.mark.usefixtures("fresh_node")
 async def test_flooding_guest_does_not_starve_others(node, channel_c, host):
     floods = [host(await spawn(node, channel_c, "flood", FOR_EVER)) for _ in range(4)]
     quiet = host(await spawn(node, channel_c, "echo"))
@@ -353,6 +355,7 @@ async def test_invalid_pointers_and_descriptors_return_errnos(node):
             assert await process.monitor() in (Exited(0), Killed())
 
 
+@pytest.mark.usefixtures("fresh_node")
 @IN_THE_NODE
 async def test_channel_opens_no_os_descriptor(node, channel_c):
     before = None

@@ -114,6 +114,7 @@ async def test_missing_connection_is_reported_to_the_guest(run):
 
 
 # --- the session is a guest's only authority ---
+@pytest.mark.usefixtures("fresh_node")
 async def test_guest_sees_only_itself_and_its_descendants(run, node):
     stranger = await run("sleep")
     lines = await lines_of(await run("descendants", "2", executor=True))
@@ -217,6 +218,7 @@ async def test_event_loop_of_the_original_go_sdk_handles_pause_and_resume(run):
     assert await process.monitor() == Killed()
 
 
+@pytest.mark.usefixtures("fresh_node")
 async def test_each_handler_receives_only_its_own_events(run):
     processes = [await run("loop") for _ in range(3)]
     lines = [Lines(process) for process in processes]
@@ -232,6 +234,7 @@ async def test_each_handler_receives_only_its_own_events(run):
     assert [process.info().state == "paused" for process in processes] == [False, False, True]
 
 
+@pytest.mark.usefixtures("fresh_node")
 async def test_unresponsive_handler_does_not_block_other_guests(run, node):
     deaf = await run("deaf")
     assert await Lines(deaf).next() == "ready"
@@ -250,6 +253,7 @@ async def test_unresponsive_handler_does_not_block_other_guests(run, node):
     assert await deaf.monitor() == Killed()
 
 
+@pytest.mark.usefixtures("fresh_node")
 async def test_pause_takes_effect_immediately_if_the_guest_has_no_pause_handler(run):
     process = await run("sleep")
     process.pause()
@@ -269,6 +273,7 @@ async def test_guest_cannot_avoid_a_pause_by_releasing_its_event_handler(run):
 
 
 # --- capabilities that guests export ---
+@pytest.mark.usefixtures("fresh_node")
 async def test_host_calls_a_capability_that_a_guest_exports(run, node):
     process = await run("provide")
     offered = await process.capability(BytecodeCache)

@@ -107,6 +107,7 @@ async def test_guest_can_control_the_streams_limits_and_grants_of_its_children_t
     assert node.ps() == []
 
 
+@pytest.mark.usefixtures("fresh_node")
 @pytest.mark.slow
 async def test_parent_attenuates_and_revokes_a_capability(node):
     process = await node.spawn(

@@ -13,6 +13,7 @@ pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 STUCK = "try: open('b', 'w').close(); sum(range(10**12))\nfinally: sum(range(10**12))"
 
 
+@pytest.mark.usefixtures("real_timers")
 @pytest.mark.parametrize("isolation", ["process", "shared"])
 async def test_snippet_after_a_clients_timeout_runs_in_the_next_interpreter(tmp_path, isolation):
     async with kept_cluster(tmp_path) as cluster:

@@ -30,6 +30,7 @@ async def node(request, tmp_path):
             yield (await cluster.login("ada", 0)).node
 
 
+@pytest.mark.usefixtures("real_timers")
 @ISOLATIONS
 async def test_agent_keeps_its_files_through_a_timeout_and_an_exit(node, isolation):
     async with AsyncSession(
@@ -129,6 +130,7 @@ async def test_sandbox_behind_a_leash_counts_its_grace_in_its_own_time(tmp_path,
         assert awake.python._grace() is clock.return_value
 
 
+@pytest.mark.usefixtures("real_timers")
 async def test_agent_keeps_its_files_if_the_next_interpreter_ends_before_it_has_them(node):
     async with AsyncSession(node) as session:
         await session.run(f"open('a', 'w').write('1'); {EXIT}")

@@ -19,7 +19,12 @@ from wetware.admin.kv_status import read_status
 from wetware.errors import BrokenError
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
 
-pytestmark = [NEEDS_PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = [
+    NEEDS_PYTHON_GUESTS,
+    pytest.mark.slow,
+    pytest.mark.timeout(1800),
+    pytest.mark.usefixtures("real_timers"),
+]
 
 ISOLATIONS = "shared", "process"
 WEEK_SECONDS = 7 * 86400

@@ -130,7 +130,7 @@ async def responsive(turns=20):
 def environment(**more):
     """Return the environment for a Python program that uses this source tree."""
     here = Path(__file__).parent
-    return {**os.environ, "PYTHONPATH": f"{SOURCE}:{here}:{here.parent}", **more}
+    return {**os.environ, "PYTHONPATH": f"{SOURCE}:{here}:{here.parent}:{here.parent}/support", **more}
 
 
 def run_python(program, *arguments, **options):

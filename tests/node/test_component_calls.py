@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from shared_nodes import kill_processes
 from typed_components import ALLOCATOR, CALCULATOR, OPTIONS, mirror, named
 
 from wetware import Cluster, Exports, Membrane, Node, NotRunnableError, Usage, WetwareError, connect, leash
@@ -59,6 +60,7 @@ async def start(request, shared_node):
     async with shared_node(Node) as node:
         start.node = node
         yield start
+        kill_processes(node)
 
 
 IN_THE_NODE = pytest.mark.parametrize("start", ["shared"], indirect=True)

@@ -153,6 +153,7 @@ NOTHING_TO_RUN = {
 }
 
 
+@pytest.mark.usefixtures("fresh_node")
 @pytest.mark.parametrize("case", NOTHING_TO_RUN)
 async def test_invalid_program_is_refused_before_a_pid_is_allocated(node, case):
     program, error = NOTHING_TO_RUN[case]
@@ -229,6 +230,7 @@ async def test_spawning_a_path_that_cannot_be_opened_raises_unreadable_error(nod
         await node.spawn(path)
 
 
+@pytest.mark.usefixtures("fresh_node")
 @pytest.mark.slow
 async def test_a_module_over_the_size_limit_is_refused_before_it_is_read(node, tmp_path):
     path = tmp_path / "huge.wasm"
@@ -242,6 +244,7 @@ async def test_a_module_over_the_size_limit_is_refused_before_it_is_read(node, t
     assert await next_pid(node) == 2
 
 
+@pytest.mark.usefixtures("fresh_node")
 @pytest.mark.slow
 async def test_200_megabytes_of_garbage_are_refused(node):
     with pytest.raises(NotRunnableError):
@@ -249,6 +252,7 @@ async def test_200_megabytes_of_garbage_are_refused(node):
     assert await next_pid(node) == 2
 
 
+@pytest.mark.usefixtures("fresh_node")
 async def test_declared_memory_above_the_limit_is_refused(node, wat_program):
     with pytest.raises(LimitError) as caught:
         await node.spawn(wat_program("big_minimum"))
@@ -256,6 +260,7 @@ async def test_declared_memory_above_the_limit_is_refused(node, wat_program):
     assert await next_pid(node) == 2
 
 
+@pytest.mark.usefixtures("fresh_node")
 async def test_failed_spawns_use_no_pid_and_leave_no_process(node, wat_program, tmp_path):
     first = await next_pid(node)
     cases = [

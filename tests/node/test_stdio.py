@@ -293,6 +293,7 @@ REFUSALS = {
 }
 
 
+@pytest.mark.usefixtures("fresh_node")
 @pytest.mark.parametrize("why", REFUSALS)
 async def test_refused_spawn_does_not_modify_output_files(node, tmp_path, why):
     options, error = REFUSALS[why]

@@ -309,6 +309,7 @@ async def test_timers_of_ended_processes_are_removed_from_the_timer_heap():
         assert size(clock) < 300
 
 
+@pytest.mark.usefixtures("fresh_node")
 async def test_timer_thread_sleeps_when_idle(node):
     process = await node.spawn(SLEEPING)
     await settled(process, "waiting")

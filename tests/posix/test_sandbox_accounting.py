@@ -94,8 +94,10 @@ async def test_only_the_root_has_free_host_memory_and_tables():
 @ON_BOTH_NODES
 @pytest.mark.slow
 async def test_cpu_limit_stops_a_subprocess_that_returns_from_a_recursion(node_class):
-    work = "global.get 0 " + "f64.sqrt f64.const 3 f64.add " * 1000 + "global.set 0"
-    files = program(500_000, work, more="(global (mut f64) (f64.const 3))")
+    # A worker interprets the program, whose stack then holds fewer calls.
+    depth, steps = (500_000, 1000) if node_class is Node else (50_000, 10_000)
+    work = "global.get 0 " + "f64.sqrt f64.const 3 f64.add " * steps + "global.set 0"
+    files = program(depth, work, more="(global (mut f64) (f64.const 3))")
     async with node_class() as node:
         await node.load(files["program"])  # this caches code without the checks
         result = await node.run(PARENT + "start(1); children[0].wait()", files=files, limits={"cpu": 0.3})

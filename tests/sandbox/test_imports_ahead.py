@@ -2,10 +2,11 @@
 
 import asyncio
 import re
+import socket
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from isolation_modes import DEFAULT_MODE_ONLY, ISOLATED_TOO, OTHER_MODE_NIGHTLY
+from isolation_modes import DEFAULT_MODE_ONLY, OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 from web_server import WebServer
 
@@ -263,7 +264,28 @@ counts
         assert result.value == ["1\n", "2"], result.stderr
         assert "its modules keep a stream or the network open" in caplog.text
 
-    @ISOLATED_TOO
+    @pytest.mark.slow
+    @DEFAULT_MODE_ONLY  # it names its mode
+    async def test_isolated_preimports_have_no_access_to_the_host(self, node, wheels, monkeypatch, caplog):
+        monkeypatch.setenv("SECRET", "it is out")
+        (wheels / "secret").write_text("it is out")
+        paths = [str(wheels / "secret"), "/etc/passwd"]
+        needs = {"packages": ["probe", wheels], "isolation": "process"}
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            modules = {
+                "probe.py": f"import os; seen = [*map(os.path.exists, {paths!r}), 'SECRET' in os.environ]",
+                "dialer.py": f"import plain; plain.reached({server.getsockname()!r})",
+            }
+            make_wheel(wheels, "probe", files=modules, requires=["plain"])
+            result = await node.run("import sys; sys.modules['probe'].seen", imports=["probe"], **needs)
+            assert result.value == [False, False, False], result
+            await node.run("pass", imports=["dialer"], **needs)
+            assert "keep a stream or the network open" in caplog.text  # it has tried, so its image is dropped
+            server.setblocking(False)
+            with pytest.raises(BlockingIOError):
+                server.accept()
+
+    @DEFAULT_MODE_ONLY  # an isolated import does not report its error
     async def test_preimports_have_no_access_to_the_host(self, node, wheels, monkeypatch):
         monkeypatch.setenv("SECRET", "it is out")
         (wheels / "secret").write_text("it is out")

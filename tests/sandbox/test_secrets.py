@@ -4,12 +4,12 @@ import logging
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from isolation_modes import ISOLATED_TOO
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from web_server import WebServer
 
 from wetware import Http
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
 SECRET = "Bearer kept-from-snippets"
 

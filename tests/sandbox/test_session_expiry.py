@@ -1,9 +1,11 @@
 """An interpreter's `expires` applies only to a named session."""
 
 import pytest
-from isolation_modes import ISOLATED_TOO
+from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware.sandbox.named_interpreter import interpreter
+
+pytestmark = OTHER_MODE_NIGHTLY
 
 
 @ISOLATED_TOO

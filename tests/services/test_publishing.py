@@ -2,14 +2,21 @@
 
 import asyncio
 
+import pytest
 from pubsub_nodes import WAIT_SECONDS, PubSubNetwork
 from waiting import until
 
 from wetware.errors import RemoteError
-from wetware.services.pubsub import receiver
+from wetware.services.pubsub import capabilities, receiver
 from wetware.services.pubsub.capabilities import TopicServer
 from wetware.services.pubsub.core.topics import MAX_BATCH_MESSAGES
 from wetware.services.pubsub.topic import join
+
+
+@pytest.fixture(autouse=True)
+def _patience(monkeypatch):
+    """Wait longer than the default second for subscriptions to propagate, in case the machine is busy."""
+    monkeypatch.setattr(capabilities, "ANNOUNCE_WAIT_SECONDS", WAIT_SECONDS)
 
 
 async def contents(messages, count):

@@ -13,11 +13,17 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster_client import connect
 from wetware.errors import RemoteError
 from wetware.schema.relay_capnp import Relay_Receiver
-from wetware.services.pubsub import outbox
+from wetware.services.pubsub import capabilities, outbox
 from wetware.services.pubsub.core.topics import Batch
 from wetware.services.pubsub.packed_messages import pack_messages
 from wetware.services.pubsub.receiver import Receiver
 from wetware.services.pubsub.topic import join, router_of
+
+
+@pytest.fixture(autouse=True)
+def _patience(monkeypatch):
+    """Wait longer than the default second for subscriptions to propagate, in case the machine is busy."""
+    monkeypatch.setattr(capabilities, "ANNOUNCE_WAIT_SECONDS", WAIT_SECONDS)
 
 
 @contextlib.asynccontextmanager

@@ -10,6 +10,7 @@ import pytest
 from http_client import Client, get
 from http_components import FILLER, ISOLATIONS, Code
 from isolated_node import ON_BOTH_NODES
+from shared_nodes import kill_processes
 from waiting import until
 from web_server import WebServer
 
@@ -24,6 +25,7 @@ LOCAL = "127.0.0.1:0"
 async def node(shared_node, node_class):
     async with shared_node(node_class, runners=2) as node:
         yield node
+        kill_processes(node)
 
 
 async def served(node, program, how=LOCAL, **spec):
@@ -157,6 +159,7 @@ async def test_request_waits_while_no_further_instance_is_allowed(node, tmp_path
         await end_upload(second)
 
 
+@pytest.mark.usefixtures("fresh_node")
 @pytest.mark.slow
 @pytest.mark.parametrize("bound", ["total_memory", "node"])
 async def test_instances_on_demand_leave_memory_for_growth(node, bound):

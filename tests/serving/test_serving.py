@@ -11,6 +11,7 @@ from certificates import make_certificate
 from guests_fixtures import PYTHON_GUESTS
 from http_client import Client, Socket, get
 from isolated_node import ON_BOTH_NODES
+from shared_nodes import kill_processes
 from waiting import until
 from web_server import WebServer
 from wsproto.events import AcceptConnection, BytesMessage, CloseConnection, RejectConnection, TextMessage
@@ -29,6 +30,7 @@ APP = Path(__file__).parent.parent / "support" / "served_app.py"
 async def node(shared_node, node_class):
     async with shared_node(node_class) as node:
         yield node
+        kill_processes(node)
 
 
 async def served(node, how="127.0.0.1:0", **spec):

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from http_client import Client, get
+from shared_nodes import kill_processes
 from waiting import until
 
 import wetware
@@ -23,6 +24,7 @@ APP = Path(__file__).parent.parent / "support" / "served_app.py"
 async def node(shared_node):
     async with shared_node(wetware.Node) as node:
         yield node
+        kill_processes(node)
 
 
 async def served(node, **spec):

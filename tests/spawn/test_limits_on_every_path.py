@@ -8,7 +8,7 @@ from wetware.base.limit_table import DEFAULTS, LIMITS
 from wetware.sandbox.interpreter import Interpreter
 from wetware.tokens import session as token_session
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("real_timers")]
 
 SAMPLES = {"size": (96 << 20, 128 << 20, 512 << 20), "duration": (200, 250, 280), "count": (30, 40, 50)}
 LOWER, CEILING, HIGHER = ({name: SAMPLES[LIMITS[name].unit][at] for name in LIMITS} for at in range(3))

@@ -35,6 +35,13 @@ def _tasks_of_tests():
     return {task for task, code in codes.items() if code and code.co_filename.startswith(_TESTS)}
 
 
+def kill_processes(node):
+    """End what a test has started, in a file whose programs serve until they are killed."""
+    for row in node.ps():
+        if process := node.find(row.pid):  # a child may have ended with its parent
+            process.kill()
+
+
 class FileNodes:
     """The running nodes of one file, by their class and options, and their event loop."""
 

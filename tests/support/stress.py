@@ -1,6 +1,9 @@
 """A pytest plugin that makes races likely: `--stress N` repeats each case with random stalls."""
 
+import dataclasses
+
 import pytest
+from _pytest.python import CallSpec
 from stalls import stalling
 
 
@@ -41,11 +44,13 @@ _NUMBER = pytest.StashKey[int]()
 
 def _repetition(item: pytest.Function, number: int) -> pytest.Function:
     """Copy a case. A parameter instead would change the IDs before they are selected."""
+    parameters = getattr(item, "callspec", CallSpec())
     copy = type(item).from_parent(
         item.parent,
-        name=f"{item.name}[stress{number}]",
+        name=item.name,
         originalname=item.originalname,
-        callspec=getattr(item, "callspec", None),
+        # pytest-xdist would run cases with equal IDs only once.
+        callspec=dataclasses.replace(parameters, _idlist=[*parameters._idlist, f"stress{number}"]),
         fixtureinfo=item._fixtureinfo,
     )
     copy.own_markers = list(item.own_markers)

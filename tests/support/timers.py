@@ -9,7 +9,6 @@ import sys
 
 GENEROUS_SECONDS = {
     "agents.call_order.PATIENCE_SECONDS": 60.0,
-    "cluster_client.DIRECT_CONNECT_TIMEOUT_SECONDS": 60.0,
     "cluster.net.listener.HELLO_TIMEOUT_SECONDS": 60.0,
     "host.guest_connection.PAUSE_GRACE_SECONDS": 600.0,
     "kv.bucket.objects.PROBE_WAIT_SECONDS": 120.0,
@@ -17,7 +16,6 @@ GENEROUS_SECONDS = {
     # Longer than `until` waits: this deadline must not end a process that something else should have ended.
     "sandbox.run.DEFAULT_DEADLINE_SECONDS": 150.0,
     "sandbox.step_runner.INTERRUPT_GRACE_SECONDS": 30.0,
-    "services.pubsub.capabilities.ANNOUNCE_WAIT_SECONDS": 60.0,
     "work.monitor.follower.LOAD_TIMEOUT_SECONDS": 60.0,
     "work.node.function_step.CANCEL_GRACE_SECONDS": 200.0,
 }

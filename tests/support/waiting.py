@@ -12,7 +12,7 @@ _MIN_PAUSE_SECONDS = 0.001  # a busy loop would hold the GIL against the runners
 _MAX_PAUSE_SECONDS = 1.0
 
 
-async def until(read, holds=bool, *, seconds=WAIT_SECONDS, collect_garbage=False):
+async def until(read, holds=bool, *, seconds=WAIT_SECONDS, collect_garbage=False, busy_turns=0):
     """Call `read` until its result satisfies `holds`, and return that result.
 
     Args:
@@ -20,6 +20,7 @@ async def until(read, holds=bool, *, seconds=WAIT_SECONDS, collect_garbage=False
         holds: judges a result.
         seconds: the time after which the test fails, by the event loop's clock.
         collect_garbage: collect between the calls, for a condition that needs cycles to be freed.
+        busy_turns: the number of calls after which the event loop gets one turn, instead of a pause.
     """
     wait = _Wait(asyncio.get_running_loop().time, seconds)
     while True:
@@ -30,7 +31,8 @@ async def until(read, holds=bool, *, seconds=WAIT_SECONDS, collect_garbage=False
             return found
         if collect_garbage and wait.is_long:
             gc.collect()
-        await asyncio.sleep(wait.next_pause(found))
+        busy_turns -= 1
+        await asyncio.sleep(0 if busy_turns >= 0 else wait.next_pause(found))
 
 
 def block_until(read, holds=bool, *, seconds=WAIT_SECONDS):
