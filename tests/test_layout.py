@@ -2,7 +2,6 @@
 
 import ast
 from collections import Counter
-from functools import cache
 from pathlib import Path
 
 import pytest
@@ -19,7 +18,6 @@ MODULES = {str(path.relative_to(SRC)): path for path in sorted(SRC.rglob("*.py")
 FORBIDDEN = {"time", "random", "secrets", "socket", "asyncio", "threading", "os", "subprocess", "ctypes"}
 
 
-@cache
 def tree_of(name: str) -> ast.Module:
     return ast.parse(MODULES[name].read_text())
 
@@ -45,7 +43,7 @@ def test_only_commands_import_public_names_from_the_root_package():
     wrong = [
         f"{name}: {alias.name}"
         for name in MODULES
-        if not name.startswith("cli/")
+        if not name.startswith("cli/") and "from wetware import" in MODULES[name].read_text()
         for node in ast.walk(tree_of(name))
         if isinstance(node, ast.ImportFrom) and node.module == "wetware"
         for alias in node.names

@@ -1,10 +1,13 @@
 """What all tests share: forked commands, a file's node, generous timers, and the helper that waits."""
 
 import json
+import os
 import re
 import signal
+import socket
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 from node_fleet import START, environment
@@ -15,6 +18,8 @@ from waiting import block_until, until
 
 from wetware.sandbox import interpreter, step_runner
 from wetware.sandbox.run import with_default_limits
+from wetware.wasm.helper_process import start_helper
+from wetware.wasm.loading.compile_child import REQUEST_HEADER
 
 DESCRIBE = f"""
 import json, os, sys
@@ -59,6 +64,37 @@ def test_forked_nodes_have_their_own_identities_and_exit_codes(fleet):
     one, other = fleet.start_many(2, "--no-multicast")
     assert (one.peer != other.peer, one.server != other.server) == (True, True)
     assert (one.stop(), other.stop(signal.SIGKILL)) == (0, -signal.SIGKILL)
+
+
+def describe_compiler():
+    """Start a compiler as a node does. Return whether it was forked, and what the kernel says about it."""
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        number = theirs.fileno()
+        helper = start_helper("wetware.wasm.loading.compile_child:main", str(number), descriptors=[number])
+        pid = helper.process.pid
+        folder = Path(f"/proc/{pid}")
+        request = b"no_module:compile"
+        ours.sendall(REQUEST_HEADER.pack(len(request), 0) + request)
+        ours.recv(1)  # it has finished starting
+        is_forked = "preloaded_helper" in (folder / "cmdline").read_text()
+        facts = re.findall(
+            r"(?m)^(?:PPid|Threads|SigBlk|SigIgn|Seccomp|CapEff):.*", (folder / "status").read_text()
+        )
+        assert {int(each.name) for each in (folder / "fd").iterdir()} == {0, 1, 2, number}
+        assert os.getsid(pid) == pid
+        helper.kill()
+        assert helper.join() == -signal.SIGKILL
+    return is_forked, facts
+
+
+@pytest.mark.slow
+def test_forked_helper_has_the_descriptors_session_and_confinement_of_a_real_one(forker, monkeypatch):
+    monkeypatch.setattr(forker, "is_enabled", False)
+    is_forked, facts = describe_compiler()
+    assert not is_forked
+    monkeypatch.setattr(forker, "is_enabled", True)
+    assert describe_compiler() == (True, facts)
 
 
 SHARING = """

@@ -4,11 +4,11 @@ import os
 from pathlib import Path
 
 from node_fleet import NOTE
+from ww_start import START
 
 __all__ = ["NOTE", "SRC", "START", "environment"]
 
 SRC = Path(__file__).parents[2] / "src"
-START = "from wetware.cli.main import main; main()"
 
 
 def environment(**changes):

@@ -15,15 +15,16 @@ from versions import (
     RELEASES,
     ROOT,
     START,
+    TIMEOUT_SECONDS,
     NodeProcess,
     checkout_or_skip,
     client_of,
     environment,
     formats,
     opened,
-    until_shown,
     ww,
 )
+from waiting import block_until
 
 from wetware import Node
 from wetware.admin.fleet import Fleet
@@ -231,13 +232,17 @@ def test_empty_node_creates_no_store_beside_an_outdated_one_nor_after_it_stops(v
             assert "may lack 'peering'" in output_of(new_env, "ls", "--peer", new.address)
             assert REMEDIES in new.event("warning")["message"]
             # Until its next heartbeat, the old node announces an empty store.
-            until_shown((tmp_path / "new" / "store.known").exists, bool)
+            block_until((tmp_path / "new" / "store.known").exists, seconds=10 * TIMEOUT_SECONDS)
             ww(new_env, "stop", old.peer)
             new.event("left", peer=old.peer)
             assert "no node with a replica" in output_of(new_env, "kv", "put", "key", "new")
             with NodeProcess(new_env, *LOOPBACK, "--data", tmp_path / "old"):
                 words = "kv", "get", "key", "--peer", new.address
-                until_shown(lambda: output_of(new_env, *words), lambda value: value == "old")
+                block_until(
+                    lambda: output_of(new_env, *words),
+                    lambda value: value == "old",
+                    seconds=10 * TIMEOUT_SECONDS,
+                )
 
 
 @pytest.mark.parametrize("version", [11, 6, pytest.param(10, marks=pytest.mark.nightly)])

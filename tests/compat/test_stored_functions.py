@@ -5,7 +5,17 @@ import json
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
-from versions import LOOPBACK, ROOT, NodeProcess, checkout_or_skip, client_of, environment, until_shown, ww
+from versions import (
+    LOOPBACK,
+    ROOT,
+    TIMEOUT_SECONDS,
+    NodeProcess,
+    checkout_or_skip,
+    client_of,
+    environment,
+    ww,
+)
+from waiting import block_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
 
@@ -39,8 +49,12 @@ async def test_old_functions_can_be_retried_and_restarted(tmp_path):
         await command(old, "function", "register", program, "--volume", "data:/data")
         for name in names:  # one at a time: the old node fails a function whose volume is in use
             await command(old, "function", "start", "--name", name, "share", 10)
-            until_shown(listed_by_old, is_settled)
-            until_shown(lambda: json.loads(ww(old, "ps", "--json"))["processes"], lambda found: not found)
+            block_until(listed_by_old, is_settled, seconds=10 * TIMEOUT_SECONDS)
+            block_until(
+                lambda: json.loads(ww(old, "ps", "--json"))["processes"],
+                lambda found: not found,
+                seconds=10 * TIMEOUT_SECONDS,
+            )
         assert keeper.stop() == 0
 
     with NodeProcess(new, *store, *volume) as keeper:

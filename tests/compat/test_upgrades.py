@@ -14,14 +14,15 @@ from versions import (
     PREVIOUS_RELEASE,
     PROGRAMS,
     ROOT,
+    TIMEOUT_SECONDS,
     NodeProcess,
     checkout_or_skip,
     client_of,
     environment,
     run_program,
-    until_shown,
     ww,
 )
+from waiting import block_until
 
 from wetware.errors import BrokenError, OutcomeUnknownError
 
@@ -46,7 +47,11 @@ def start_old_cluster(version, start, folder):
         ww(environment(each, folder), "run", program)
     nodes = [start(tree, number) for number in range(3)]
     ww(env, "template", "set", "small", PROGRAMS / "small.toml")
-    until_shown(lambda: ww(env, "kv", "status", "--json"), lambda status: status.count('"voter"') == 2)
+    block_until(
+        lambda: ww(env, "kv", "status", "--json"),
+        lambda status: status.count('"voter"') == 2,
+        seconds=10 * TIMEOUT_SECONDS,
+    )
     (sleeper := folder / "sleep.wat").write_bytes(SLEEP)
     ww(env, "service", "run", "sleeper", sleeper)
     written = [json.loads(run_program(env, name)) for name in ("write_waiting.py", "write_sandboxes.py")]

@@ -17,7 +17,6 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 import tomllib
 import zipfile
 from importlib import metadata
@@ -194,14 +193,6 @@ def ww(env, *words, code=0, stdin=b""):
     said = f"{done.stdout.decode()}{done.stderr.decode()}"
     assert done.returncode == code, f"ww {' '.join(map(str, words))} ended with {done.returncode}\n{said}"
     return done.stdout.decode()
-
-
-def until_shown(read, holds):
-    """Poll `read` until its result satisfies `holds`, for as long as `ww` may take. A failure shows it."""
-    end = time.monotonic() + 10 * TIMEOUT_SECONDS
-    while not holds(shown := read()):
-        assert time.monotonic() < end, f"the last result was: {shown}"
-        time.sleep(1.0)  # `read` starts a process
 
 
 def run_program(env, name, *arguments):

@@ -10,6 +10,7 @@ import pytest
 import wasmtime
 from node_fleet import NOTE
 from tiny_wheels import make_wheel
+from ww_start import START
 
 import wetware
 from guests import build
@@ -17,7 +18,6 @@ from guests import build
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]  # the first Python program builds the interpreter
 
 SRC = Path(__file__).parent.parent.parent / "src"
-START = "from wetware.cli.main import main; main()"
 COMMAND = '(memory (export "memory") 1) (func (export "_start"))'
 
 

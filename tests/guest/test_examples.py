@@ -8,6 +8,7 @@ from importlib import metadata
 from pathlib import Path
 
 import pytest
+from ww_start import START
 
 from guests import build
 from wetware import Limits
@@ -16,7 +17,6 @@ from wetware.process.reasons import Exited
 
 ROOT = Path(__file__).parents[2]
 EXAMPLES = ROOT / "examples"
-START = "from wetware.cli.main import main; main()"
 
 
 def python(*arguments):

@@ -7,6 +7,7 @@ from importlib import metadata
 from pathlib import Path
 
 import pytest
+from ww_start import START
 
 try:
     metadata.version("componentize-py")
@@ -16,7 +17,6 @@ except metadata.PackageNotFoundError:
 pytestmark = [pytest.mark.timeout(600), pytest.mark.slow]
 
 SRC = Path(__file__).parent.parent.parent / "src"
-START = "from wetware.cli.main import main; main()"
 
 
 def ww_run(*arguments, **options):

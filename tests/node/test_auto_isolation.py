@@ -16,7 +16,7 @@ from wetware.wasm import helper_process
 from wetware.wasm.isolation import workers
 from wetware.wasm.isolation.files import landlock_version
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("real_processes")]
 LANDLOCK_CREATE, LANDLOCK_RESTRICT, PIDFD_OPEN = 444, 446, 434
 FAIL, KILL = 0x50000, 0x80000000
 FILTERED = """

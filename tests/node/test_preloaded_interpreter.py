@@ -17,7 +17,7 @@ from wetware.wasm.isolation.recipes import Engines
 from wetware.wasm.isolation.workers import SPARE_WORKERS
 from wetware.wasm.loading.cid import Cid
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("real_processes")]
 
 PIDFD_GETFD = 438  # on every architecture
 

@@ -29,6 +29,8 @@ from wetware.wasm.isolation.workers import SPARE_WORKERS
 from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
 from wetware.wasm.streams.outputs import Capture
 
+pytestmark = pytest.mark.usefixtures("real_processes")
+
 
 @pytest.fixture
 async def node():

@@ -17,6 +17,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from ww_start import START
+
 import wetware
 
 SRC = Path(wetware.__file__).parents[1]  # the package that is tested, compiled or not
@@ -24,7 +26,6 @@ EXAMPLES = Path(__file__).parents[2] / "examples"
 HELLO, SPIN = EXAMPLES / "hello.wat", EXAMPLES / "spin.wat"
 SLEEP = Path(__file__).parents[1] / "guests" / "wat" / "sleep_forever.wat"
 """Runs until it is killed. Unlike `SPIN`, it takes no CPU time from parallel tests."""
-START = "from wetware.cli.main import main; main()"
 WAIT_SECONDS = 60.0
 """Seconds after which a waiting test fails."""
 NOTE = re.compile(

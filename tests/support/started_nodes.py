@@ -6,13 +6,14 @@ import os
 import sys
 from pathlib import Path
 
+from ww_start import START
+
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
 from wetware.testing import NodeProcess
 
 WAIT_SECONDS = 60
-START = "from wetware.cli.main import main; main()"
 SOURCE = Path(__file__).parent.parent.parent / "src"
 
 

@@ -58,6 +58,18 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return None
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_pycollect_makeitem(
+    collector: pytest.Collector, name: str, obj: object
+) -> list[pytest.Item] | None:
+    """Spare each worker of the quick suite from generating the cases of marked functions."""
+    if collector.config.option.quick and name.startswith("test_"):
+        return (
+            [] if any(mark.name in {"slow", "nightly"} for mark in getattr(obj, "pytestmark", ())) else None
+        )
+    return None
+
+
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Generate the cases of `@pytest.mark.seeds(range(…), quick=N)`, for the parameter `seed` or `first`."""
     mark = metafunc.definition.get_closest_marker("seeds")

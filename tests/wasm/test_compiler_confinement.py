@@ -26,6 +26,8 @@ from wetware.wasm.python.session_format import PackList, SessionDescription
 from wetware.wasm.python.unpacking import unpack
 from wetware.wasm.wasi2.file_nodes import SavedFile
 
+pytestmark = pytest.mark.usefixtures("real_processes")
+
 DESCRIPTION = SessionDescription(
     *("é\udc80", 1, [(0, 1, 2, 3)], [SavedFile("a", 1, 2, b"text")], 3, 4, Limits(cpu=1.5)),
     packed=PackList([(1, b"\1")], 2, 3),

@@ -21,6 +21,8 @@ from wetware.wasm.helper_process import start_helper
 from wetware.wasm.python.declared import read_dependencies
 from wetware.wasm.python.fetch import fetch
 
+pytestmark = pytest.mark.usefixtures("real_processes")
+
 PROBE = """
 import os, sys
 from importlib.util import find_spec

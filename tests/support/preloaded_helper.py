@@ -1,0 +1,46 @@
+"""The process from which `forking.py` forks one kind of a node's helpers. `helper_main.py` starts it."""
+
+import ctypes
+import importlib
+import os
+import sys
+
+import fork_requests
+
+from wetware.base.linux import die_with_parent
+from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
+
+FORK_SERVER = "wetware.wasm.isolation.fork_server:main"
+MODULES = {
+    FORK_SERVER: ("wetware.wasm.isolation.worker", "wetware.wasm.isolation.recipes"),
+    "wetware.wasm.loading.compile_child:main": (
+        "wetware.wasm.loading.compiler_confinement",
+        "wetware.wasm.engine",
+    ),
+    # Only pip's libraries: its own modules read the environment, and copy names that we patch.
+    "wetware.wasm.python.guest_pip:run": (
+        "pip._vendor.cachecontrol",
+        "pip._vendor.requests",
+        "pip._vendor.rich.logging",
+        "pip._vendor.rich.progress",
+    ),
+}
+"""The helpers that can be forked, and what each would import by itself."""
+
+_PR_SET_PDEATHSIG = 1
+
+
+def main():
+    # This process outlives the thread that has started it.
+    assert ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, 0, 0, 0, 0) == 0
+    node = os.getppid()
+    helper, descriptor = sys.argv[1:]
+    module, _, name = helper.partition(":")
+    function = getattr(importlib.import_module(module), name)
+    if helper == FORK_SERVER:
+        import_asyncio_without_tls()
+    for each in MODULES[helper]:
+        importlib.import_module(each)
+    sys.argv[1:] = fork_requests.serve(int(descriptor))["words"]
+    die_with_parent(node)
+    function()
