@@ -17,13 +17,14 @@ from __future__ import annotations
 import contextlib
 import io
 import json
+import logging
 import re
 import shutil
 import subprocess
 import threading
 from collections import deque
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import lru_cache, partial
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -36,6 +37,7 @@ from wetware.wasm.helper_process import inherited, start_helper
 from wetware.wasm.python import data_package, guest_pip
 from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.findings import Finding, Kind
+from wetware.wasm.python.pip_settings import IGNORED_SETTING_PREFIX
 from wetware.wasm.python.wheels import (
     NATIVE_CODE_EXPLANATION,
     PYTHON_VERSION,
@@ -244,12 +246,24 @@ def _pip(
             reader.start()
             stack.callback(reader.join)
             for line in stdout:
-                say(line.strip())
+                if line.startswith(IGNORED_SETTING_PREFIX):
+                    _warn_about_setting(line.removeprefix(IGNORED_SETTING_PREFIX).strip())
+                else:
+                    say(line.strip())
             pip.join()
         finally:
             pip.kill()
             code = pip.join()
     return code, "".join(complaints)
+
+
+@lru_cache  # once for each setting
+def _warn_about_setting(name: str) -> None:
+    logging.getLogger(__name__).warning(
+        "pip's setting %r does not apply to packages for sandboxes; unset it, or move it to the section "
+        "[install] of pip.conf",
+        name,
+    )
 
 
 def _error_for_pip_failure(said: str, links: Sequence[Path], blockers: Sequence[Finding]) -> Exception:

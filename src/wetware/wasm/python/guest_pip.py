@@ -26,6 +26,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from wetware.base.text import decode_text
+from wetware.wasm.python.pip_settings import restrict_settings
 
 if TYPE_CHECKING:
     from wetware.wasm.python.pip_choices import Chooser
@@ -85,6 +86,7 @@ def run() -> None:
         markers: Any = importlib.import_module("pip._vendor.packaging.markers")
         if hasattr(markers, "default_environment"):
             markers.default_environment = GUEST_ENVIRONMENT_MARKERS.copy
+    restrict_settings()
     _reject_source_archives(chooser, index_only=index_only)
     _accept_all_supported_encodings()
     _skip_index_for(local)
@@ -143,13 +145,15 @@ def _reject_source_archives(chooser: Chooser, *, index_only: bool) -> None:
     def prepare_wheel(self: Any, wanted: Any, *more: Any, **named: Any) -> Any:
         if wanted.original_link is not None and index_only:
             chooser.note_url(wanted)
-        if not wanted.link.is_wheel:
+        if wanted.editable or not wanted.link.is_wheel:
             raise failed(f"{wanted} is not a wheel, and building a wheel would run the package's code")
         if index_only and wanted.original_link is not None:
             raise failed(f"{wanted} is given as a URL, but only packages from the package index are allowed")
         return prepare(self, wanted, *more, **named)
 
     preparer.prepare_linked_requirement = prepare_wheel
+    # A file of constraints can include requirements, and so name a project's folder.
+    preparer.prepare_editable_requirement = prepare_wheel
 
 
 def _prefer_pure_wheels() -> None:
