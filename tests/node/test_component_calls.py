@@ -420,6 +420,17 @@ async def test_result_that_repeats_its_bytes_is_refused_before_it_is_decoded(sta
     assert await plugin.echo(["still alive"]) == ["still alive"]
 
 
+async def test_result_beyond_the_engines_limit_ends_the_process_with_advice(start):
+    _, plugin = await start(b"""(component
+      (core module $m (memory (export "memory") 64)
+        (func (export "get") (result i32) (i32.store (i32.const 4) (i32.const 3000000)) (i32.const 0)))
+      (core instance $i (instantiate $m))
+      (func (export "get") (result (list u8))
+        (canon lift (core func $i "get") (memory (core memory $i "memory")))))""")
+    with pytest.raises(BrokenError, match=r"has ended .* more than 128 MiB .* pass it in parts"):
+        await plugin.get()
+
+
 def nested(component):
     """Return a component that exports the `echo` of another, which has no imports."""
     return b"""(component (component $inner %b (instance $inner (instantiate $inner))

@@ -51,6 +51,8 @@ _NATIVE_MODULE_PATTERN: Final = re.compile(r" - /([\w./-]{1,200}\.so)!")
 """Matches the innermost native Python module in the engine's backtrace (`linking/shared_library.py`)."""
 _ABSENT_FUNCTION_PATTERN: Final = re.compile(r"!ww:absent:(\w{1,200})")
 """Matches the stub for a function that a native module cannot call (`linking/setup.py`)."""
+_TOO_MUCH_DATA: Final = "too much data is being copied between the host and the guest"
+"""The start of the engine's message if a call's values exceed its limit, which its C API cannot change."""
 
 
 class EndOfProcess(Exception):  # noqa: N818 - control flow, internal to this package
@@ -83,6 +85,8 @@ def _message(code: int | None, text: str) -> str:
     found = _TRAP_MESSAGES[_TRAP_CODES[description]] if description in _TRAP_CODES else last
     if description.startswith(UNCAUGHT_EXCEPTION):
         found = UNCAUGHT_EXCEPTION
+    elif description.startswith(_TOO_MUCH_DATA):
+        found = "a result or an argument needs more than 128 MiB of the engine's memory; pass it in parts"
     module = _NATIVE_MODULE_PATTERN.search(text)
     place = "" if module is None else f", in the native module {module[1]}"
     if absent := _ABSENT_FUNCTION_PATTERN.search(text):

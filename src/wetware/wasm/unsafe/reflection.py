@@ -6,8 +6,8 @@ Invariants:
    times costs no more than `MAX_TYPE_NODES`.
 2. A function's type has only the kinds in `_PLAIN_KINDS`, and each part has a `cost`. Any other function has
    a `problem` instead.
-3. wasmtime limits the values that leave a guest by their size in its memory, but hardly counts flags. So no
-   list contains flags.
+3. wasmtime traps if its own copy of the values that leave a guest exceeds 128 MiB, but hardly counts flags.
+   So no list contains flags.
 """
 
 from __future__ import annotations
