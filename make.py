@@ -468,17 +468,19 @@ def coverage(arguments: list[str]) -> int:
     return pytest([*side_by_side(os.cpu_count() or 1), "--cov=src/wetware", *reports, *arguments])
 
 
-def with_engine(version: str, pyproject: str, capi: str) -> tuple[str, str]:
-    """Rewrite the texts of pyproject.toml and capi.py to require another wasmtime; "" allows any."""
+def with_engine(version: str, pyproject: str, library: str) -> tuple[str, str]:
+    """Rewrite pyproject.toml and engine_library.py to require another wasmtime; "" allows any."""
     wanted = f"wasmtime=={version}" if version else "wasmtime"
     pyproject, found = re.subn(r'"wasmtime\b[^"]*"', f'"{wanted}"', pyproject)
     if version:
         major = version.partition(".")[0]
-        capi, known = re.subn(r"(?m)^(SUPPORTED_WASMTIME_MAJOR_VERSION\b.*= )\d+$", rf"\g<1>{major}", capi)
+        library, known = re.subn(
+            r"(?m)^(SUPPORTED_WASMTIME_MAJOR_VERSION\b.*= )\d+$", rf"\g<1>{major}", library
+        )
         found = min(found, known)
     if found != 1:
         raise StepError("the wasmtime version requirement was not found\n    update `with_engine` in make.py")
-    return pyproject, capi
+    return pyproject, library
 
 
 def newest(arguments: list[str]) -> int:
@@ -489,7 +491,7 @@ def newest(arguments: list[str]) -> int:
             if old.name != ".venv":
                 shutil.rmtree(old) if old.is_dir() else old.unlink()
     shutil.copytree(ROOT, copy, ignore=shutil.ignore_patterns(*CACHES, ".git"), dirs_exist_ok=True)
-    files = [copy / "pyproject.toml", copy / "src" / "wetware" / "wasm" / "unsafe" / "capi.py"]
+    files = [copy / "pyproject.toml", copy / "src" / "wetware" / "wasm" / "engine_library.py"]
     texts = [path.read_text(encoding="utf-8") for path in files]
     files[0].write_text(with_engine("", *texts)[0], encoding="utf-8")
     advice = "see the output above"

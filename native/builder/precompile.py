@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING
 import wetware
 from builder.system import PROGRESS_INTERVAL_SECONDS, BuildError, fingerprint, say, write_if_changed
 from wetware.wasm.component.linkage import ComponentLinkage
-from wetware.wasm.engine import PROCESSOR_FEATURES, WASMTIME_VERSION, Engine, configuration
+from wetware.wasm.engine import CODE_SUFFIX, PROCESSOR_FEATURES, Engine, configuration
+from wetware.wasm.engine_library import current_library
 from wetware.wasm.linking.linked_component import prepared_files
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiler import Compiler, open_cache
@@ -100,10 +101,10 @@ async def native_code_of(
         code, shown = {}, time.monotonic()
         for number, (cid, module) in enumerate(modules.items(), 1):
             if portable:
-                code[f"{cid}.cwasm"] = portable_code(cid, module, workspace)
+                code[f"{cid}{CODE_SUFFIX}"] = portable_code(cid, module, workspace)
             else:
                 compiled = await compiler.compile(cid, module, read_module(module))
-                code[f"{cid}.cwasm"] = compiled.serialize()
+                code[f"{cid}{CODE_SUFFIX}"] = compiled.serialize()
                 compiled.close()
             if time.monotonic() - shown > PROGRESS_INTERVAL_SECONDS:
                 shown = time.monotonic()
@@ -115,7 +116,8 @@ async def native_code_of(
 
 def portable_code(cid: Cid, module: bytes, workspace: Workspace) -> bytes:
     """Return a module's machine code for nearly any CPU of this architecture."""
-    settings = WASMTIME_VERSION, configuration(), REWRITE_VERSION, UNROLLING_VERSION, PROCESSOR_FEATURES
+    engine = current_library().identity
+    settings = engine, configuration(), REWRITE_VERSION, UNROLLING_VERSION, PROCESSOR_FEATURES
     cached = workspace.root / ".code" / fingerprint(str(cid), *settings)
     if not cached.exists():
         with tempfile.TemporaryDirectory(prefix="ww-code-") as scratch:

@@ -20,6 +20,7 @@ from builder.recipe import NATIVE
 from builder.steps import build, licenses_of
 from builder.system import BuildError, files_in, say
 from builder.workspace import Tree
+from wetware.wasm.engine import CODE_SUFFIX
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python.data_package import NATIVE_CODE_FOLDER, PACKAGE_NAME
 
@@ -58,7 +59,7 @@ def program_files(recipes: list[Recipe], workspace: Workspace) -> dict[str, byte
             say(f"compiling {path.name} to machine code")
             module = files[f"{SHELL_GROUP}/{path.name}"] = path.read_bytes()
             cid = Cid.of(module)
-            files[f"{NATIVE_CODE_FOLDER}/{cid}.cwasm"] = portable_code(cid, module, workspace)
+            files[f"{NATIVE_CODE_FOLDER}/{cid}{CODE_SUFFIX}"] = portable_code(cid, module, workspace)
             commands |= dict.fromkeys(program.commands, path.name)
     files[f"{SHELL_GROUP}/commands.json"] = json.dumps(commands, indent=1, sort_keys=True).encode()
     return {f"{PACKAGE_NAME}/{name}": data for name, data in files.items()}

@@ -35,7 +35,7 @@ async def test_workers_get_packaged_code_only_if_they_can_run_it(tmp_path, monke
     monkeypatch.setenv("WW_CACHE", str(tmp_path / "empty"))
     component, module = wat_to_wasm(b"(component)"), wat_to_wasm(RETURNS_7)
     for_nodes = compile_into(tmp_path, [component], [module])
-    for_workers = [each.with_suffix(runner.WORKER_CODE_SUFFIX) for each in for_nodes]
+    for_workers = [tmp_path / f"{Cid.of(each)}{runner.WORKER_CODE_SUFFIX}" for each in (component, module)]
     for each in for_workers:  # a worker's engine would install signal handlers in this process
         each.touch()
     if obstacle == "rejected":
@@ -65,9 +65,13 @@ async def test_packaged_interpreter_runs_programs_without_a_build(run_python, tm
     engine = Engine()
     compiler = Compiler(engine, open_cache(None))
     parts = read_interpreter_files(kept)
-    shutil.copy(compiler.cache.find(compiler._cache_key(parts.code)), package / f"{parts.code}.cwasm")
+    shutil.copy(
+        compiler.cache.find(compiler._cache_key(parts.code)), package / f"{parts.code}{runner.CODE_SUFFIX}"
+    )
     for cid in parts.modules.values():
-        shutil.copy(compiler.cache.find(compiler._cache_key(cid, core=True)), package / f"{cid}.cwasm")
+        shutil.copy(
+            compiler.cache.find(compiler._cache_key(cid, core=True)), package / f"{cid}{runner.CODE_SUFFIX}"
+        )
     engine.close()
 
     def missing(_name):

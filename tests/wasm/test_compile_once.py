@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from wetware.wasm.engine import configuration
+from wetware.wasm.engine_library import current_library
 from wetware.wasm.loading import compiler
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiled_cache import entry_key
@@ -40,7 +41,7 @@ async def test_worker_code_has_a_new_key_and_earlier_code_is_still_used(tmp_path
     worker = compiler.Compiler(engine, compiler.open_cache(tmp_path / "cache"))
     settings = f"{configuration(worker=True)} {compiler.REWRITE_VERSION}"
     earlier = entry_key(
-        cid.digest, engine=f"wasmtime {compiler.WASMTIME_VERSION}", configuration=settings, target=""
+        cid.digest, engine=f"wasmtime {current_library().identity}", configuration=settings, target=""
     )
     assert worker._cache_key(cid, worker=True) != earlier
     worker.cache.store(earlier, b"code")

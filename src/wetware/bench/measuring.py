@@ -21,6 +21,8 @@ from importlib import metadata
 from pathlib import Path
 from typing import TypeVar
 
+from wetware.wasm.engine_library import current_library
+
 __all__ = [
     "available_cpus",
     "busy_machine_warning",
@@ -130,7 +132,8 @@ def machine_info() -> dict[str, object]:
         "load": round(os.getloadavg()[0], 2),
         "python": platform.python_version(),
         "compiled": is_compiled(),
-        **{name: metadata.version(name) for name in ("wetware", "wasmtime")},
+        "wetware": metadata.version("wetware"),
+        "wasmtime": current_library().version,
     }
 
 

@@ -27,6 +27,7 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
 from wetware.errors import LocalError
+from wetware.wasm.engine_library import LIBRARY_VARIABLE
 
 __all__ = ["Fleet", "StartedNode", "started_nodes", "stop_process"]
 
@@ -72,8 +73,7 @@ async def started_nodes(
     async with contextlib.AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         kept = {name: value for name, value in os.environ.items() if not name.startswith(("WW_", "_WW"))}
-        if "WW_CACHE" in os.environ:
-            kept["WW_CACHE"] = os.environ["WW_CACHE"]
+        kept |= {name: os.environ[name] for name in ("WW_CACHE", LIBRARY_VARIABLE) if name in os.environ}
         runtime = folder / "run"
         environment = {**kept, "WW_RUNTIME": str(runtime), "WW_DATA": str(folder / "data")}
         pids = {}

@@ -114,9 +114,9 @@ def _check_compiled_modules() -> Outcome:
 
 def _check_engine() -> Outcome:
     import asyncio
-    from importlib.metadata import version
 
     from wetware import Node
+    from wetware.wasm.engine_library import current_library, inspect_library
     from wetware.wasm.gil import GIL_PROBLEM, GIL_REMEDY, is_gil_off
 
     async def run() -> int:
@@ -127,7 +127,11 @@ def _check_engine() -> Outcome:
         return "wrong", f"an empty program exited with {code}", "reinstall wetware"
     if is_gil_off():
         return "wrong", GIL_PROBLEM, GIL_REMEDY
-    return "ok", f"wasmtime {version('wasmtime')} runs programs", ""
+    # The Python package's version can differ from that of its library.
+    library = inspect_library(Path(current_library().path))
+    if current_library().sha256 not in {"", library.sha256}:
+        return "wrong", f"{library.path} does not have the hash in its name", "reinstall wetware"
+    return "ok", f"wasmtime {library.version} runs programs ({library.path}, SHA-256 {library.sha256})", ""
 
 
 def _check_isolation() -> Outcome:

@@ -16,6 +16,7 @@ from wetware.cluster.keys.key_file import load_or_create_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
 from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.wasm.engine_library import LIBRARY_VARIABLE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -131,7 +132,9 @@ class LocalCluster:
         self.nodes: dict[str, NodeProcess] = {}
         # Variables such as WW_PEERS would lead the nodes into a real cluster.
         self.environment = {
-            name: value for name, value in os.environ.items() if name[:3] != "WW_" or name == "WW_CACHE"
+            name: value
+            for name, value in os.environ.items()
+            if name[:3] != "WW_" or name in {"WW_CACHE", LIBRARY_VARIABLE}
         }
         self.environment |= {"WW_RUNTIME": str(self._folder / "run"), "WW_DATA": str(self._folder / "user")}
 

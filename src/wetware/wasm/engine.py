@@ -28,6 +28,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
+from wetware.wasm.engine_library import current_library
 from wetware.wasm.memory.memories import Memories
 from wetware.wasm.memory.stacks import Stacks
 from wetware.wasm.unsafe.engine import (
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
 
 
 __all__ = [
+    "CODE_SUFFIX",
     "WASMTIME_VERSION",
     "Component",
     "Engine",
@@ -58,6 +60,8 @@ __all__ = [
     "describe_target_machine",
 ]
 
+CODE_SUFFIX: Final = current_library().code_suffix
+"""The suffix of the installed files whose machine code this process may load."""
 KIB: Final = 1024
 MIB: Final = 1024 * KIB
 

@@ -31,13 +31,15 @@ def _main() -> None:
     for number in signal.SIGALRM, signal.SIGCHLD, signal.SIGTERM, signal.SIGXCPU:
         signal.signal(number, signal.SIG_DFL)
     # Without `site`, the prefix would not be that of a virtual environment, where pip looks for `pip.conf`.
-    node, sys.prefix, site_folders, packages = json.loads(os.environ.pop(SETTINGS_VARIABLE))
+    node, sys.prefix, site_folders, packages, libraries = json.loads(os.environ.pop(SETTINGS_VARIABLE))
     sys.path += site_folders
     sys.meta_path.insert(0, _PackageFinder(packages))
     module, _, function = sys.argv.pop(1).partition(":")
     try:
         from wetware.base.linux import die_with_parent
+        from wetware.wasm.engine_library import CHOSEN, EngineLibrary
 
+        CHOSEN.extend(EngineLibrary(*each) for each in libraries)
         if sys.platform == "linux":
             die_with_parent(node)
         getattr(import_module(module), function)()

@@ -6,6 +6,7 @@ Invariants:
    files have no effect on it: a sandbox may have written to the first, and the others can start threads.
 2. It gets only listed environment variables, because the others may contain secrets.
 3. The kernel kills it when this process ends, even if a forked child still holds its sockets.
+4. It uses the same wasmtime library as this process.
 
 Tests: `tests/wasm/test_helper_process.py`.
 """
@@ -30,7 +31,7 @@ from typing import IO, TYPE_CHECKING, Final
 import blake3
 
 import wetware
-from wetware.wasm import helper_main
+from wetware.wasm import engine_library, helper_main
 from wetware.wasm.gil import GIL_OPTIONS
 from wetware.wasm.installation import check_installation_unchanged
 
@@ -69,10 +70,13 @@ def start_helper(
 ) -> Helper:
     """Call `package.module:function` in a new Python process, with `arguments` in `sys.argv`.
 
-    Raises `OSError` or `InstallationReplacedError`.
+    Raises `OSError`, or `BrokenError` if the installation or wasmtime's library has been replaced.
     """
     check_installation_unchanged()
-    settings = {helper_main.SETTINGS_VARIABLE: json.dumps([os.getpid(), sys.prefix, *_installation()])}
+    for library in engine_library.CHOSEN:
+        library.check_unchanged()
+    values = [os.getpid(), sys.prefix, *_installation(), engine_library.CHOSEN]
+    settings = {helper_main.SETTINGS_VARIABLE: json.dumps(values)}
     return Helper(
         lambda: subprocess.Popen(  # noqa: S603 - this interpreter
             [_python(), *GIL_OPTIONS, "-P", "-S", helper_main.__file__, function, *arguments],

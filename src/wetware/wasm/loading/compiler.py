@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. The cache key covers all inputs: the program's bytes, their preparation, the engine's configuration and
-   this machine. Cached code is mapped without preparing or compiling anything again.
+1. The cache key covers all inputs: the program's bytes, their preparation, the engine's library and
+   configuration, and this machine. Cached code is mapped without preparing or compiling anything again.
 2. Compilation never blocks the event loop or uses unbounded resources in this process, where it could not be
    stopped or limited. The module controls how long it takes: 4 KB of nested loops over many variables take 3
    s, and 8 KB take minutes (`test_compile_bombs.py`). So only tiny modules (`inspection.py`), a fraction of a
@@ -23,7 +23,7 @@ import contextlib
 import io
 import logging
 import os
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, ClassVar, Final, TypeVar, cast
 
@@ -31,7 +31,8 @@ from wetware.base.locks import lock
 from wetware.base.private_directory import UnsafeDirectoryError
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LimitError
-from wetware.wasm.engine import WASMTIME_VERSION, Component, Engine, InvalidModuleError, Module, configuration
+from wetware.wasm.engine import Component, Engine, InvalidModuleError, Module, configuration
+from wetware.wasm.engine_library import current_library
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
 from wetware.wasm.loading.inspection import CoreModuleSummary
 from wetware.wasm.loading.output_buffering import OUTPUT_BUFFERING_VERSION
@@ -292,7 +293,7 @@ class Compiler:
             )
         return entry_key(
             cid.digest,
-            engine=f"wasmtime {WASMTIME_VERSION}",
+            engine=f"wasmtime {current_library().identity}",
             configuration=f"{configured} {REWRITE_VERSION}",
             target=self._engine.target,
         )
@@ -317,6 +318,7 @@ class Compiler:
                 kept = await _to_thread_uninterrupted(self.cache.load, key, load)
             if kept is not None:
                 return kept
+        _report_replaced_library()
         if here is not None:
             return await _to_thread_uninterrupted(self._compile_in_process, key, here)
         allowance = self._background_limits() if background or self._background else None
@@ -434,6 +436,17 @@ class Compiler:
         cpu_seconds = max(limits.cpu_seconds, SESSION_CPU_SECONDS)
         return replace(
             limits, seconds=max(limits.seconds, INTERPRETER_TIMEOUT_SECONDS), cpu_seconds=cpu_seconds
+        )
+
+
+@lru_cache
+def _report_replaced_library() -> None:
+    """Explain, once, why programs that were installed or cached as machine code are being compiled."""
+    if (library := current_library()).is_replacement:
+        _log.warning(
+            "compiling with wasmtime %s from %s; machine code from other libraries is compiled again, once",
+            library.version,
+            library.path,
         )
 
 

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
+from wetware.wasm.engine import CODE_SUFFIX
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.inspection import is_cheap_to_inspect
 from wetware.wasm.loading.shared_loads import SharedLoads
@@ -86,7 +87,7 @@ class CommandLoader:
                 f"{path} cannot be read: {error.strerror}; install the shell package again"
             ) from None
         cid = await asyncio.to_thread(Cid.of, source)
-        packaged = installed_file(path.parent.with_name(NATIVE_CODE_FOLDER) / f"{cid}.cwasm")
+        packaged = installed_file(path.parent.with_name(NATIVE_CODE_FOLDER) / f"{cid}{CODE_SUFFIX}")
         program = self._installed[path] = await self._compile(cid, source, packaged)
         return program
 

@@ -4,8 +4,8 @@ Invariants:
 
 1. `build_packaged_files` runs when a wheel is built (`hatch_build.py`). An editable installation has no
    prebuilt interpreter.
-2. The interpreter is named by the CID of its sources. If the installed sources differ, or the engine rejects
-   the native code (another engine version, an older CPU), it is compiled as if none had been shipped.
+2. The interpreter is named by the CID of its sources. If the installed sources differ, or the native code
+   is for another wasmtime library or a newer CPU, it is compiled as if none had been shipped.
 3. The interpreter is native code, and is trusted like the package's other files.
 4. The code for nodes and the code for workers need the same engine version and CPU features.
 """
@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 from wetware.base.package_extras import COMPRESSION
 from wetware.base.private_paths import scratch_folder
-from wetware.wasm.engine import Component, Engine, Module
+from wetware.wasm.engine import CODE_SUFFIX, Component, Engine, Module
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.preparation import prepare
 from wetware.wasm.python import data_package, runner
@@ -76,7 +76,7 @@ def compile_into(
     """
     files = []
     engine = Engine(portable=True, worker=worker)
-    suffix = runner.WORKER_CODE_SUFFIX if worker else ".cwasm"
+    suffix = runner.WORKER_CODE_SUFFIX if worker else CODE_SUFFIX
 
     def keep(source: bytes, code: Component | Module) -> None:
         try:

@@ -33,7 +33,7 @@ from wetware.base.scratch import scratch_file
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.wasm.component.linkage import check_import_types
-from wetware.wasm.engine import Engine, InvalidModuleError
+from wetware.wasm.engine import CODE_SUFFIX, Engine, InvalidModuleError
 from wetware.wasm.installation import check_installation_unchanged
 from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
@@ -89,7 +89,7 @@ MAX_BUILD_MEMORY_BYTES: Final = 4 << 30
 """The builder's memory limit. The interpreter without libraries needs 0.6 GB."""
 PACKAGED_INTERPRETER_DIRECTORY: Final = Path(__file__).parent / "packaged_interpreter"
 """The folder in an installed package that holds the files from `packaged.build_packaged_files`."""
-WORKER_CODE_SUFFIX: Final = ".worker.cwasm"
+WORKER_CODE_SUFFIX: Final = f".worker{CODE_SUFFIX}"
 OPTIMIZED_LIBRARY: Final = Path(__file__).with_name("optimized.library")
 """The library for `optimized_functions.py`."""
 
@@ -278,7 +278,7 @@ def packaged_code_path(code: Cid) -> Path | None:
         PACKAGED_INTERPRETER_DIRECTORY,
         *data_package.installed_folders(data_package.NATIVE_CODE_FOLDER),
     ]
-    return next((path for place in places if (path := place / f"{code}.cwasm").is_file()), None)
+    return next((path for place in places if (path := place / f"{code}{CODE_SUFFIX}").is_file()), None)
 
 
 def packaged_worker_code(code: Cid, *, core: bool, interpreted: bool) -> Path | None:
@@ -286,7 +286,9 @@ def packaged_worker_code(code: Cid, *, core: bool, interpreted: bool) -> Path | 
     path = PACKAGED_INTERPRETER_DIRECTORY / f"{code}{WORKER_CODE_SUFFIX}"
     # A worker's engine would install signal handlers in the node's process. So the node's code stands in
     # for the test (invariant 4 of `packaged.py`).
-    usable = not interpreted and path.is_file() and _is_loadable(path.with_name(f"{code}.cwasm"), core=core)
+    usable = (
+        not interpreted and path.is_file() and _is_loadable(path.with_name(f"{code}{CODE_SUFFIX}"), core=core)
+    )
     return path if usable else None
 
 

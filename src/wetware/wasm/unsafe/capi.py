@@ -8,7 +8,7 @@ Invariants:
 3. `_bind_holding_gil` functions hold the GIL: they are short and never block, so
    releasing it would cost more than the call. `_bind_releasing_gil` functions release it: they run guest
    code, compile, or free.
-4. The library is loaded from the `wasmtime` wheel without importing that package, whose wrappers take 20 ms
+4. The library (`engine_library.py`) is loaded without the `wasmtime` package, whose wrappers take 20 ms
    to import and do not cover the async API. The struct layouts below are those of one major version, so the
    version is pinned, and checked at load time. `tests/wasm/test_unsafe_code.py` compares the layouts and the
    functions' types with the declarations that the installed wheel has generated from its headers.
@@ -19,16 +19,13 @@ Source: the headers of wasmtime 51 (`wasmtime.h`, `wasmtime/async.h`, `wasmtime/
 from __future__ import annotations
 
 import ctypes
-import importlib.util
-import os
-import re
 import struct
-import sys
 from collections.abc import Callable, Sequence
-from pathlib import Path
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
-from wetware.errors import InternalError, LocalError
+from wetware.errors import InternalError
+from wetware.wasm.engine_library import current_library, unusable_library_error
 from wetware.wasm.unsafe.memory import Buffer, read_native
 
 if TYPE_CHECKING:
@@ -36,54 +33,31 @@ if TYPE_CHECKING:
 
 __all__ = ["VERSION"]
 
-SUPPORTED_WASMTIME_MAJOR_VERSION: Final = 51
+_LIBRARY: Final = current_library()
+VERSION: Final = _LIBRARY.version
 
-
-def _find_wasmtime_library() -> tuple[Path, str]:
-    spec = importlib.util.find_spec("wasmtime")
-    if spec is None or spec.origin is None:
-        raise LocalError("the wasmtime package is not installed; install wetware with its dependencies")
-    package = Path(spec.origin).parent
-    system = {"linux": "linux", "darwin": "darwin", "win32": "win32"}.get(sys.platform, sys.platform)
-    machine = os.uname().machine
-    machine = {"amd64": "x86_64", "arm64": "aarch64"}.get(machine, machine)
-    name = {"darwin": "_libwasmtime.dylib", "win32": "_wasmtime.dll"}.get(sys.platform, "_libwasmtime.so")
-    library = package / f"{system}-{machine}" / name
-    if not library.exists():
-        raise LocalError(f"wasmtime ships no library for {system} on {machine}")
-    # Read the version from the wheel's metadata directory: importlib.metadata would dominate the import time.
-    for entry in os.listdir(package.parent):  # noqa: PTH208 - a list of names is quicker than a list of paths
-        if match := re.fullmatch(r"wasmtime-([0-9]+(?:\.[0-9]+)*)\.dist-info", entry):
-            return library, match[1]
-    raise LocalError("the installed wasmtime package has no version metadata; reinstall it from its wheel")
-
-
-_path, VERSION = _find_wasmtime_library()
-if int(VERSION.split(".")[0]) != SUPPORTED_WASMTIME_MAJOR_VERSION:
-    raise LocalError(
-        f"wasmtime {VERSION} is installed, but wetware needs {SUPPORTED_WASMTIME_MAJOR_VERSION}.x; "
-        "reinstall wetware"
-    )
-
-_library_releasing_gil = ctypes.CDLL(str(_path))
-_library_holding_gil = ctypes.PyDLL(str(_path))
+try:
+    _library_releasing_gil = ctypes.CDLL(_LIBRARY.path)
+    _library_holding_gil = ctypes.PyDLL(_LIBRARY.path)
+except OSError as _error:
+    raise unusable_library_error(_LIBRARY.path, f"this system cannot load it ({_error})") from None
+_LIBRARY.check_unchanged()
 
 _ptr = ctypes.c_size_t
 _int = ctypes.c_int64
 _strings = ctypes.POINTER(ctypes.c_char_p)
 
 
-def _bind_holding_gil(name: str, result: type | None, *arguments: type) -> Callable[..., int]:
-    function = getattr(_library_holding_gil, name)
+def _bind(library: ctypes.CDLL, name: str, result: type | None, *arguments: type) -> Callable[..., int]:
+    function = getattr(library, name, None)
+    if function is None:  # upstream's archive also has a minimal build
+        raise unusable_library_error(_LIBRARY.path, f"it lacks the function {name}")
     function.restype, function.argtypes = result, arguments
     return function  # type: ignore[no-any-return]  # ctypes functions are untyped
 
 
-def _bind_releasing_gil(name: str, result: type | None, *arguments: type) -> Callable[..., int]:
-    function = getattr(_library_releasing_gil, name)
-    function.restype, function.argtypes = result, arguments
-    return function  # type: ignore[no-any-return]  # ctypes functions are untyped
-
+_bind_holding_gil = partial(_bind, _library_holding_gil)
+_bind_releasing_gil = partial(_bind, _library_releasing_gil)
 
 # --- configuration and engine ---
 config_new = _bind_holding_gil("wasm_config_new", _ptr)

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from wetware.base.host_paths import check_links, mark_writable, open_without_links, trace_links
 from wetware.base.records import record
 from wetware.errors import LocalError
+from wetware.wasm.engine_library import current_library
 
 if TYPE_CHECKING:
     from wetware.wasm.unsafe.store import Store
@@ -146,13 +147,19 @@ def normalize_granted_directories(
 
 @lru_cache(maxsize=256)  # once for each directory
 def warn_if_importable(writable: Path) -> None:
-    """Warn if this process can import what a program writes into a directory."""
+    """Warn if this process can import or load what a program writes into a directory."""
     real = os.path.realpath(writable)
     if exposed := [each for each in map(os.path.realpath, sys.path) if Path(each).is_relative_to(real)]:
         logging.getLogger(__name__).warning(
             "a sandbox may write to %s, from which this program imports modules, so its code could run "
             "outside the sandbox; grant another directory, or a copy",
             exposed[0],
+        )
+    elif Path(library := current_library().path).is_relative_to(real):
+        logging.getLogger(__name__).warning(
+            "a sandbox may replace wasmtime's library %s, so its code could run outside the sandbox; grant "
+            "another directory, or move the library",
+            library,
         )
 
 
