@@ -77,6 +77,10 @@ class CustomBuildHook(BuildHookInterface[Any]):
         self._add_commit(Path(self._scratch.name), build_data["force_include"])
         if self.target_name != "wheel":
             return
+        for library in SOURCES.glob("wetware/wasm/packaged_engine/*.so"):  # from `make.py release`
+            build_data["artifacts"].append(f"/{library.relative_to(ROOT)}")
+            build_data["pure_python"] = False
+            build_data["tag"] = f"py3-none-linux_{platform.machine()}"
         if makes_interpreter():
             self._add_interpreter(Path(self._scratch.name), build_data)
         if makes_compiled():

@@ -22,15 +22,16 @@ from pathlib import Path
 
 from builder.recipe import NATIVE
 from builder.system import BuildError, exit_on_failure, say, sha256_of
+from release_engine import MACHINES, place_pinned_library
 from release_projects import projects_to_publish
 
 from wetware import __version__
+from wetware.errors import LocalError
 
 ROOT = NATIVE.parent
 TAG = f"v{__version__}"
 PREBUILT = Path("src", "wetware", "base", "prebuilt.py")
 IMAGES = ("wetware", "wetware-sandbox")
-MACHINES = ("x86_64", "aarch64")
 REHEARSAL = """
 import wetware
 with wetware.Sandbox(packages=["pandas", "matplotlib"]) as sandbox:
@@ -83,6 +84,11 @@ def check(release: Release) -> None:
         raise BuildError(f"the tag is {release.tag}, but wetware.__version__ is {__version__}")
 
 
+def engine(_release: Release) -> None:
+    """Put the pinned wasmtime library into the checkout, so that tests and the extras' builds use it."""
+    place_pinned_library(ROOT)
+
+
 def prebuilt_module(release: Release) -> str:
     """Return `base/prebuilt.py` with the address, and with the extras' wheels in the release's folder."""
     wheels: dict[str, dict[str, tuple[int, str]]] = {}
@@ -114,19 +120,21 @@ def wheel(release: Release) -> None:
     call("wasm-opt", "--version")
     archive = release.only(f"wetware-{__version__}.tar.gz", "source")
     with tempfile.TemporaryDirectory() as scratch:
-        # pip's cache would supply the wheel of an earlier archive with this path.
-        options = "--no-deps", "--no-cache-dir", "--wheel-dir", scratch
+        call("tar", "xzf", archive, cwd=Path(scratch))
+        project = Path(scratch, f"wetware-{__version__}")
+        place_pinned_library(project)
+        options = "--no-deps", "--wheel-dir", scratch
         call(
             sys.executable,
             "-m",
             "pip",
             "wheel",
             *options,
-            archive,
+            project,
             WETWARE_COMPILED="1",
             WETWARE_OPTIMIZED="1",
         )
-        (built,) = Path(scratch).iterdir()
+        (built,) = Path(scratch).glob("*.whl")
         for old in release.folder.glob(_own_wheel()):
             old.unlink()
         if "AUDITWHEEL_PLAT" in os.environ:  # in a manylinux image
@@ -179,6 +187,7 @@ def image(release: Release) -> None:
 
 def node_image(release: Release) -> None:
     """Build the image of a node from the checkout."""
+    engine(release)
     _build_image(release, "wetware", "Containerfile", ROOT)
 
 
@@ -215,7 +224,7 @@ def publish(release: Release) -> None:
 
 STEPS = {
     step.__name__.replace("_", "-"): step
-    for step in (check, source, wheel, rehearse, site, checksums, image, node_image, push, publish)
+    for step in (check, engine, source, wheel, rehearse, site, checksums, image, node_image, push, publish)
 }
 DEFAULT_STEPS = ("source", "wheel", "rehearse", "checksums")
 
@@ -247,5 +256,5 @@ def main(arguments: list[str]) -> None:
 
 
 if __name__ == "__main__":
-    with exit_on_failure():
+    with exit_on_failure(LocalError):
         main(sys.argv[1:])

@@ -1,4 +1,4 @@
-# Runs every slow and nightly test, and the engine's tests with the newest wasmtime.
+# Runs every slow and nightly test, and the engine's tests with the newest wasmtime. Reports its patches.
 name: nightly
 
 on:
@@ -94,3 +94,15 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: python3 make.py newest
+
+  patches: # fails if wasmtime has a newer patch than a release would have
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: python3 make.py release engine
+      - run: .venv/bin/python native/release_engine.py

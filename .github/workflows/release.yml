@@ -23,6 +23,7 @@ jobs:
           python-version: "3.11"
       - if: github.event_name == 'push'
         run: python3 make.py release check -- --tag "$GITHUB_REF_NAME"
+      - run: python3 make.py release engine
       - run: python3 make.py test --no-rerun
       - run: python3 make.py integration --no-rerun
       - run: python3 make.py compiled --no-rerun
@@ -39,6 +40,7 @@ jobs:
         with:
           python-version: "3.14"
       - run: sudo apt-get update && sudo apt-get install --yes f2c gcc make patch pkg-config
+      - run: python3 make.py release engine
       - run: python3 make.py data all -- --portable
       - run: python3 make.py slow native --no-rerun --minutes 0 -- -k test_installed_extras
       - uses: actions/upload-artifact@v4
