@@ -262,7 +262,7 @@ class Cluster:
             context = self._extension_context()
             for extension in extensions:
                 await extension.open(context)
-            self._sessions.warn_about_unknown_grants()
+            self._sessions.warn_about_policy()
             self._gossip_signer = signer = KeyGossipSigner(
                 self.key, server=self.server, host=self.host, meta=self._metadata(starting=True)
             )

@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import time
+from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -20,6 +21,7 @@ from wetware.cli.cluster.checks import CLUSTER_CHECKS, ClusterCheckRunner
 from wetware.cli.doctor import Health
 from wetware.cli.results import Text
 from wetware.cluster.core.heartbeat import Reach
+from wetware.cluster.core.policy import Grant
 from wetware.cluster.core.versions import VERSION_META_ENTRY
 from wetware.cluster.net.dialer import UnreachableError
 from wetware.errors import BrokenError, LocalError
@@ -60,6 +62,22 @@ async def test_tenant_without_a_list_of_packages_is_reported(tmp_path):
         health = ClusterHealth(Fleet((await cluster.login("root")).client, [], 60.0))
         state, found, _ = await CLUSTER_CHECKS["tenant packages"](health)
     assert (state, found) == ("missing", "nodes fetch any package of their index for ada")
+
+
+async def test_node_and_doctor_warn_of_tenants_in_shared_mode(tmp_path, caplog):
+    tenant = 'grant = "tenant"\n'
+    entries = {"ada": tenant, "bob": tenant + 'isolation = "account"', "eve": tenant + "deny = true"}
+    async with tenant_cluster(tmp_path, root='grant = "all"', **entries) as cluster:
+        health = ClusterHealth(Fleet((await cluster.login("root")).client, [], 60.0))
+        outcomes = [await CLUSTER_CHECKS["tenant isolation"](health)]
+        for rule in "only", "allow":
+            policy = cluster.policy(ada=tenant + 'isolation = "process"')
+            cluster.clusters[0].use_policy(replace(policy, rule=rule, default=Grant(frozenset({"tenant"}))))
+            outcomes.append(await CLUSTER_CHECKS["tenant isolation"](health))
+    named = [(state, found.partition("hostile code ")[2]) for state, found, _ in outcomes]
+    assert named == [("missing", "(ada)"), ("ok", ""), ("missing", "(every unlisted account)")]
+    warnings = [message for message in caplog.messages if "shared mode" in message]
+    assert warnings == [f"{found}: {remedy}" for _, found, remedy in outcomes if remedy]
 
 
 @pytest.mark.parametrize("offset", [600, -600])
@@ -114,7 +132,7 @@ async def test_check_that_lacks_a_grant_names_the_missing_grant(tmp_path, monkey
             "wetware.cli.connection_options.cluster_connection", lambda **_: contextlib.nullcontext(client)
         )
         outcomes = await ClusterCheckRunner({"peers": ("node",), "timeout": 60.0})._check("ww")
-    assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 9
+    assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 10
     assert "'view'" in outcomes["node versions"][1]
 
 

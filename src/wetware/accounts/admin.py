@@ -114,7 +114,10 @@ class AccountsServer(Accounts_Server):
         for name, used in usage.items():
             with contextlib.suppress(LocalError):  # the node itself, or a key that only resembles a tenant's
                 accounts.update([PeerId.parse(name)] if any(used.values()) else [])
-        return {"accounts": [self._describe(each, usage[str(each)]) for each in sorted(accounts, key=str)]}
+        return {
+            "accounts": [self._describe(each, usage[str(each)]) for each in sorted(accounts, key=str)],
+            "shared_tenants": self._policy.tenants_in_shared_mode(),
+        }
 
     def _describe(self, account: PeerId, used: Counter[str]) -> dict[str, Any]:
         grant = self._policy.grant_of(account)

@@ -151,6 +151,20 @@ class ClusterHealth:
 
         return await self._repeat(ask)
 
+    async def tenants_in_shared_mode(self) -> list[str]:
+        """Return the tenants whose programs a node would not isolate. Needs the grant `accounts`."""
+
+        async def ask(node: RemoteNode) -> list[str]:
+            check_node_provides(node.session, "accounts")
+            reply = await node.session.accounts._as(Accounts).list()  # noqa: SLF001 - a cast
+            return list(reply.shared_tenants) or [  # a node of 0.3.0 describes only single accounts
+                each.name or each.id
+                for each in reply.accounts
+                if "tenant" in list(each.grants) and each.isolation == "shared"
+            ]
+
+        return await self._repeat(ask)
+
     # --- the key-value store
     async def kv_store_status(self) -> Status:
         """Return the status of the key-value store. Raises `WetwareError` if the account may not see it."""

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.errors import EncodeError
-from wetware.cluster.core.policy import CORE_GRANTS, describe_unknown_grants
+from wetware.cluster.core.policy import CORE_GRANTS, describe_shared_tenants, describe_unknown_grants
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.host.cluster_services import ClusterServices
@@ -186,22 +186,24 @@ class AccountSessions:
                 disconnect(account, why)
         previous = copy.copy(self._policy)
         self._policy.update(policy)
-        self.warn_about_unknown_grants()
+        self.warn_about_policy()
         for extension in self._guests().extensions:
             with log_extension_errors(extension, "policy_changed"):
                 extension.policy_changed(previous)
 
-    def warn_about_unknown_grants(self) -> None:
-        """Log the names in the policy that neither the core nor an extension provides.
+    def warn_about_policy(self) -> None:
+        """Log tenants without isolation, and grants that neither the core nor an extension provides.
 
-        They are not errors: nodes with different extensions can share a policy, and `Cluster.extras` can get
-        more entries later.
+        Such grants are not errors: nodes with different extensions can share a policy, and `Cluster.extras`
+        can get more entries later.
         """
         known = CORE_GRANTS.union(self._extras, *(each.grants for each in self._guests().extensions))
         grants = self._policy.default, *self._policy.accounts.values()
         names = {name for grant in grants if grant is not None for name in grant.names}
         if unknown := describe_unknown_grants(sorted(names), known):
             log.warning("the policy has a grant that this node does not know: %s", unknown)
+        if tenants := self._policy.tenants_in_shared_mode():
+            log.warning("%s: %s", *describe_shared_tenants(tenants))
 
     def blob_rights(self, account: str) -> BlobRights:
         """Return the blob permissions that the current policy gives an account.

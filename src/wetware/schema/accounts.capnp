@@ -6,8 +6,9 @@ interface Accounts {
 
   whoami @0 () -> (account :Account);
 
-  list @1 () -> (accounts :List(Account));
-  # List the accounts that the policy names or that have processes or data, sorted by id.
+  list @1 () -> (accounts :List(Account), sharedTenants :List(Text));
+  # List the accounts that the policy names or that have processes or data, sorted by id. `sharedTenants` names
+  # the tenants that may run in shared mode, including the policy's default; it is empty before 0.4.0.
 
   purge @2 (id :Text) -> ();
   # Delete an account's work, secrets and tenant keys from the key-value store. On this node, also end its processes and

@@ -26,16 +26,18 @@ class Accounts_WhoamiResults_Builder(Accounts_WhoamiResults, _rt.StructBuilder):
     init_account: _rt.InitStruct[Account_Builder] = _rt.init("account")
 class Accounts_WhoamiResults_Promise(_rt.PendingCall[Accounts_WhoamiResults]): __slots__ = ()
 
-class Accounts_ListResults(_rt.StructReader, size=(0, 1), id=0x9a6b6f538313560c):
+class Accounts_ListResults(_rt.StructReader, size=(0, 2), id=0x9a6b6f538313560c):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Accounts_ListResults_Builder"
     accounts: _rt.StructList[Account, Account_Builder, Account_Fields] = _rt.at(0)
+    shared_tenants: _rt.TextList = _rt.at(1)
     @staticmethod
     def new(**fields: _rt.Unpack[Accounts_ListResults_Fields]) -> Accounts_ListResults_Builder:
         return _rt.new_message(Accounts_ListResults_Builder, fields)
 class Accounts_ListResults_Builder(Accounts_ListResults, _rt.StructBuilder):
     __slots__ = ()
     init_accounts: _rt.InitList[Account_Builder] = _rt.init("accounts")
+    init_shared_tenants: _rt.InitList[str] = _rt.init("shared_tenants")
 class Accounts_ListResults_Promise(_rt.PendingCall[Accounts_ListResults]): __slots__ = ()
 
 class Accounts_PurgeParams(_rt.StructReader, size=(0, 1), id=0xe64f699e03b91b79):
@@ -143,7 +145,9 @@ class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
     def whoami(self) -> Accounts_WhoamiResults_Promise: ...
     @_rt.method(1)
     def list(self) -> Accounts_ListResults_Promise:
-        """List the accounts that the policy names or that have processes or data, sorted by id."""
+        """List the accounts that the policy names or that have processes or data, sorted by id. `sharedTenants` names
+        the tenants that may run in shared mode, including the policy's default; it is empty before 0.4.0.
+        """
         ...
     @_rt.method(2)
     def purge(self, **params: _rt.Unpack[Accounts_PurgeParams_Fields]) -> _rt.Empty_Promise:
@@ -375,7 +379,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "account": "Account | Account_Fields",
     }, total=False)
     Accounts_ListResults_Fields = _rt.TypedDict("Accounts_ListResults_Fields", {
-        "accounts": "_rt.Iterable[Account | Account_Fields]",
+        "accounts": "_rt.Iterable[Account | Account_Fields]", "shared_tenants": "_rt.Iterable[str]",
     }, total=False)
     Accounts_PurgeParams_Fields = _rt.TypedDict("Accounts_PurgeParams_Fields", {
         "id": "str | None",

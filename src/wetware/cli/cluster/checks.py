@@ -171,6 +171,14 @@ async def _check_tenant_packages(health: ClusterHealth) -> Outcome:
     return "ok", "no tenant can choose packages freely", ""
 
 
+async def _check_tenant_isolation(health: ClusterHealth) -> Outcome:
+    from wetware.cluster.core.policy import describe_shared_tenants
+
+    if names := await health.tenants_in_shared_mode():
+        return "missing", *describe_shared_tenants(names)
+    return "ok", "no tenant can run in shared mode", ""
+
+
 CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] = {
     "store": _check_store,
     "blob store": _check_blob_store,
@@ -181,6 +189,7 @@ CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] 
     "kept sandboxes": _check_sandbox_saves,
     "job results": _check_result_expiry,
     "tenant packages": _check_tenant_packages,
+    "tenant isolation": _check_tenant_isolation,
 }
 
 

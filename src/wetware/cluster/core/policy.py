@@ -54,7 +54,8 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
 
 __all__ = ["CORE_GRANTS", "AccountLimits", "Grant", "Isolation", "LoginDeniedError", "Policy"]
-__all__ += ["TENANT_GRANT", "TENANT_PREFIX_ROOT", "describe_unknown_grants", "tenant_prefix"]
+__all__ += ["TENANT_GRANT", "TENANT_PREFIX_ROOT", "tenant_prefix"]
+__all__ += ["describe_shared_tenants", "describe_unknown_grants"]
 
 CORE_GRANTS: Final = frozenset(
     {
@@ -173,6 +174,15 @@ class Grant:
         return TENANT_GRANT in self.names
 
 
+def describe_shared_tenants(names: list[str]) -> tuple[str, str]:
+    """Return the problem and the remedy for the result of `Policy.tenants_in_shared_mode`."""
+    listed = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
+    return (
+        f"the policy lets tenants run in shared mode, which does not stop hostile code ({listed})",
+        'give them isolation = "process" or "confined"',
+    )
+
+
 def tenant_prefix(account: object) -> str:
     """Return the prefix of a tenant's keys and capability names."""
     return f"{TENANT_PREFIX_ROOT}{account}/"
@@ -231,6 +241,14 @@ class Policy:
         if self.rule == "allow":
             pairs.append((self.default, other.default if other.rule == "allow" else None))
         return any(new and new.requires_more_isolation_than(old or Grant()) for new, old in pairs)
+
+    def tenants_in_shared_mode(self) -> list[str]:
+        """Return the names of the tenants that may log in and run programs in the node's own process."""
+        names = {account: name for name, account in self.names.items()}
+        grants = [(names.get(each, str(each)), self.grant_of(each)) for each in self.accounts]
+        if self.rule == "allow":
+            grants.insert(0, ("every unlisted account", self.default))
+        return [name for name, grant in grants if grant and grant.tenant and grant.isolation == "shared"]
 
     @classmethod
     def allow_all(cls) -> Policy:
