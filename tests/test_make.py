@@ -96,7 +96,8 @@ def test_agent_frameworks_are_installed_only_for_the_slower_suites(make):
         "smolagents",
     ]
     web = ["aiosqlite", "django", "gunicorn", "sqlalchemy[asyncio]"]
-    assert sorted(need.partition(">")[0] for need in agents - dev) == sorted(frameworks + web)
+    records = ["attrs", "msgspec", "peewee", "sqlmodel"]
+    assert sorted(need.partition(">")[0] for need in agents - dev) == sorted(frameworks + web + records)
 
 
 def test_setup_is_skipped_if_an_earlier_setup_installed_everything_needed(make):

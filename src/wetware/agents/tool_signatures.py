@@ -8,9 +8,18 @@ import re
 import typing
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeGuard
 
-from wetware.base.plain_values import conversion_of, mentions, result_hint
+from wetware.agents.hidden_arguments import check_fields
+from wetware.base.declared_fields import (
+    conversion_of,
+    declared_as,
+    declared_for,
+    hints_of,
+    mentions,
+    written_hints,
+)
 from wetware.spawn.typed import (
     ConstraintError,
+    annotated_function,
     convert_value,
     declaration_of_partial,
     has_constraints,
@@ -20,7 +29,7 @@ from wetware.spawn.typed import (
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Iterator, Mapping
 
-__all__ = ["LangChainTool", "ToolSignature", "is_langchain_tool"]
+__all__ = ["LangChainTool", "ToolSignature", "is_langchain_tool", "is_plain_langchain_tool"]
 
 _JSON_TYPES: Final = {
     "string": "str",
@@ -49,6 +58,13 @@ def is_langchain_tool(tool: object) -> TypeGuard[LangChainTool]:
     return hasattr(type(tool), "ainvoke") and hasattr(type(tool), "args")
 
 
+def is_plain_langchain_tool(tool: LangChainTool) -> bool:
+    """Return whether a LangChain tool has no async implementation."""
+    if hasattr(tool, "coroutine"):
+        return tool.coroutine is None
+    return getattr(getattr(tool, "_arun", None), "__qualname__", "") == "BaseTool._arun"
+
+
 class _Verbatim(str):
     """Text that a signature shows without quotes."""
 
@@ -62,16 +78,29 @@ class ToolSignature:
     Attributes:
         text: The name, the parameters and the result's type, as in Python.
         description: `text`, and the first paragraph of the tool's documentation.
-        result: The type hint of the result, or None.
+        function: The function that implements the tool.
+        result: The records that the result's hint names, if any.
     """
 
     def __init__(self, name: str, tool: Any) -> None:
         self._signature: inspect.Signature | None = None
         self._hints: dict[str, object] = {}
-        self.text, self.result = f"{name}(...)", None
+        self.text = f"{name}(...)"
+        self.function = annotated_function(_implementation_of(tool))
+        hints = hints_of(self.function)
+        self.result = declared_for(self.function, "return", hints)
+        if self.result and getattr(tool, "response_format", None) == "content_and_artifact":
+            self.result = self.result.inner(0, is_mapping=False)  # LangChain returns only the content
+        self._records = [
+            (each, declared_for(self.function, each, hints))
+            for each in written_hints(self.function)
+            if each != "return"
+        ]
+        if is_langchain_tool(tool) and isinstance(schema := tool.args_schema, type):
+            for field, (alias, inner) in declared_as(schema).records.get(schema, {}).items():
+                self._records += [(key, inner) for key in {field, alias}]
         # A tool can be called even if it has no signature, or hints that cannot be resolved.
         with contextlib.suppress(Exception):
-            self.result = result_hint(tool)
             if is_langchain_tool(tool):
                 self.text = f"{name}({', '.join(_format_property(*each) for each in tool.args.items())})"
             elif declared := declaration_of_partial(tool):
@@ -80,7 +109,6 @@ class ToolSignature:
             else:
                 function, self._signature = _declaration_of(tool)
                 self.text = name + _format_signature(self._signature)
-                self.result = result_hint(function) or self.result
                 self._hints = typing.get_type_hints(function, include_extras=True)
         inner = inspect.unwrap(tool)
         documentation = getattr(inner, "description", None) or getattr(inner, "func", inner).__doc__ or ""
@@ -110,6 +138,22 @@ class ToolSignature:
             elif index < len(args) and each.kind is not each.KEYWORD_ONLY:
                 yield args, index, each.name
 
+    def check_hidden_fields(self, args: list[object], named: Mapping[str, object]) -> None:
+        """Raise `TypeError` if an argument could set a hidden field of its record."""
+        if not any(declared for _, declared in self._records):
+            return
+        given = {name: [value] for name, value in named.items()}
+        parameters = dict(self._signature.parameters) if self._signature else {}
+        for index, (name, each) in enumerate(parameters.items()):
+            values = given.setdefault(name, [])
+            if each.kind is each.VAR_KEYWORD:
+                values += [value for key, value in named.items() if key not in parameters]
+            elif each.kind is not each.KEYWORD_ONLY:
+                values += args[index:] if each.kind is each.VAR_POSITIONAL else args[index : index + 1]
+        for name, declared in self._records:
+            for value in given.get(name, ()):
+                check_fields(value, declared, name)
+
     def restore(self, args: list[object], named: dict[str, object], *, every_type: bool = False) -> None:
         """Convert arguments to their hints, in place: by default, only to dates, decimals and arrays."""
         for values, key, name in self._hinted(args, named):
@@ -136,6 +180,17 @@ class ToolSignature:
         except TypeError as error:
             return str(error)
         return None
+
+
+def _implementation_of(tool: object) -> object:
+    """Return the function that a framework's tool calls, or else the tool itself."""
+    if is_langchain_tool(tool):
+        names = ("coroutine", "func") if hasattr(tool, "coroutine") else ("_arun", "_run")
+        names_in_use = names[1:] if is_plain_langchain_tool(tool) else names
+        found = [function for name in names_in_use if (function := getattr(tool, name, None))]
+        return next((each for each in found if declared_for(each, "return", {})), found[0] if found else tool)
+    inner = inspect.unwrap(tool) if callable(tool) else tool
+    return inner.forward if hasattr(inner, "inputs") and hasattr(inner, "forward") else tool  # smolagents
 
 
 def _declaration_of(tool: Any) -> tuple[object, inspect.Signature]:

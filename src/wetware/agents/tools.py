@@ -7,7 +7,7 @@ Invariants:
 2. The model learns of wrong arguments, and of the errors that are meant for it. Others are only logged
    (`spawn/host_objects.py`).
 3. A function is called before its arguments are judged, because it may accept more than it declares.
-   Only pydantic's constraints are checked first.
+   Only pydantic's constraints and hidden arguments (`hidden_arguments.py`) are checked first.
 4. The images in the arguments of all running calls have at most `MAX_IMAGE_PIXELS` pixels.
 5. Saved sessions call `_call_tool(name, args, named)`, so that form must stay.
 """
@@ -22,9 +22,16 @@ import threading
 from contextvars import ContextVar
 from functools import cache, partial
 from pathlib import Path
+from traceback import walk_tb
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 
-from wetware.agents.tool_signatures import LangChainTool, ToolSignature, is_langchain_tool
+from wetware.agents.hidden_arguments import unexpected_keywords
+from wetware.agents.tool_signatures import (
+    LangChainTool,
+    ToolSignature,
+    is_langchain_tool,
+    is_plain_langchain_tool,
+)
 from wetware.base import plain_data
 from wetware.base.call_log import CallLog
 from wetware.base.plain_values import pack_image, to_sendable, unpack_images
@@ -35,6 +42,8 @@ from wetware.spawn.typed import check_not_fixed
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+
+    from wetware.base.declared_fields import Declared
 
 __all__ = ["Tools"]
 
@@ -49,14 +58,15 @@ _VARIABLE_PREFIX: Final = "_packed "
 _LOAD_SOURCE: Final = """
 import builtins as _builtins
 
-def _load(source):
+def _load(*sources):
     import types
     module = types.ModuleType("_tools")
-    _builtins.exec(_builtins.compile(source, "<tool>", "exec"), module.__dict__)
+    for source in sources:
+        _builtins.exec(_builtins.compile(source, "<tool>", "exec"), module.__dict__)
     return module
 """
 _DEFINE_TOOLS_SOURCE: Final = f"""{_LOAD_SOURCE}
-_conversion, _stubs = _load(_conversion), _load(_stubs)
+_conversion, _stubs = _load(*_conversion), _load(_stubs)
 _builtins.globals().update(
     {{name: _stubs.create_stub(name, text, {_CAPABILITY_NAME}, _conversion) for name, text in _described}}
 )
@@ -67,7 +77,7 @@ def _unpack(names, conversion):
     for name in [name for name in names if name.startswith({_VARIABLE_PREFIX!r})]:
         names[name.removeprefix({_VARIABLE_PREFIX!r})] = conversion.unpack_images(names.pop(name))
 
-_unpack(_builtins.globals(), _load(_conversion))
+_unpack(_builtins.globals(), _load(*_conversion))
 del _builtins, _load, _conversion, _unpack
 """
 
@@ -87,6 +97,10 @@ class _ReportedRuntimeError(RuntimeError, ValueError):
 @cache
 def _read_source(path: str) -> str:
     return (Path(__file__).parents[1] / path).read_text(encoding="utf-8")
+
+
+def _conversion_sources() -> list[str]:
+    return [_read_source("base/declared_fields.py"), _read_source("base/plain_values.py")]
 
 
 class Tools:
@@ -122,7 +136,7 @@ class Tools:
         """Add functions or a framework's tools. Return the snippet that defines all tools, and its values."""
         self._tools.update({name: (tool, ToolSignature(name, tool)) for name, tool in tools.items()})
         return _DEFINE_TOOLS_SOURCE, {
-            "_conversion": _read_source("base/plain_values.py"),
+            "_conversion": _conversion_sources(),
             "_stubs": _read_source("agents/_tool_stubs.py"),
             "_described": list(zip(self._tools, self.signatures(), strict=True)),
         }
@@ -130,7 +144,7 @@ class Tools:
     def define_variables(self, variables: Mapping[str, object]) -> tuple[str, dict[str, object]]:
         """Return a snippet that defines variables, converted like the results of tools, and its values."""
         packed = {_VARIABLE_PREFIX + name: to_sendable(each, pack_image) for name, each in variables.items()}
-        return _DEFINE_VARIABLES_SOURCE, {"_conversion": _read_source("base/plain_values.py"), **packed}
+        return _DEFINE_VARIABLES_SOURCE, {"_conversion": _conversion_sources(), **packed}
 
     def signatures(self) -> list[str]:
         """Return a line for each tool, with its parameters and its purpose."""
@@ -166,14 +180,19 @@ class Tools:
             # Tools that were written before `call_in` existed expect records and paths as plain data.
             try:
                 check_not_fixed(tool, named)
+                if is_langchain_tool(tool):
+                    named = _to_langchain_input(tool, signature, args, named)
+                elif hasattr(tool, "inputs") and len(args) == 1 and isinstance(args[0], dict):
+                    signature.check_hidden_fields([], args[0])  # smolagents may take it for the keywords
+                signature.check_hidden_fields(args, named)
                 signature.restore(args, named, every_type=self.call_in is not None)
             except TypeError as error:
                 raise _ReportedTypeError(str(error)) from None
-            held.enter_context(self._explaining(signature, args, named))
+            held.enter_context(self._explaining(tool, signature, args, named))
             if is_langchain_tool(tool):
                 # `ainvoke` would move a plain function to another thread.
-                invoke = getattr(tool, "invoke" if _is_plain_langchain_tool(tool) else "ainvoke")
-                result: object = invoke(_to_langchain_input(tool, signature, args, named))
+                invoke = getattr(tool, "invoke" if is_plain_langchain_tool(tool) else "ainvoke")
+                result: object = invoke(named)
             else:
                 result = cast("Callable[..., object]", tool)(*args, **named)
             if inspect.iscoroutine(result):
@@ -182,12 +201,18 @@ class Tools:
 
     @contextlib.contextmanager
     def _explaining(
-        self, signature: ToolSignature, args: list[object], named: dict[str, object]
+        self, tool: object, signature: ToolSignature, args: list[object], named: dict[str, object]
     ) -> Iterator[None]:
         """Replace a tool's exception by the one with which its call fails."""
         try:
             yield
-        except REPORTED_ERRORS:
+        except REPORTED_ERRORS as error:
+            # A validation error's own message is hidden, but the model must learn of its mistakes.
+            problems = _problems_of_langchain_input(error) if is_langchain_tool(tool) else None
+            if hasattr(tool, "raw_function") and hasattr(error, "errors"):  # pydantic's `validate_call`
+                problems = signature.find_mistake(args, named)
+            if problems:
+                raise ValueError(f"{problems}; call {signature.text}") from None
             raise
         except (Exception, SystemExit, KeyboardInterrupt) as error:
             is_caller = self.call_in == "caller" and threading.current_thread() is threading.main_thread()
@@ -230,39 +255,40 @@ def _to_langchain_input(
     tool: LangChainTool, signature: ToolSignature, args: list[object], named: dict[str, object]
 ) -> dict[str, object]:
     """Return the mapping that a LangChain tool takes. The tool checks the values itself."""
-    declared, schema = tool.args, tool.args_schema
-    positional = dict(zip(declared, args, strict=False))
+    positional = dict(zip(tool.args, args, strict=False))
     if len(positional) < len(args) or positional.keys() & named.keys():
         raise _ReportedTypeError(f"too many arguments; call {signature.text}")
-    # pydantic would drop a misspelt keyword in silence.
-    fields = getattr(schema, "model_fields", None)
-    allows_extra = getattr(schema, "model_config", {}).get("extra") == "allow"
-    if fields is not None and not allows_extra and "kwargs" not in fields:
-        for name in named:
-            if name not in declared and name not in fields:
-                raise _ReportedTypeError(
-                    f"got an unexpected keyword argument {name!r}; call {signature.text}"
-                )
+    if unexpected := unexpected_keywords(tool, signature.function, positional | named):
+        raise _ReportedTypeError(
+            f"got an unexpected keyword argument {min(unexpected)!r}; call {signature.text}"
+        )
     return positional | named
 
 
-def _is_plain_langchain_tool(tool: LangChainTool) -> bool:
-    if hasattr(tool, "coroutine"):
-        return tool.coroutine is None
-    return getattr(getattr(tool, "_arun", None), "__qualname__", "") == "BaseTool._arun"
+def _problems_of_langchain_input(error: Exception) -> str | None:
+    """Describe a validation error without its data, if it is about the arguments of the called tool."""
+    frames = {frame for frame, _ in walk_tb(error.__traceback__)}  # one that raises it again is listed twice
+    callers = [frame.f_code.co_qualname for frame in frames]
+    is_nested = callers.count("BaseTool.run") + callers.count("BaseTool.arun") > 1
+    if is_nested or "BaseTool._parse_input" not in callers or not hasattr(error, "errors"):
+        return None
+    return "; ".join(
+        f"validation error for {'.'.join(map(str, each['loc'])) or 'the arguments'}: {each['msg']}"
+        for each in error.errors()
+    )
 
 
 async def _finish(
-    name: str, work: Awaitable[object], hint: object, held: contextlib.ExitStack[bool | None]
+    name: str, work: Awaitable[object], declared: Declared | None, held: contextlib.ExitStack[bool | None]
 ) -> object:
     with held:
         result = await work
-    return await asyncio.to_thread(_converted, name, result, hint)  # images and figures take long
+    return await asyncio.to_thread(_converted, name, result, declared)  # images and figures take long
 
 
-def _converted(name: str, result: object, hint: object) -> object:
+def _converted(name: str, result: object, declared: Declared | None) -> object:
     try:
-        plain_data.encode(result := to_sendable(result, pack_image, hint))
+        plain_data.encode(result := to_sendable(result, pack_image, declared))
     except Exception as error:  # noqa: BLE001 - a model would otherwise repeat the call
         if not isinstance(error, LocalError):
             _log.exception("cannot convert the result of the tool %s", name)

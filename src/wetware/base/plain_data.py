@@ -88,6 +88,8 @@ def _to_json_value(value: object) -> object:
         return {"$map": [[_to_json_value(key), _to_json_value(item)] for key, item in value.items()]}
     if isinstance(value, bytes | bytearray | memoryview):
         return {"$bytes": binascii.b2a_base64(value, newline=False).decode()}
+    if type(value).__name__ == "HintMismatchError":  # by name, because tools have their own copy of the class
+        raise LocalError(str(value))
     raise LocalError(
         f"a value of type {type(value).__name__} is not plain data; use strings, numbers, bytes, lists or "
         f"mappings{_ADVICE.get(type(value).__name__, '')}"

@@ -14,6 +14,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base import plain_data
+from wetware.base.plain_values import to_sendable
 from wetware.base.steps import BRIEF_VALUES
 from wetware.errors import LocalError
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
     from types import NotImplementedType
 
+    from wetware.base.declared_fields import Declared
     from wetware.base.steps import Steps
 
 __all__ = ["SMALL_BYTES", "count_values", "decoding", "encode_or_copy", "encoding"]
@@ -163,13 +165,15 @@ def _restoring_key(key: list[object]) -> Steps[object]:
 
 
 def encode_or_copy(
-    value: object, returned_by: object = None, *, is_converted: bool = False
+    value: object, declared: Declared | None = None, *, is_converted: bool = False
 ) -> bytes | tuple[Steps[bytes], int]:
     """Like `plain_data.encode_converted`. For a large value, return the `encoding` of a copy and its size."""
     items = (
         value.values() if isinstance(value, dict) else value if isinstance(value, _CONTAINER_TYPES) else ()
     )
     is_flat = len(items) <= _MAX_UNCOPIED_VALUES and _SCALAR_TYPES.issuperset(map(type, items))  # a shortcut
+    if declared is not None and not (is_flat and type(value) is dict and value.keys() <= declared.flat_keys):
+        return encode_or_copy(to_sendable(value, declared=declared), is_converted=True)
     if is_flat or _count_if_small([value], _MAX_UNCOPIED_VALUES):
         try:
             return plain_data.encode(value)
@@ -179,9 +183,7 @@ def encode_or_copy(
         return copied
     if is_converted:
         return plain_data.encode(value)
-    from wetware.base.plain_values import result_hint, to_sendable
-
-    return encode_or_copy(to_sendable(value, hint=result_hint(returned_by)), is_converted=True)
+    return encode_or_copy(to_sendable(value), is_converted=True)
 
 
 def _encoding_of_copy(value: object) -> tuple[Steps[bytes], int] | None:

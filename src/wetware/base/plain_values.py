@@ -4,9 +4,10 @@ Invariants:
 
 1. Plain data is unchanged, and no package is imported to recognise a value.
 2. A received image is built from its pixels, so no image decoder reads what a guest has sent.
-3. This file imports only the standard library: `agents/tools.py` sends it to interpreters of any version.
-4. Only a record's declared fields are sent, and never those that pydantic excludes or keeps secret. If a
-   type hint names a record class, its fields are the declared ones, whatever the value's own class is.
+3. This file imports only the standard library and `declared_fields.py`: `agents/tools.py` sends both to
+   interpreters of any version.
+4. Only the fields that `declared_fields.py` selects are sent. A value that it refuses is replaced by the
+   error, which `plain_data.encode` reports.
 """
 
 from __future__ import annotations
@@ -14,19 +15,26 @@ from __future__ import annotations
 import importlib
 import sys
 from contextlib import suppress
-from functools import lru_cache
-from types import GenericAlias, SimpleNamespace, UnionType
-from typing import TYPE_CHECKING, Annotated, Any, Final, Union, get_args, get_origin, get_type_hints
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+if __package__:  # otherwise that file's source has already run in this module
+    from wetware.base.declared_fields import (
+        Declared,
+        HintMismatchError,
+        conversion_of,
+        declared_as,
+        is_record,
+        is_root_model,
+        sent_fields,
+    )
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     _ImageConverter = Callable[[str, int, int, bytes], object]
-    _Place = tuple[object, ...]
-    """A type hint, and the keys that lead from there to a value. It is only followed for a record."""
 
 __all__ = ["MAX_ARRAY_ITEMS", "no_images", "pack_image", "to_plain", "to_sendable", "unpack_images"]
-__all__ += ["conversion_of", "hints_of", "mentions", "result_hint", "sent_fields", "unaliased"]
 
 MAX_ARRAY_ITEMS: Final = 1 << 19
 MAX_IMAGE_SIDE: Final = 1 << 15
@@ -34,157 +42,14 @@ _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
 _IMAGE_KEY: Final = "$wetware.image"
 _PNG_COLOUR_TYPES: Final = {"L": 0, "RGB": 2, "RGBA": 6}
 """The modes in which images are sent. A pixel has one byte for each letter."""
-_CONVERSIONS: Final = {
-    "enum": {"enum.Enum"},
-    "set": {"builtins.set", "builtins.frozenset"},
-    "row": {"sqlalchemy.Row", "sqlite3.Row"},
-    "row mapping": {"sqlalchemy.RowMapping"},
-    "text": {"uuid.UUID", "pathlib.PurePath", "ipaddress._IPAddressBase"},
-    "seconds": {"datetime.timedelta"},
-    "url": {"pydantic.AnyUrl", "pydantic_core.Url", "pydantic._BaseMultiHostUrl", "pydantic.NameEmail"},
-    "secret": {"pydantic.Secret", "pydantic.SecretStr", "pydantic.SecretBytes"},
-    "model": {"pydantic.BaseModel"},
-}
-"""The base classes of each conversion, by package and name. `spawn/typed.py` has the way back."""
-
-
-@lru_cache(256)
-def conversion_of(kind: type) -> str | None:
-    """Return a class's key in `_CONVERSIONS`, or "dataclass", or None."""
-    bases = {f"{str(base.__module__).partition('.')[0]}.{base.__name__}" for base in kind.__mro__}
-    other = "dataclass" if hasattr(kind, "__dataclass_fields__") else None
-    return next((name for name, classes in _CONVERSIONS.items() if classes & bases), other)
-
-
-def mentions(hint: object, is_wanted: Callable[[type], bool]) -> bool:
-    """Return whether a type hint or one of its arguments is a wanted class."""
-    kind = get_origin(hint) or hint
-    return (isinstance(kind, type) and is_wanted(kind)) or any(
-        mentions(each, is_wanted) for each in get_args(hint)
-    )
-
-
-def hints_of(owner: object) -> dict[str, object]:
-    """Return the type hints of a class or function, except those that need a `TYPE_CHECKING` import."""
-    with suppress(Exception):
-        return get_type_hints(owner, include_extras=True)
-    found: dict[str, object] = {}
-    for base in reversed(getattr(owner, "__mro__", [owner])):
-        with suppress(AttributeError, NameError):
-            for name, hint in base.__annotations__.items():
-                with suppress(Exception):
-                    single = SimpleNamespace(__annotations__={name: hint})
-                    found |= get_type_hints(single, vars(sys.modules[base.__module__]), {}, True)
-    return found
-
-
-_class_hints: Final = lru_cache(256)(hints_of)
-
-
-def result_hint(function: object) -> object:
-    """Return the type hint of the result of a function, a `partial` or a LangChain tool, or None."""
-    if (hint := hints_of(function).get("return")) is None:
-        inner = next(
-            filter(None, (getattr(function, each, None) for each in ("func", "coroutine", "_run"))), None
-        )
-        return inner and hints_of(inner).get("return")
-    return hint
-
-
-def _specialised(inner: object, outer: object) -> object:
-    """Replace the type variables in a part of a generic class or alias by the arguments of `outer`."""
-    given = dict(zip(getattr(get_origin(outer), "__parameters__", ()), get_args(outer), strict=False))
-    if given and (box := GenericAlias(list, inner)).__parameters__:
-        return box[tuple(given.get(each, each) for each in box.__parameters__)].__args__[0]
-    return inner
-
-
-def unaliased(hint: object) -> object:
-    """Return the hint behind a `NewType`, a `type` statement or a qualifier, or else the hint itself."""
-    if getattr(get_origin(hint), "_name", None) in ("Required", "NotRequired", "ReadOnly", "Final"):
-        return get_args(hint)[0]
-    if hasattr(hint, "__value__") and get_origin(hint) is not Annotated:
-        return _specialised(hint.__value__, hint)
-    return getattr(hint, "__supertype__", hint)
-
-
-def _is_record(kind: object) -> bool:
-    return isinstance(kind, type) and conversion_of(kind) in {"model", "dataclass"}
-
-
-def _hints_at(hint: Any, *keys: Any) -> list[Any]:
-    """Return the alternatives that a type hint names for the value at a `_Place`."""
-    kind, inner = get_origin(hint) or hint, get_args(hint)
-    if kind in (Union, UnionType, Annotated):
-        inner = inner[:1] if kind is Annotated else inner
-    elif not isinstance(kind, type) and (meant := getattr(hint, "__bound__", unaliased(hint))) is not hint:
-        inner = (meant,)
-    elif inner and not hasattr(kind, "__iter__") and not _is_record(kind):  # such as `Awaitable`
-        inner = inner[-1:]
-    elif not keys or kind is Any:
-        return [hint]
-    else:
-        key, keys = keys[0], keys[1:]
-        if _is_record(kind) or hasattr(kind, "__required_keys__") or hasattr(kind, "_fields"):
-            fields = dict(sent_fields(kind).values()) if _is_record(kind) else _class_hints(kind)
-            inner = (_specialised(fields.get(dict(enumerate(fields)).get(key, key)), hint),)
-        elif kind is tuple and ... not in inner:
-            inner = (dict(enumerate(inner)).get(key),)
-        else:
-            inner = inner[-1:] if hasattr(kind, "keys") else inner[:1]
-    return [found for each in inner for found in _hints_at(each, *keys)]
-
-
-def _declared_hint(kind: type, place: _Place) -> Any:
-    """Return the hint by which a record is sent: its nearest base among those named, or a class that fits."""
-    if place in ((), (kind,)) or (len(place) == 2 and place[0] == GenericAlias(list, kind)):
-        return kind  # the usual cases
-    named = {get_origin(each) or each: each for each in _hints_at(*place)}
-    records = [each for each in named if _is_record(each) and each.__name__ != "BaseModel"]
-    for each in (*kind.__mro__, Any):
-        if each in named:
-            return named[each] if each in records else kind
-    for each in records or [kind]:
-        if sent_fields(each).keys() <= sent_fields(kind).keys():
-            return named.get(each, kind)
-    raise TypeError("the record lacks fields of the declared class")
-
-
-@lru_cache(256)
-def sent_fields(kind: Any) -> dict[str, tuple[str, object]]:
-    """Return the key and the type hint of each field of a dataclass or model that may be sent, by name."""
-    hints = _class_hints(kind)
-    model = getattr(kind, "__pydantic_model__", kind)  # of a dataclass of pydantic.v1
-    if conversion_of(model) == "model":
-        fields = model.model_fields if hasattr(model, "model_fields") else model.__fields__
-    else:
-        fields = {
-            each.name: each.default for each in sys.modules["dataclasses"].fields(kind) if each.name[0] != "_"
-        }
-        fields |= {name: None for name, each in fields.items() if type(each).__name__ != "FieldInfo"}
-        if hasattr(kind, "__pydantic_fields__"):
-            fields = {name: kind.__pydantic_fields__.get(name) for name in fields}
-    found, has_aliases = {}, conversion_of(kind) == "model" or hasattr(kind, "__pydantic_fields__")
-    for name, field in fields.items():
-        hint = hints.get(name, getattr(field, "outer_type_", Any))
-        # pydantic.v1, and a class that is not complete yet, leave forward references in the annotation.
-        if not hasattr(field, "field_info") and (
-            name not in hints or getattr(kind, "__pydantic_complete__", True)
-        ):
-            hint = getattr(field, "annotation", None) or hint
-            hint = Annotated[hint, *field.metadata] if getattr(field, "metadata", None) else hint
-        notes = (getattr(field, "field_info", field), *getattr(hint, "__metadata__", ()))
-        is_excluded = any(getattr(each, "exclude", None) is True for each in notes)
-        if not is_excluded and not mentions(hint, lambda each: conversion_of(each) == "secret"):
-            alias = getattr(field, "validation_alias", None) or getattr(field, "alias", None)
-            keys = (*getattr(alias, "choices", [alias]), name) if has_aliases else (name,)
-            found[name] = next(key for key in keys if isinstance(key, str)), hint
-    return found
 
 
 def _dump(record: Any, declared: type) -> object:
     """Return a record's fields. Only pydantic knows all that a model excludes or masks."""
     kind: type = type(record)
+    if "_sa_class_manager" in vars(kind):  # after a commit, SQLModel dumps only the fields that were read
+        for name in sent_fields(declared):
+            getattr(record, name)
     if "__pydantic_serializer__" in vars(kind):
         dump, option = record.__pydantic_serializer__.to_python, "exclude_computed_fields"  # since 2.12
         options = {option: True} if option in (dump.__text_signature__ or "") else {}
@@ -194,61 +59,103 @@ def _dump(record: Any, declared: type) -> object:
     return {name: getattr(record, name) for name in sent_fields(declared)}
 
 
-def _keep_sent_fields(value: Any, dumped: object, place: _Place) -> object:
-    """Reduce the dump of a value to `sent_fields`, at every depth."""
+def _keep_sent_fields(
+    value: Any, dumped: object, declared: Declared | None, convert: Callable[..., object]
+) -> object:
+    """Reduce the dump of a value to `sent_fields`, at every depth, and `convert` what remains."""
     kind: type = type(value)
-    if dumped is value:  # `to_plain` will get to it
-        return value
-    if _is_record(kind):
-        hint, own = _declared_hint(kind, place), sent_fields(kind)
-        fields = {
-            name: key for name, (key, _) in sent_fields(get_origin(hint) or hint).items() if name in own
-        }
-        if getattr(kind, "__pydantic_root_model__", False) or hasattr(value, "__root__"):
-            return _keep_sent_fields(getattr(value, min(fields)), dumped, (hint, 0)) if fields else value
+    if type(dumped) in _SCALAR_TYPES and not is_root_model(kind):
+        return dumped
+    if dumped is value:
+        return convert(value, declared=declared)
+    if is_record(kind):
+        _, fields = (declared or declared_as(kind)).fields_of_record(kind)
+        if is_root_model(kind):
+            for name, (_, inner) in fields.items():
+                return _keep_sent_fields(getattr(value, name), dumped, inner, convert)
+            return value  # its only field is hidden
         if isinstance(dumped, dict):
             if not all(name in fields or hasattr(value, name) for name in dumped):
                 raise ValueError("a serializer has renamed the fields")
             return {
-                key: _keep_sent_fields(item, dumped[name], (hint, key))
-                for name, key in fields.items()
+                key: _keep_sent_fields(item, dumped[name], inner, convert)
+                for name, (key, inner) in fields.items()
                 if name in dumped and conversion_of((item := getattr(value, name)).__class__) != "secret"
             }
     if isinstance(value, dict) and isinstance(dumped, dict) and dumped.keys() <= value.keys():
-        return {key: _keep_sent_fields(value[key], item, (*place, key)) for key, item in dumped.items()}
+        parts = declared.entries_of(value) if declared else {key: (value[key], None) for key in dumped}
+        kept = {
+            key: _keep_sent_fields(item, dumped[key], inner, convert)
+            for key, (item, inner) in parts.items()
+            if key in dumped
+        }
+        return kept if _SCALAR_TYPES.issuperset(map(type, kept)) else convert(kept)
     if isinstance(value, list | tuple) and isinstance(dumped, list | tuple) and len(value) == len(dumped):
-        return [_keep_sent_fields(item, dumped[index], (*place, index)) for index, item in enumerate(value)]
+        if declared and declared.takes_as_record(value):
+            return convert(value, declared=declared)
+        listed = declared.items_of(value) if declared else [(item, None) for item in value]
+        return [
+            _keep_sent_fields(item, dumped[at], inner, convert) for at, (item, inner) in enumerate(listed)
+        ]
     items = (
         dumped.values() if isinstance(dumped, dict) else dumped if isinstance(dumped, list | tuple) else ()
     )
     if any(isinstance(item, dict | list | tuple) for item in items):
         raise ValueError("a serializer has rearranged what may be records, so their extras cannot be found")
-    return dumped
+    return convert(dumped, declared=declared if isinstance(value, dict | set | frozenset) else None)
 
 
-def _convert_object(value: Any, max_items: int, image: _ImageConverter, place: _Place) -> object:
+def _convert_declared(
+    value: object, max_items: int, image: _ImageConverter | None, declared: Declared
+) -> object:
+    """Convert a container or a row, of which a type hint selects the parts."""
+    if (
+        type(value) is dict
+        and value.keys() <= declared.flat_keys
+        and _SCALAR_TYPES.issuperset(map(type, value.values()))
+    ):
+        return value.copy()  # a shortcut
+    try:
+        if isinstance(value, list | tuple) and not declared.takes_as_record(value):
+            return [to_plain(item, max_items, image, inner) for item, inner in declared.items_of(value)]
+        parts = declared.entries_of(value)
+    except HintMismatchError as error:
+        return error.with_traceback(None)
+    kept = {key: to_plain(item, max_items, image, inner) for key, (item, inner) in parts.items()}
+    return kept if _SCALAR_TYPES.issuperset(map(type, kept)) else to_plain(kept, max_items, image)
+
+
+def _convert_object(value: Any, max_items: int, image: _ImageConverter, declared: Declared | None) -> object:
     match conversion_of(value.__class__):
         case "enum":
             return to_plain(value.value, max_items, image)
+        case "row" | None if declared and declared.takes_as_record(value):
+            return _convert_declared(value, max_items, image, declared)
         case "row":
-            return to_plain(list(value), max_items, image, place)
+            return to_plain(tuple(value), max_items, image, declared)
         case "row mapping":
-            return to_plain(dict(value), max_items, image, place)
+            return to_plain(dict(value), max_items, image, declared)
         case "text" | "url":
             return str(value)
         case "seconds":
             return value.total_seconds()
         case "set":  # sorted, because a repeated call must have the same arguments
-            items = to_plain(list(value), max_items, image, place)
+            items = to_plain(list(value), max_items, image, declared)
+            if isinstance(items, HintMismatchError):
+                return items
             with suppress(TypeError):
                 return sorted(items)
             return sorted(items, key=repr)
         case "model" | "dataclass":
-            with suppress(AttributeError, TypeError, ValueError):  # their messages could show hidden fields
-                hint = _declared_hint(type(value), place)
-                fields = _keep_sent_fields(value, _dump(value, get_origin(hint) or hint), (hint,))
-                if fields is not value:
-                    return to_plain(fields, max_items, image, (hint,))
+            declared = declared or declared_as(value.__class__)
+            convert = partial(to_plain, max_items=max_items, image=image)
+            try:
+                kind, _ = declared.fields_of_record(type(value))
+                return _keep_sent_fields(value, _dump(value, kind), declared, convert)
+            except HintMismatchError as error:
+                return error.with_traceback(None)
+            except (AttributeError, TypeError, ValueError):  # their messages could show hidden fields
+                return value
     return value
 
 
@@ -262,7 +169,9 @@ def no_images(*_image: object) -> None:
     """As the `image` of `to_plain`, convert everything but images and figures, which are slow to render."""
 
 
-def to_plain(value: Any, max_items: int, image: _ImageConverter | None = None, place: _Place = ()) -> Any:
+def to_plain(
+    value: Any, max_items: int, image: _ImageConverter | None = None, declared: Declared | None = None
+) -> Any:
     """Recursively convert values to plain data where possible, and leave other values unchanged.
 
     Arrays become lists, dates and times become ISO 8601 strings, and decimals become strings, which keeps all
@@ -274,16 +183,16 @@ def to_plain(value: Any, max_items: int, image: _ImageConverter | None = None, p
         return value
     if type(value).__module__ == "datetime" and hasattr(value, "isoformat"):  # a shortcut
         return value.isoformat()
+    if declared is not None and isinstance(value, list | tuple | dict):
+        return _convert_declared(value, max_items, image, declared)
     if isinstance(value, list | tuple):
         if _SCALAR_TYPES.issuperset(map(type, value)):
             return list(value)
-        return [to_plain(item, max_items, image, place and (*place, at)) for at, item in enumerate(value)]
+        return [to_plain(item, max_items, image) for item in value]
     if isinstance(value, dict):
         converted = {
             key if type(key) is str else _to_plain_dict_key(key, max_items, image): (
-                item
-                if type(item) in _SCALAR_TYPES
-                else to_plain(item, max_items, image, place and (*place, key))
+                item if type(item) in _SCALAR_TYPES else to_plain(item, max_items, image)
             )
             for key, item in value.items()
         }
@@ -291,7 +200,7 @@ def to_plain(value: Any, max_items: int, image: _ImageConverter | None = None, p
     if _is_instance_of(value, "numpy", "generic", "ndarray") and value.size <= max_items:
         # `tolist` would turn times with nanoseconds into integers
         plain = value.astype(str).tolist() if value.dtype.kind in "Mm" else value.tolist()
-        return value if type(plain) is type(value) else to_plain(plain, max_items, image)
+        return value if type(plain) is type(value) else to_plain(plain, max_items, image, declared)
     if _is_instance_of(value, "datetime", "date", "time"):
         return value.isoformat()
     if image is not None and image is not no_images and (pixels := _pixels_of(value)) is not None:
@@ -299,7 +208,7 @@ def to_plain(value: Any, max_items: int, image: _ImageConverter | None = None, p
     if _is_instance_of(value, "decimal", "Decimal"):
         return str(value)
     is_kept = isinstance(value, str | int | float | bytes)  # as `plain_data.encode` has them
-    return value if is_kept or image is None else _convert_object(value, max_items, image, place)
+    return value if is_kept or image is None else _convert_object(value, max_items, image, declared)
 
 
 def _to_plain_dict_key(key: Any, max_items: int, image: _ImageConverter | None) -> Any:
@@ -339,12 +248,12 @@ def _to_png(mode: str, width: int, height: int, pixels: bytes) -> bytes:
     )
 
 
-def to_sendable(value: object, image: _ImageConverter = _to_png, hint: object = None) -> object:
+def to_sendable(value: object, image: _ImageConverter = _to_png, declared: Declared | None = None) -> object:
     """Convert variables, arguments or a result. By default, an image becomes the bytes of a PNG file."""
     try:
-        return to_plain(value, MAX_ARRAY_ITEMS, image, () if hint is None else (hint,))
-    except RecursionError:  # encoding the value explains the problem
-        return value
+        return to_plain(value, MAX_ARRAY_ITEMS, image, declared)
+    except RecursionError:  # encoding the value explains the problem, unless it succeeds with all fields
+        return HintMismatchError("the data is nested too deeply, or contains itself") if declared else value
 
 
 def pack_image(mode: str, width: int, height: int, pixels: bytes) -> object:

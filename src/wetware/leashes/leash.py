@@ -69,7 +69,7 @@ from wetware.spawn.host_objects import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection
+    from collections.abc import Awaitable, Callable
 
     from wetware.base.steps import Steps
     from wetware.capnp.hooks import Content
@@ -141,7 +141,8 @@ def leash_from_table(
     from_file: bool,
 ) -> Leash:
     """Like `leash`, with the rules as `parse_rules` takes them."""
-    held = as_capability(thing)
+    only = table.get("only")  # `parse_rules` reports an invalid value
+    held = as_capability(thing, [str(name) for name in only] if isinstance(only, Collection) else None)
     rules = parse_rules(table, client_class(held), known_method_names(held), from_file=from_file)
     name = getattr(thing, "__name__", "call")
     if not shown:

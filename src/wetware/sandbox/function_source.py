@@ -21,7 +21,7 @@ from functools import lru_cache
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.plain_values import conversion_of, hints_of, mentions
+from wetware.base.declared_fields import conversion_of, hints_of, mentions
 from wetware.errors import LocalError
 from wetware.spawn.typed import is_sent_converted
 

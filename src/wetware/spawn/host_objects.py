@@ -4,11 +4,11 @@
 
 Invariants:
 
-1. A guest can call the function, or the public methods of the object's class. It cannot read attributes.
+1. A guest can call the function, or the object's methods (`offered_methods.py`). It cannot read attributes.
 2. Arguments are checked against the signature and its type hints before the call (`typed.py`).
 3. `ValueError`, `LookupError`, `PermissionError`, and `TypeError` for invalid arguments, reach the caller
    with their message. Any other exception's message may be confidential, so it is logged on the host, and the
-   caller learns only that the function failed.
+   caller learns only that the function failed. So it is with validation errors (`error_messages.py`).
 4. `max_calls` is enforced on the host, across all holders of the object. A call counts as soon as its
    arguments are valid, even if the function then fails.
 5. At most `MAX_CONCURRENT_CALLS` calls per object run at a time; the others wait. The arguments of a call are
@@ -45,9 +45,16 @@ from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
 from wetware.schema.host_object_capnp import HostObject_Server
 from wetware.spawn.decoded_arguments import DecodedArguments, measuring
+from wetware.spawn.error_messages import shown_message
 from wetware.spawn.exports import PlainClient
+from wetware.spawn.offered_methods import offered_methods
 from wetware.spawn.spec import capability_of
-from wetware.spawn.typed import are_exact_arguments, converting_arguments, with_built_size
+from wetware.spawn.typed import (
+    are_exact_arguments,
+    converting_arguments,
+    signature_and_hints,
+    with_built_size,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Coroutine, Generator
@@ -126,7 +133,8 @@ def exported(
     Args:
         what: The function, object or class. Unless a run has `call_in`, a synchronous function runs on the
             event loop, so it should return quickly.
-        only: The names of the methods that can be called; by default all public methods.
+        only: The names of the methods that can be called; by default all public methods, except those
+            that a record, such as a pydantic model or an ORM's row, has from its framework.
         max_calls: The maximum number of calls, in total or per method: `{"email": 5}`. Further calls raise
             `PermissionError` in the guest.
         call_in: With "thread", synchronous methods run in threads, several at a time, unless a run has its
@@ -136,6 +144,18 @@ def exported(
         LocalError: The object has no public method, or lacks one that `only` or `max_calls` names, or the
             class requires constructor arguments.
     """
+    return _export(what, only, only=only, max_calls=max_calls, call_in=call_in)
+
+
+def _export(
+    what: object,
+    wanted: Collection[str] | None,
+    *,
+    only: Collection[str] | None = None,
+    max_calls: int | Mapping[str, int] | None = None,
+    call_in: Literal["thread"] | None = None,
+) -> _ExportedObject:
+    """Like `exported`. A record also offers the `wanted` methods of its framework."""
     target = _instantiate_without_arguments(what) if inspect.isclass(what) else what
     if is_blocking_handle(target):  # as a plain object, it would offer its owner's methods, such as `use`
         raise LocalError(
@@ -153,14 +173,12 @@ def exported(
         methods = dict(own.functions)  # a queue, for example, exposes only its guest-safe methods
         allowances += own.allowances  # or narrowing an object would remove its limits
         threads = threads or own.threads
-    elif inspect.isroutine(target):
+    elif inspect.isroutine(target) or type(target) is partial:
         methods[""] = target
     elif type(target).__module__ != "builtins":  # builtins have methods, too, but are data
-        for name in dir(type(target)):
-            if (not name.startswith("_") or name == "__call__") and inspect.isroutine(
-                getattr(type(target), name, None)
-            ):
-                methods["" if name == "__call__" else name] = getattr(target, name)
+        for name in offered_methods(type(target), wanted):
+            if callable(method := getattr(target, name)):
+                methods["" if name == "__call__" else name] = method
         if isinstance(target, partial):
             methods[""] = target  # its `__call__` has no signature
     named = set(only or ()) | set(max_calls if isinstance(max_calls, Mapping) else ())
@@ -171,7 +189,8 @@ def exported(
     if not methods:
         raise LocalError(
             f"cannot grant a value of type {type(target).__name__} as a capability, because it has no method "
-            "that could be called; to give a program plain data, use the `values` of a run, or arguments"
+            "that could be called; to give a program plain data, use the `values` of a run, or arguments; "
+            "to offer methods of a record's framework, name them in `exported(..., only=[...])`"
         )
     return _ExportedObject(methods, allowances, threads=threads)
 
@@ -230,18 +249,19 @@ def _instantiate_without_arguments(kind: type) -> object:
     return kind()
 
 
-def as_capability(given: object) -> Client | Server:
+def as_capability(given: object, wanted: Collection[str] | None = None) -> Client | Server:
     """Convert one value of the `capabilities` argument of `spawn` to a capability.
 
     A client or server is returned as is. For a process, channel or store, its capability is returned. Any
-    other value goes through `exported`, which raises `LocalError` if it cannot be exported.
+    other value goes through `exported`, which raises `LocalError` if it cannot be exported. `wanted` is the
+    `only` of a leash, which refuses the other methods itself.
     """
     if isinstance(given, FunctionType):  # the usual grant of a run, for which `exported` has nothing to check
         return _ExportedObject({"": given}, ())
     if isinstance(given, Client | Server):
         return given
     found = capability_of(given)
-    return found if isinstance(found, Client | Server) else exported(given)
+    return found if isinstance(found, Client | Server) else _export(given, wanted)
 
 
 def called_by(held: Client | Server, caller: Callable[[], Caller]) -> Client | Server:
@@ -323,6 +343,7 @@ class _ExportedObject(HostObject_Server):
             await self._semaphore.acquire()  # before decoding, which can multiply the size of a call by 40
         try:
             try:
+                declaration = signature_and_hints(function)
                 held, size = self._decoded, 0
                 must_wait = (QUEUES and Place.is_taken(sender)) or (
                     held is not None and (held.waiting or held.size > MAX_DECODED_BYTES)
@@ -332,7 +353,7 @@ class _ExportedObject(HostObject_Server):
                     (args, kwargs), size = await self._read(steps, len(arguments), call, must_wait)
                 else:
                     args, kwargs = plain_data.decode(bytes(arguments))
-                    if not are_exact_arguments(function, args, kwargs):
+                    if not are_exact_arguments(declaration, args, kwargs):
                         converting = converting_arguments(function, (args, kwargs))
                         args, kwargs = await self._read(converting, len(arguments), call, must_wait)
                 for allowance in self.allowances:
@@ -340,7 +361,7 @@ class _ExportedObject(HostObject_Server):
             except LimitError as error:
                 return _error_reply(PermissionError(str(error)))
             except (TypeError, ValueError) as error:
-                return _error_reply(TypeError(str(error)))
+                return _error_reply(TypeError(shown_message(error)))
             has_started = True
             if number:
                 _idempotency_key.set(number)
@@ -363,7 +384,7 @@ class _ExportedObject(HostObject_Server):
             has_run = True
             if type(result) in _SCALAR_TYPES:
                 return {"result": plain_data.encode_converted(result)}
-            if isinstance(copied := encode_or_copy(result, function), bytes):
+            if isinstance(copied := encode_or_copy(result, declaration.result), bytes):
                 return {"result": copied}
             del args, kwargs, result  # only the copy is charged
             with closing(Place(sender)), self._held_arguments().holding(copied[1], sender):
@@ -452,6 +473,5 @@ def _error_reply(error: Exception) -> dict[str, str]:
     bases = UnicodeError.__mro__ if isinstance(error, UnicodeError) else type(error).__mro__
     # The guest builds the error from its message alone, which the subclasses of `UnicodeError` refuse.
     kind = next(kind.__name__ for kind in bases if kind.__module__ == "builtins")
-    # `str` of a KeyError would add quotes around the key.
-    message = str(error.args[0]) if isinstance(error, KeyError) and error.args else str(error)
+    message = shown_message(error)
     return {"raised": kind, "message": message.encode(errors="backslashreplace").decode()}  # surrogates

@@ -22,8 +22,18 @@ from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
+from wetware.base.declared_fields import (
+    Declared,
+    conversion_of,
+    declared_for,
+    hints_of,
+    is_excluded,
+    mentions,
+    sent_fields,
+    unaliased,
+)
 from wetware.base.plain_data import collision_counter
-from wetware.base.plain_values import conversion_of, hints_of, mentions, sent_fields, to_sendable, unaliased
+from wetware.base.plain_values import to_sendable
 from wetware.base.steps import finish
 
 if TYPE_CHECKING:
@@ -35,7 +45,7 @@ if TYPE_CHECKING:
 
 __all__ = ["are_exact_arguments", "bind", "convert_value", "converting_arguments", "is_sent_converted"]
 __all__ += ["ConstraintError", "check_not_fixed", "declaration_of_partial", "has_constraints"]
-__all__ += ["with_built_size"]
+__all__ += ["annotated_function", "signature_and_hints", "with_built_size"]
 
 
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes})
@@ -83,11 +93,13 @@ class _SignatureAndHints(NamedTuple):
 
     Attributes:
         positional: The name and type of each parameter, if all of them can be passed by position.
+        result: The records that the result's hint names, if any.
     """
 
     signature: inspect.Signature
     hints: dict[str, Any]
     positional: tuple[tuple[str, Any], ...] | None
+    result: Declared | None
 
 
 _functions: Final[WeakKeyDictionary[object, _SignatureAndHints]] = WeakKeyDictionary()
@@ -95,9 +107,9 @@ _methods: Final[WeakKeyDictionary[object, _SignatureAndHints]] = WeakKeyDictiona
 """The declarations of bound methods, by their underlying function."""
 
 
-def are_exact_arguments(function: Callable[..., Any], positional: object, named: object) -> bool:
+def are_exact_arguments(declaration: _SignatureAndHints, positional: object, named: object) -> bool:
     """Return True if the arguments are valid as they are. That is the usual case, and needs no steps."""
-    parameters = _signature_and_hints(function).positional
+    parameters = declaration.positional
     if (
         parameters is None
         or named != {}
@@ -113,7 +125,7 @@ def are_exact_arguments(function: Callable[..., Any], positional: object, named:
 
 def converting_arguments(function: Callable[..., Any], sent: Any) -> Steps[Arguments]:
     """Convert a pair of positional and keyword arguments for a call of a function. Raises like `bind`."""
-    (positional, named), parameters = sent, _signature_and_hints(function).positional
+    (positional, named), parameters = sent, signature_and_hints(function).positional
     if (
         parameters is not None
         and named == {}
@@ -150,7 +162,7 @@ def _binding(
     function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
 ) -> Steps[inspect.BoundArguments]:
     check_not_fixed(function, named)
-    signature, declared, _ = _signature_and_hints(function)
+    signature, declared, _, _ = signature_and_hints(function)
     bound = signature.bind(*positional, **named)
     for name, value in bound.arguments.items():
         kind = declared.get(name, Any)
@@ -166,7 +178,7 @@ def _binding(
     return bound
 
 
-def _signature_and_hints(function: Callable[..., Any]) -> _SignatureAndHints:
+def signature_and_hints(function: Callable[..., Any]) -> _SignatureAndHints:
     """Return a function's signature and type hints. They are cached, because inspection is slow."""
     cache, key = (_methods, function.__func__) if inspect.ismethod(function) else (_functions, function)
     is_cacheable = inspect.isfunction(key) or type(key) is partial
@@ -178,10 +190,28 @@ def _signature_and_hints(function: Callable[..., Any]) -> _SignatureAndHints:
         )
         is_positional = all(each.kind <= each.POSITIONAL_OR_KEYWORD for each in signature.parameters.values())
         positional = tuple((name, hints.get(name, Any)) for name in signature.parameters)
-        found = _SignatureAndHints(signature, hints, positional if is_positional else None)
+        annotated = annotated_function(function)
+        result = declared_for(annotated, "return", hints if annotated is function else hints_of(annotated))
+        found = _SignatureAndHints(signature, hints, positional if is_positional else None, result)
         if is_cacheable:
             cache[key] = found
     return found
+
+
+def annotated_function(function: object) -> object:
+    """Return the function that has the type hints of a callable object, a `partial` or a wrapper."""
+    if isinstance(function, partial):
+        return annotated_function(function.func)
+    own = function if inspect.isroutine(function) or not callable(function) else type(function).__call__
+    is_call = inspect.ismethod(function) and function.__func__ is type(function.__self__).__call__
+    holder = getattr(function, "__self__", None) if is_call else function
+    attributes = getattr(holder, "__dict__", {})  # a proxy has any attribute
+    inner = attributes.get("__wrapped__") or (None if is_call else attributes.get("func"))
+    if callable(inner) and declared_for(own, "return", {}) is None:
+        hint = hints_of(own).get("return", Any)
+        if hint in (Any, object) or isinstance(hint, typing.TypeVar):  # the wrapper declares nothing itself
+            return annotated_function(inner)
+    return own
 
 
 def _flattened(function: object) -> partial[object] | None:
@@ -555,10 +585,19 @@ _field_types: Final = lru_cache(256)(partial(typing.get_type_hints, include_extr
 """Cached, because a list can have a million items, and resolving their hints compiles text."""
 
 
+@lru_cache(256)
+def _accepted_types(kind: type) -> dict[str, object]:
+    """Return the types of the fields of a dataclass or `TypedDict`, without those that are never sent."""
+    hints = _field_types(kind)
+    if not dataclasses.is_dataclass(kind):
+        return {name: hint for name, hint in hints.items() if not is_excluded(unaliased(hint))}
+    return {name: hint for name, hint in hints.items() if name in sent_fields(kind)}
+
+
 def _convert_fields(value: Any, concrete: Any, name: str) -> Steps[Any]:
     if hasattr(concrete, "__pydantic_fields__") or hasattr(concrete, "__pydantic_model__"):
         return (yield from _build_model(value, concrete, name))
-    declared = _field_types(concrete)
+    declared = _accepted_types(concrete)
     part = type(name) if issubclass(concrete, dict) else str  # pydantic trusts a built dataclass
     if not isinstance(value, dict) or not value.keys() <= declared.keys():
         raise TypeError(f"{name} must be a mapping with the keys {', '.join(declared)}")

@@ -1,0 +1,341 @@
+"""Only the fields that a type hint declares leave the host, and hidden ones never enter it."""
+
+import asyncio
+import sqlite3
+from collections import defaultdict
+from contextlib import closing
+from dataclasses import dataclass, make_dataclass
+from datetime import date
+from functools import lru_cache, partial, update_wrapper, wraps
+from types import MappingProxyType, SimpleNamespace
+from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, Optional, TypeVar
+
+import pydantic
+import pytest
+from typing_extensions import TypeAliasType, TypedDict
+
+from wetware.agents.tools import Tools
+from wetware.base.plain_data import decode, encode
+from wetware.spawn.host_objects import exported
+
+T = TypeVar("T")
+Json = dict[str, "Json"] | list["Json"] | str
+Tree = TypeAliasType("Tree", "list[Tree] | Public")
+ROW = {"name": "ada", "password": "CANARY"}
+SHORT = {"name": "ada"}
+
+
+@dataclass(frozen=True)
+class Public:
+    name: str
+
+
+@dataclass(frozen=True)
+class Stored(Public):
+    password: str
+
+
+@dataclass
+class Box(Generic[T]):
+    item: T
+
+
+class PublicBox(Box[Public]): ...
+
+
+class Users(list[Public]): ...
+
+
+class Columns(NamedTuple):
+    password: str
+    name: str
+
+
+class Pair(NamedTuple):
+    user: Public
+    number: int
+
+
+class Failure(TypedDict):
+    error: str
+
+
+class Reply(TypedDict):
+    user: Public
+
+
+class Profile(pydantic.BaseModel, extra="allow"):
+    full_name: str = pydantic.Field(alias="name")
+    password: str = pydantic.Field("host", exclude=True, alias="word")
+
+
+class Page(pydantic.BaseModel, Generic[T]):
+    items: list[T]
+
+
+@dataclass
+class Order:
+    item: str
+    _approved_by: str = "host"
+
+
+Post = make_dataclass("Post", [("author", "Unknown")])
+Guest = make_dataclass("Guest", [("name", Literal["ada"])])
+Admin = make_dataclass("Admin", [("name", Literal["root"]), ("password", str)])
+Owner = make_dataclass("Owner", [("name", str), ("password", str), ("level", int)])
+
+
+async def call_capability(function, /, *args, **named):
+    """Return the result or the error that a guest would get."""
+    reply = await exported(function).invoke("", encode([args, named]), "")
+    return f"{reply['raised']}: {reply['message']}" if "raised" in reply else decode(reply["result"])
+
+
+async def call_tool(function, /, *args, call_in=None, **named):
+    tools = Tools(call_in=call_in)
+    tools.define({"f": function})
+    return await call_capability(tools.capabilities["_call_tool"], "f", args, named)
+
+
+@pytest.fixture(params=[call_capability, call_tool])
+def call(request):
+    return request.param
+
+
+def returning(value, hint):
+    def get() -> hint:
+        return value
+
+    return get
+
+
+async def test_any_value_is_reduced_to_the_annotated_record(call):
+    with closing(sqlite3.connect(":memory:")) as database:
+        database.row_factory = sqlite3.Row
+        row = database.execute("select 'CANARY' as password, 'ada' as name").fetchone()
+    mappings = [ROW, defaultdict(str, ROW), MappingProxyType(ROW)]
+    for user in [*mappings, row, Columns(**ROW), SimpleNamespace(**ROW), Stored(**ROW)]:
+        for hint, value, plain in [
+            (Public, user, SHORT),
+            (Annotated[Optional["Public"], []], user, SHORT),
+            (NewType("Id", Public), user, SHORT),
+            (TypeVar("Bound", bound="Public"), user, SHORT),
+            (Public | Failure | Literal["none"] | list[Public], user, SHORT),
+            (Owner | Public, user, SHORT),
+            (Tree, [[user]], [[SHORT]]),
+            (Users, [user], [SHORT]),
+            ("Sequence[Public]", (user,), [SHORT]),
+            (tuple[Public], (user, user), [SHORT, SHORT]),
+            (dict[date, list[Public]], {date(2020, 1, 2): [user]}, {"2020-01-02": [SHORT]}),
+            (Pair, Pair(user, 1), [SHORT, 1]),
+            (Reply, {"user": user}, {"user": SHORT}),
+            (Box[Box[Public]], {"item": Box(user), **ROW}, {"item": {"item": SHORT}}),
+            (Any, [PublicBox(user)], [{"item": SHORT}]),
+            (Page[Public], Page(items=[user]), {"items": [SHORT]}),
+            (Page[Public], {"items": [user]}, {"items": [SHORT]}),
+            (pydantic.RootModel[list[Public]], [user], [SHORT]),
+        ]:
+            assert await call(partial(returning(value, hint))) == plain, (hint, value)
+
+
+async def test_dictionary_follows_exclusions_aliases_and_tags(call):
+    assert await call(returning({**ROW, "word": "CANARY"}, Profile)) == SHORT
+    assert await call(returning({"full_name": "ada", "more": 1}, Profile)) == {"full_name": "ada"}
+    assert await call(returning(ROW, Admin | Guest)) == SHORT
+    assert await call(returning({"item": "tea", "_approved_by": "CANARY"}, Order)) == {"item": "tea"}
+
+
+async def test_other_annotations_send_the_whole_value(call):
+    for hint in (Any, dict, Failure, Json, pydantic.JsonValue, Public | dict, Public | Stored, Owner):
+        assert await call(returning(ROW, hint)) == ROW, hint
+    for hint, value in [
+        (Json, {"a": [{"b": ROW}]}),
+        (pydantic.JsonValue, {"a": [{"b": ROW}]}),
+        (Public | Failure, {"error": "none"}),
+        (list[Public | str], ["none", None]),
+        ("Mapping[str, numpy.ndarray[int]]", {"a": [1]}),
+        ("Unknown", [1]),
+    ]:
+        assert await call(partial(returning(value, hint))) == value, hint
+
+
+async def test_value_that_cannot_be_reduced_is_refused(call, caplog):
+    for hint, value in [
+        (Public, ("ada", "CANARY")),
+        (Public, [ROW]),
+        (Public, {Stored(**ROW)}),
+        (Public, {"CANARY": 1}),
+        (list[Public], ROW),
+        (list[Public], Stored(**ROW)),
+        (list[Public], Columns(**ROW)),
+        (Public | dict[str, Public], ROW),
+    ]:
+        caplog.clear()
+        reply = await call(returning(value, hint))
+        assert "cannot be returned" in reply, (hint, value)
+        assert "does not match the type hint" in reply + caplog.text
+        assert "CANARY" not in reply
+
+
+async def test_row_does_not_get_around_a_serializer_that_masks():
+    class Annotating(pydantic.BaseModel):
+        password: Annotated[str, pydantic.PlainSerializer(len)] | None
+
+    class Decorating(pydantic.BaseModel):
+        password: str
+
+        @pydantic.field_serializer("password")
+        def mask(self, text):
+            return len(text)
+
+    for model in (Annotating, Decorating):
+        for value in (ROW, Columns(**ROW)):
+            assert "model_validate" in await call_tool(returning(value, model))
+        for value in (model(**ROW), model(**ROW).model_dump()):
+            assert await call_tool(returning(value, model)) == {"password": 6}
+
+
+async def test_unresolved_hint_never_widens_a_result(call, caplog):
+    for user in (ROW, Stored(**ROW), Columns(**ROW)):
+        for hint, value in [
+            ("Unknown", user),
+            ("schemas.Stored | None", user),
+            ("list[Unknown]", [user]),
+            ("Unknown[int]", [user]),
+            (Any, Post(user)),
+            (Post, {"author": user}),
+        ]:
+            caplog.clear()
+            reply = await call(partial(returning(value, hint)))
+            assert "cannot be returned" in reply, (hint, value)
+            assert "outside `if TYPE_CHECKING`" in reply + caplog.text
+
+
+async def test_local_class_can_name_itself(call):
+    @dataclass
+    class Link:
+        following: "Link | None" = None
+
+    @dataclass
+    class StoredLink(Link):
+        password: str = "CANARY"
+
+    assert await call(lambda: Link(StoredLink())) == {"following": {"following": None}}
+
+
+async def test_deeply_nested_result_is_never_sent_whole(call):
+    value = ROW
+    for _ in range(400):
+        value = [value]
+    assert "CANARY" not in str(await call(returning(value, Tree)))
+
+
+async def test_wrappers_keep_the_annotation(call):
+    get = returning(ROW, "Public")
+
+    class Getter:
+        async def __call__(self) -> Public:
+            return ROW
+
+    class Decorator:
+        def __call__(self):
+            return get()
+
+    decorated = (lru_cache(get), wraps(get)(lambda: ROW), update_wrapper(Decorator(), get))
+    for function in (Getter(), *decorated):
+        assert await call(function) == SHORT
+        assert await call(partial(function)) == SHORT
+
+
+async def test_validation_error_does_not_show_the_hosts_data(call, caplog):
+    def load(how: str):
+        try:
+            Page(**ROW)
+        except ValueError as error:
+            messages = {"quoted": f"bad: {error}", "repr": repr(error), "held": error, "own": "no such page"}
+            if how in messages:
+                raise KeyError(messages[how]) from None
+            raise
+
+    hidden = "some data in the host's function is invalid; see the host's log for the cause"
+    assert await call(load, "") == f"ValueError: {hidden}"
+    assert "CANARY" in caplog.text
+    for how in ("quoted", "repr", "held"):
+        assert await call(load, how) == f"KeyError: {hidden}"
+    assert await call(load, "own") == "KeyError: no such page"
+
+
+async def test_tool_that_validates_its_call_explains_wrong_arguments():
+    @pydantic.validate_call
+    def take(count: int): ...
+
+    assert await call_tool(take, "many") == "ValueError: count must be int, not str; call f(count: int)"
+
+
+@pytest.mark.parametrize("call", [call_capability, call_tool, partial(call_tool, call_in="thread")])
+async def test_hidden_fields_are_never_accepted(call):
+    def place(order: Order | None = None, *pages: Page[Order], **users: dict[str, Profile]):
+        return "placed"
+
+    good = {"item": "tea"}
+    bad = {"item": "tea", "_approved_by": "guest"}
+    assert await call(place, good, {"items": [good]}, team={"a": SHORT}) == "placed"
+    assert (await call(place, bad)).endswith("with the keys item")
+    assert (await call(place, order=bad)).endswith("with the keys item")
+    assert (await call(place, None, {"items": [bad]})).endswith("with the keys item")
+    for key in ("password", "word"):
+        assert "with the keys" in await call(place, team={"a": {**SHORT, key: "guest"}})
+
+
+@pytest.fixture
+def langchain():
+    return pytest.importorskip("langchain_core.tools", reason="`make.py integration` installs it")
+
+
+@pytest.mark.slow
+async def test_injected_arguments_are_never_accepted(langchain):
+    injected = Annotated[str, langchain.InjectedToolArg]
+
+    def orders(item: str, user: injected = "host", **kwargs):
+        """List orders."""
+        return user
+
+    class Open(pydantic.BaseModel, extra="allow"):
+        item: str
+
+    class Aliased(Open):
+        user: injected = pydantic.Field("host", alias="login")
+
+    class Orders(langchain.BaseTool):
+        def _run(self, item: str, user: injected = "host", **kwargs):
+            return user
+
+    schemas = (None, Open, Aliased, Open.model_json_schema())
+    tools = [langchain.tool(orders, args_schema=schema) for schema in schemas]
+    for tool in (*tools, Orders(name="orders", description="")):
+        assert await call_tool(tool, "tea") == "host"
+        assert "unexpected keyword argument 'user'" in await call_tool(tool, "tea", user="guest")
+        assert "guest" not in await call_tool(tool, "tea", login="guest")
+        envelope = {"type": "tool_call", "id": None, "args": {"item": "tea", "user": "guest"}}
+        assert "unexpected keyword" in await call_tool(tool, **envelope)
+    assert await call_tool(tools[1], "tea", further=1) == "host"
+    assert await call_tool(langchain.Tool("echo", lambda query: query, ""), query="tea") == "tea"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_async", [False, True])
+async def test_langchain_tool_hides_fields_but_explains_wrong_arguments(langchain, is_async):
+    def place(order: Order, count: int = 1) -> tuple[Public, dict]:
+        """Place an order."""
+        return (ROW, ROW) if count else tool_of_host.invoke({"order": ROW})
+
+    @wraps(place)
+    async def place_later(**named):
+        return await asyncio.to_thread(place, **named)
+
+    tool_of_host = langchain.tool(place)
+    tool = langchain.tool(place_later if is_async else place, response_format="content_and_artifact")
+    assert await call_tool(tool, {"item": "tea"}) == SHORT
+    assert "with the keys item" in await call_tool(tool, {"item": "tea", "_approved_by": "guest"})
+    assert "count: Input should be a valid integer" in await call_tool(tool, {"item": "tea"}, "many")
+    assert "see the host's log" in await call_tool(tool, {"item": "tea"}, 0)
