@@ -16,6 +16,8 @@ from wetware.wasm import engine_library
 from wetware.wasm.engine_library import LIBRARY_VARIABLE, EngineLibrary, current_library
 from wetware.wasm.engine_library import SUPPORTED_WASMTIME_MAJOR_VERSION as SERIES
 from wetware.wasm.helper_process import start_helper
+from wetware.wasm.loading import compiler
+from wetware.wasm.python import data_package
 from wetware.wasm.wasi.setup import warn_if_importable
 
 INSTALLED = current_library()
@@ -112,6 +114,17 @@ def test_each_library_has_its_own_names_for_installed_code():
     libraries = ("51.0.0", ""), ("51.0.2", ""), ("51.0.0", "a"), ("51.0.0", "b")
     suffixes = [EngineLibrary("", *each, "").code_suffix for each in libraries]
     assert suffixes == [".cwasm", ".51.0.2.cwasm", ".51.0.0-a.cwasm", ".51.0.0-b.cwasm"]
+
+
+@pytest.mark.parametrize(("name", "is_reported"), [("cid.cwasm", False), ("cid.51.0.2-a.cwasm", True)])
+def test_extra_that_another_library_has_compiled_is_reported(
+    tmp_path, monkeypatch, caplog, name, is_reported
+):
+    monkeypatch.setattr(engine_library, "CHOSEN", [EngineLibrary("", "51.0.0", "", "")])
+    monkeypatch.setattr(data_package, "installed_folders", lambda _kind: [tmp_path])
+    (tmp_path / name).touch()
+    compiler._report_replaced_library.__wrapped__()
+    assert (MESSAGE in caplog.text) == is_reported
 
 
 def test_no_helper_starts_after_the_library_is_replaced_but_a_link_may_change(selected, tmp_path):

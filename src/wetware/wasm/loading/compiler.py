@@ -318,7 +318,6 @@ class Compiler:
                 kept = await _to_thread_uninterrupted(self.cache.load, key, load)
             if kept is not None:
                 return kept
-        _report_replaced_library()
         if here is not None:
             return await _to_thread_uninterrupted(self._compile_in_process, key, here)
         allowance = self._background_limits() if background or self._background else None
@@ -355,6 +354,7 @@ class Compiler:
         from wetware.base.scratch import scratch_path
         from wetware.wasm.loading import compiling
 
+        _report_replaced_library()
         # Not in the cache directory, so that a full or read-only cache only slows the next start.
         with scratch_path() as scratch:
             if worker:
@@ -442,7 +442,10 @@ class Compiler:
 @lru_cache
 def _report_replaced_library() -> None:
     """Explain, once, why programs that were installed or cached as machine code are being compiled."""
-    if (library := current_library()).is_replacement:
+    from wetware.wasm.python.data_package import has_other_code
+
+    library = current_library()
+    if library.is_replacement or has_other_code(library.code_suffix):
         _log.warning(
             "compiling with wasmtime %s from %s; machine code from other libraries is compiled again, once",
             library.version,

@@ -40,6 +40,7 @@ __all__ = [
     "PARTS_FOLDER",
     "PREPARED_LIBRARIES_FOLDER",
     "WHEELS_FOLDER",
+    "has_other_code",
     "installed_file",
     "installed_folders",
     "installed_requirements",
@@ -112,6 +113,12 @@ def installed_file(expected: Path) -> Path:
         return expected
     others = (folder / expected.name for folder in installed_folders(expected.parent.name))
     return next((path for path in others if path.exists()), expected)
+
+
+def has_other_code(suffix: str) -> bool:
+    """Return whether an extra has machine code from another wasmtime library than the one with `suffix`."""
+    files = (path for folder in installed_folders(NATIVE_CODE_FOLDER) for path in folder.glob("*.cwasm"))
+    return any("".join(path.suffixes) != suffix for path in files)
 
 
 def package_directory() -> Path | None:
