@@ -181,12 +181,12 @@ class Forker:
         helper, *words = request["words"][len(_HELPER) :]
         if helper not in preloaded_helper.MODULES:
             return None
-        *settings, packages = json.loads(request["env"].pop(helper_main.SETTINGS_VARIABLE))
+        *settings, packages, libraries = json.loads(request["env"].pop(helper_main.SETTINGS_VARIABLE))
         for module in fork_requests, preloaded_helper:
             packages[module.__name__] = [str(Path(module.__file__).parent)]
         # A helper has few variables. Only those of pip differ from one start to the next.
         env = {name: value for name, value in request["env"].items() if not _PIP_VARIABLES.fullmatch(name)}
-        env[helper_main.SETTINGS_VARIABLE] = json.dumps([*settings, packages])
+        env[helper_main.SETTINGS_VARIABLE] = json.dumps([*settings, packages, libraries])
         source = Source((*_HELPER, "preloaded_helper:main", helper), tuple(env.items()))
         return source, request | {"words": words}
 
