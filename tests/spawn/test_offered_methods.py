@@ -6,7 +6,8 @@ import importlib
 import queue
 import sys
 from contextlib import closing
-from typing import Literal, NamedTuple
+from types import SimpleNamespace
+from typing import Literal, NamedTuple, final
 
 import pydantic
 import pytest
@@ -257,8 +258,12 @@ def test_listing_methods_evaluates_no_descriptor(caplog):
     assert exported(Shop, only=["lazy"]).functions == {"lazy": print}
 
 
-def test_other_object_keeps_inherited_methods_with_one_warning(caplog):
+@pytest.mark.parametrize("decorate", [final, dataclasses.dataclass])
+def test_other_object_keeps_inherited_methods_with_one_warning(caplog, decorate):
+    @decorate
     class Inbox(Greeter, queue.Queue):
+        __qualname__ = decorate.__name__  # each name has one warning
+
         def put(self): ...
 
     exported(Inbox, only=["get"])
@@ -292,3 +297,19 @@ def test_installed_record_offers_the_methods_of_its_own_distribution(tmp_path, m
     finally:
         for name in sources:
             sys.modules.pop(name, None)
+
+
+@pytest.mark.parametrize(
+    ("module", "name", "bases", "method"),
+    [
+        ("tortoise.models", "Model", (), "delete"),
+        ("pony.orm.core", "Entity", (), "to_dict"),
+        ("mongoengine.base.document", "BaseDocument", (), "to_json"),
+        ("google.protobuf.message", "Message", (), "SerializeToString"),
+        ("shop_sdk", "BaseModel", (pydantic.BaseModel,), "to_dict"),
+    ],
+)
+def test_record_of_a_library_withholds_the_methods_of_its_base(monkeypatch, module, name, bases, method):
+    monkeypatch.setitem(sys.modules, "shop_sdk", SimpleNamespace(__file__="/site-packages/shop_sdk.py"))
+    base = type(name, bases, {"__module__": module, method: lambda _: ROW})
+    assert list(exported(type("User", (Greeter, base), {"__module__": "shop_sdk"})).functions) == ["hello"]

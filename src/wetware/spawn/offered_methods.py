@@ -3,7 +3,8 @@
 Invariants:
 
 1. Methods are found in the dictionaries of the object's classes, so no property or field is evaluated.
-2. A record offers only the methods that its author wrote, and those that the grant names.
+2. A record offers only the methods that its author wrote, and those that the grant names. A dataclass that
+   extends a service, such as a queue or an HTTP client, also keeps the methods of that service.
 3. Any other object offers all its public methods.
 """
 
@@ -17,6 +18,8 @@ from pathlib import Path
 from types import BuiltinFunctionType, MethodType
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.declared_fields import conversion_of
+
 if TYPE_CHECKING:
     from collections.abc import Collection
 
@@ -25,16 +28,21 @@ __all__ = ["offered_methods", "package_of"]
 _RECORD_BASES: Final = {
     "django": {"Model"},
     "langchain_core": {"Serializable"},
+    "mongoengine": {"BaseDocument"},
     "msgspec": {"Struct"},
     "peewee": {"Model"},
+    "pony": {"Entity"},
     "pydantic": {"BaseModel"},
     "sqlalchemy": {"Row", "RowMapping"},
     "sqlite3": {"Row"},
     "sqlmodel": {"SQLModel"},
+    "tortoise": {"Model"},
 }
 """The base classes of records, by the package of their framework."""
-_RECORD_MARKS: Final = ("__dataclass_fields__", "__attrs_attrs__", "_sa_class_manager", "_field_defaults")
-"""The attributes of records without such a base: dataclasses, attrs, SQLAlchemy's ORM and named tuples."""
+_RECORD_MARKS: Final = ("_sa_class_manager", "_field_defaults", "SerializeToString")
+"""The attributes of records without such a base: SQLAlchemy's ORM, named tuples and protobuf."""
+_DATACLASS_MARKS: Final = ("__dataclass_fields__", "__attrs_attrs__")
+_PROTOBUF_MODULES: Final = ("google.protobuf.", "google._upb.")
 _PYDANTIC_HOOKS: Final = ("field_validators", "model_validators", "field_serializers", "model_serializers")
 
 
@@ -51,10 +59,12 @@ def offered_methods(kind: type, named: Collection[str] | None) -> list[str]:
     # Only running such a descriptor would show whether it gives a method or a field's value.
     unclear = {name for name in members.keys() - methods if _binds(members[name])}
     inherited = {name for name in methods if _is_library(owners[name].__module__, kind)}
-    if _is_record(kind):
+    if _is_model(kind) or _has_mark(kind, _DATACLASS_MARKS):
         generated = {name for name in methods if _is_library(_module_of(members[name], kind), kind)}
         withheld = inherited | generated | (methods & _framework_names(kind))
-        inherited = set()
+        if not _is_model(kind):
+            withheld -= {name for name in inherited if _is_service(owners[name])}
+        inherited -= withheld
     else:
         withheld = {name for name in unclear if type(members[name]).__name__ != "cached_property"}
     if named is None and (withheld or inherited):
@@ -82,12 +92,29 @@ def _is_method(member: object) -> bool:
     return callable(member) and _binds(member)
 
 
-def _is_record(kind: type) -> bool:
-    return any(
-        base.__name__ in _RECORD_BASES.get(package_of(base.__module__), ())
-        or not vars(base).keys().isdisjoint(_RECORD_MARKS)
-        for base in kind.__mro__
+def _has_mark(kind: type, marks: Collection[str]) -> bool:
+    return any(mark in vars(base) for base in kind.__mro__ for mark in marks)
+
+
+def _is_model(kind: type) -> bool:
+    """Return whether a class is a record of another framework than dataclasses and attrs."""
+    return _has_mark(kind, _RECORD_MARKS) or any(
+        base.__name__ in _RECORD_BASES.get(package_of(base.__module__), ()) for base in kind.__mro__
     )
+
+
+def _is_service(base: type) -> bool:
+    """Return whether a dataclass's base has state of its own, unlike a mixin that dumps the fields."""
+    is_view = issubclass(base, dict) or vars(base).get("_is_protocol")
+    return not is_view and any("__init__" in vars(each) for each in base.__mro__[:-1])
+
+
+def _is_framework(base: type) -> bool:
+    """Return whether a base belongs to a framework. SDKs extend pydantic's under its name, with more dumps."""
+    if package_of(base.__module__) in _RECORD_BASES or base.__module__.startswith(_PROTOBUF_MODULES):
+        return True
+    is_extension = base.__name__ == "BaseModel" and conversion_of(base) == "model"
+    return is_extension and _distribution_of(base.__module__) is not None
 
 
 def _framework_names(kind: type) -> set[str]:
@@ -95,7 +122,7 @@ def _framework_names(kind: type) -> set[str]:
 
     An override of `model_dump` still dumps, and a validator may return the whole model.
     """
-    bases = [base for base in kind.__mro__ if package_of(base.__module__) in _RECORD_BASES]
+    bases = filter(_is_framework, kind.__mro__)
     names = {name for base in bases for name in vars(base).keys() - vars(base).get("__abstractmethods__", ())}
     hooks = vars(kind).get("__pydantic_decorators__")
     return names | {name for group in _PYDANTIC_HOOKS for name in getattr(hooks, group, ())}
