@@ -313,3 +313,20 @@ def test_record_of_a_library_withholds_the_methods_of_its_base(monkeypatch, modu
     monkeypatch.setitem(sys.modules, "shop_sdk", SimpleNamespace(__file__="/site-packages/shop_sdk.py"))
     base = type(name, bases, {"__module__": module, method: lambda _: ROW})
     assert list(exported(type("User", (Greeter, base), {"__module__": "shop_sdk"})).functions) == ["hello"]
+
+
+@pytest.mark.parametrize(
+    "bind",
+    [
+        lambda _self, instance, _owner: functools.partial(Greeter.hello, instance),
+        lambda _self, instance, owner: Greeter.hello.__get__(instance, owner),
+        lambda _self, instance, _owner: lambda: instance,
+    ],
+)
+def test_method_behind_a_descriptor_is_offered(bind):
+    class Shop:
+        hello = type("Decorator", (), {"__get__": bind})()
+        value = type("ClassProperty", (), {"__get__": bind})()
+
+    assert list(exported(Shop).functions) == ["hello"]
+    assert list(exported(dataclasses.dataclass(Shop)).functions) == ["hello"]

@@ -15,7 +15,7 @@ import sys
 from contextlib import suppress
 from functools import lru_cache, partialmethod, singledispatchmethod
 from pathlib import Path
-from types import BuiltinFunctionType, MethodType
+from types import BuiltinFunctionType, CodeType, MethodType
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.declared_fields import conversion_of
@@ -89,7 +89,17 @@ def _is_method(member: object) -> bool:
         return _is_method(function) or (type(member) is classmethod and callable(function))
     if issubclass(type(member), BuiltinFunctionType | MethodType | partialmethod | singledispatchmethod):
         return True
-    return callable(member) and _binds(member)
+    return _binds(member) and (callable(member) or _makes_function(type(member)))
+
+
+def _makes_function(descriptor: type) -> bool:
+    """Return whether the code of a descriptor's `__get__` binds a function, or builds a closure."""
+    code = getattr(getattr(descriptor, "__get__", None), "__code__", None)
+    if code is None or "super" in code.co_names or "property" in descriptor.__name__.lower():
+        return False
+    inner = [each.co_name for each in code.co_consts if isinstance(each, CodeType)]
+    has_closure = any(name.isidentifier() or name == "<lambda>" for name in inner)  # not a comprehension
+    return has_closure or not {"__get__", "MethodType", "partial"}.isdisjoint(code.co_names)
 
 
 def _has_mark(kind: type, marks: Collection[str]) -> bool:
@@ -130,7 +140,7 @@ def _framework_names(kind: type) -> set[str]:
 
 def _module_of(method: object, default: type) -> str:
     """Return the module that defines a method. Django, for example, adds its own to a model's class."""
-    function = method.func if isinstance(method, partialmethod | singledispatchmethod) else method
+    function = getattr(method, "__dict__", {}).get("func", method)  # as in a `partialmethod`
     return getattr(function, "__module__", None) or default.__module__
 
 
