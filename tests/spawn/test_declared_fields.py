@@ -1,14 +1,15 @@
 """Only the fields that a type hint declares leave the host, and hidden ones never enter it."""
 
 import asyncio
+import pstats
 import sqlite3
 from collections import defaultdict
 from contextlib import closing
-from dataclasses import dataclass, make_dataclass
+from dataclasses import asdict, dataclass, make_dataclass
 from datetime import date
 from functools import lru_cache, partial, update_wrapper, wraps
 from types import MappingProxyType, SimpleNamespace
-from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, Optional, TypeVar
+from typing import TYPE_CHECKING, Annotated, Any, Generic, Literal, NamedTuple, NewType, Optional, TypeVar
 
 import pydantic
 import pytest
@@ -17,6 +18,10 @@ from typing_extensions import TypeAliasType, TypedDict
 from wetware.agents.tools import Tools
 from wetware.base.plain_data import decode, encode
 from wetware.spawn.host_objects import exported
+
+if TYPE_CHECKING:
+    import collections as containers
+    from pstats import FunctionProfile as Timing
 
 T = TypeVar("T")
 Json = dict[str, "Json"] | list["Json"] | str
@@ -199,6 +204,7 @@ async def test_unresolved_hint_never_widens_a_result(call, caplog):
     for user in (ROW, Stored(**ROW), Columns(**ROW)):
         for hint, value in [
             ("Unknown", user),
+            ("Collection", user),
             ("schemas.Stored | None", user),
             ("list[Unknown]", [user]),
             ("Unknown[int]", [user]),
@@ -209,6 +215,18 @@ async def test_unresolved_hint_never_widens_a_result(call, caplog):
             reply = await call(partial(returning(value, hint)))
             assert "cannot be returned" in reply, (hint, value)
             assert "outside `if TYPE_CHECKING`" in reply + caplog.text
+
+
+async def test_import_for_type_checkers_is_resolved_if_its_module_is_loaded(call):
+    @dataclass
+    class Report:
+        timing: "Timing"
+        counts: "containers.OrderedDict[str, int]"
+
+    timing = pstats.FunctionProfile(*range(7))
+    for value in (timing, asdict(timing) | ROW):
+        report = Report(value, {"a": 1})
+        assert await call(returning(report, Report)) == {"timing": asdict(timing), "counts": {"a": 1}}
 
 
 async def test_local_class_can_name_itself(call):

@@ -196,13 +196,39 @@ class _Unresolved(type):
         return _Unresolved(f"{cls.__name__}[...]", (), {})
 
 
+@lru_cache(256)
+def _guarded_imports(module: str) -> dict[str, object]:
+    """Return what a module imports under `if TYPE_CHECKING`, if that is loaded already."""
+    import ast  # most guests never get here
+    import inspect
+    from importlib.util import resolve_name
+
+    found: dict[str, object] = {}
+    with suppress(Exception):  # the source may be missing
+        body = ast.parse(inspect.getsource(owner := sys.modules[module])).body
+        guards = [
+            each for each in body if isinstance(each, ast.If) and "TYPE_CHECKING" in ast.dump(each.test)
+        ]
+        for line in (line for guard in guards for line in guard.body):
+            if isinstance(line, ast.ImportFrom):
+                origin = resolve_name("." * line.level + (line.module or ""), owner.__package__)
+                names = getattr(sys.modules.get(origin), "__dict__", {})
+                found |= {each.asname or each.name: names.get(each.name) for each in line.names}
+            elif isinstance(line, ast.Import):
+                found |= {each.asname or each.name: sys.modules.get(each.name) for each in line.names}
+    return {name: value for name, value in found.items() if value is not None}
+
+
 def _evaluated(text: str, module: str) -> object:
-    """Resolve as much of a quoted hint as possible. `Sequence` is often imported only for type checkers."""
-    names = {name: vars(typing).get(name) for name in ("Annotated", "Any", "Literal", "Optional", "Union")}
-    names |= vars(sys.modules["collections.abc"]) | vars(builtins) | vars(sys.modules.get(module, builtins))
+    """Resolve as much of a quoted hint as possible."""
+    names = vars(builtins) | vars(sys.modules.get(module, builtins))
     with suppress(Exception):
         code = compile(text, "<type hint>", "eval")
-        missing = {name: _Unresolved(name, (), {}) for name in code.co_names}
+        missing = {name: _Unresolved(name, (), {}) for name in code.co_names if name not in names}
+        if missing:
+            # A guest may lack the source. Without arguments, a name such as `Collection` could be a record's.
+            usual = {name for name in typing.__all__ if name == "Any" or f"{name}[" in text}
+            missing |= {name: getattr(typing, name) for name in usual} | _guarded_imports(module)
         return eval(code, missing | names)  # noqa: S307 - this program's own annotation
     return _Unresolved(text, (), {})
 
