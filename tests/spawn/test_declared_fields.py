@@ -5,7 +5,7 @@ import pstats
 import sqlite3
 from collections import defaultdict
 from contextlib import closing
-from dataclasses import asdict, dataclass, make_dataclass
+from dataclasses import InitVar, asdict, dataclass, make_dataclass
 from datetime import date
 from functools import lru_cache, partial, update_wrapper, wraps
 from types import MappingProxyType, SimpleNamespace
@@ -303,6 +303,15 @@ async def test_hidden_fields_are_never_accepted(call):
     assert (await call(place, None, {"items": [bad]})).endswith("with the keys item")
     for key in ("password", "word"):
         assert "with the keys" in await call(place, team={"a": {**SHORT, key: "guest"}})
+
+
+async def test_tool_accepts_a_public_init_variable():
+    kind = make_dataclass("Dice", [("sides", int), ("seed", InitVar[int])])
+
+    def roll(dice: kind):
+        return dice["seed"]
+
+    assert await call_tool(roll, {"sides": 6, "seed": 1}) == 1
 
 
 @pytest.fixture

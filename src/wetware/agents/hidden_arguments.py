@@ -5,6 +5,7 @@ A capability needs no such check, because `spawn/typed.py` builds its records. A
 
 from __future__ import annotations
 
+import dataclasses
 import inspect
 from typing import TYPE_CHECKING
 
@@ -20,10 +21,13 @@ __all__ = ["check_fields", "unexpected_keywords"]
 
 def _field_names(kind: object) -> set[str]:
     """Return the names of all fields of a dataclass or model, including the hidden ones."""
-    for table in ("model_fields", "__fields__", "__dataclass_fields__"):
+    for table in ("model_fields", "__fields__"):
         if hasattr(kind, table):
             return set(getattr(kind, table))
-    return set()
+    if not dataclasses.is_dataclass(kind):
+        return set()
+    private = {name for name in kind.__dataclass_fields__ if name.startswith("_")}
+    return private | {each.name for each in dataclasses.fields(kind)}  # a public `InitVar` is not hidden
 
 
 def check_fields(value: object, declared: Declared | None, name: str) -> None:
