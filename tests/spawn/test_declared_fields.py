@@ -271,6 +271,7 @@ async def test_validation_error_does_not_show_the_hosts_data(call, caplog):
             Page(**ROW)
         except ValueError as error:
             messages = {"quoted": f"bad: {error}", "repr": repr(error), "held": error, "own": "no such page"}
+            messages |= {"listed": error.errors(), "json": error.json()}
             if how in messages:
                 raise KeyError(messages[how]) from None
             raise
@@ -278,9 +279,23 @@ async def test_validation_error_does_not_show_the_hosts_data(call, caplog):
     hidden = "some data in the host's function is invalid; see the host's log for the cause"
     assert await call(load, "") == f"ValueError: {hidden}"
     assert "CANARY" in caplog.text
-    for how in ("quoted", "repr", "held"):
+    for how in ("quoted", "repr", "held", "listed", "json"):
         assert await call(load, how) == f"KeyError: {hidden}"
     assert await call(load, "own") == "KeyError: no such page"
+
+
+async def test_missing_key_is_shown_but_not_the_document_of_jsonschema():
+    def load():
+        try:
+            raise type("ValidationError", (Exception,), {"__module__": "jsonschema.exceptions"})(ROW)
+        except Exception as error:
+            raise ValueError(f"bad: {error}") from error
+
+    def look_up():
+        raise type("MultiValueDictKeyError", (KeyError,), {"__module__": "django.utils"})("page")
+
+    assert "see the host's log" in await call_capability(load)
+    assert await call_capability(look_up) == "KeyError: page"
 
 
 async def test_tool_that_validates_its_call_explains_wrong_arguments():

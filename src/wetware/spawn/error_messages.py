@@ -22,7 +22,7 @@ def shown_message(error: BaseException) -> str:
     message = str(error.args[0]) if isinstance(error, KeyError) and error.args else str(error)
     chain = [error]
     for each in chain:
-        if _is_validation_error(each) and (each is error or str(each) in message or repr(each) in message):
+        if _is_validation_error(each) and (each is error or _quotes(message, each)):
             logging.getLogger(__name__).error("a host function has refused some data", exc_info=error)
             return "some data in the host's function is invalid; see the host's log for the cause"
         causes = (each.__cause__, each.__context__, *each.args)
@@ -30,8 +30,17 @@ def shown_message(error: BaseException) -> str:
     return message
 
 
+def _quotes(message: str, error: BaseException) -> bool:
+    """Return whether a message has an error's text, or the input from pydantic's `errors()` or `json()`."""
+    return any(text in message for text in (str(error), repr(error), "'input':", '"input":'))
+
+
 def _is_validation_error(error: BaseException) -> bool:
     """Return whether a framework has defined or raised an error. attrs raises a plain `ValueError`."""
+    if package_of(type(error).__module__) == "jsonschema":  # its text has the whole document
+        return True
+    if isinstance(error, KeyError):  # it has only the missing key
+        return False
     callers = [frame.f_globals.get("__name__") for frame, _ in walk_tb(error.__traceback__)]
     packages = map(package_of, (type(error).__module__, *callers[-1:]))
     is_about_data = isinstance(error, ValueError | LookupError | TypeError)
