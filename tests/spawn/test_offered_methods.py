@@ -282,7 +282,7 @@ def test_other_object_keeps_inherited_methods_with_one_warning(caplog, decorate)
 def test_installed_record_offers_the_methods_of_its_own_distribution(tmp_path, monkeypatch):
     sources = {
         "shop_base": "class Own:\n def hello(self): ...",
-        "shop_library": "class Foreign:\n def dump(self): ...",
+        "shop_library": "import dataclasses\n@dataclasses.dataclass\nclass Foreign:\n def dump(self): ...",
         "shop_models": "import dataclasses, shop_base, shop_library\n"
         "@dataclasses.dataclass\nclass User(shop_base.Own, shop_library.Foreign): ...",
     }

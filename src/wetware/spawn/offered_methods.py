@@ -115,12 +115,13 @@ def _is_model(kind: type) -> bool:
 
 def _is_service(base: type) -> bool:
     """Return whether a dataclass's base has state of its own, unlike a mixin that dumps the fields."""
-    is_view = issubclass(base, dict) or vars(base).get("_is_protocol")
-    return not is_view and any("__init__" in vars(each) for each in base.__mro__[:-1])
+    if issubclass(base, dict) or _has_mark(base, _DATACLASS_MARKS):
+        return False
+    return any("__init__" in own and not own.get("_is_protocol") for own in map(vars, base.__mro__[:-1]))
 
 
 def _is_framework(base: type) -> bool:
-    """Return whether a base belongs to a framework. SDKs extend pydantic's under its name, with more dumps."""
+    """Return whether a base belongs to a framework. SDKs add dumps to pydantic's, and keep its name."""
     if package_of(base.__module__) in _RECORD_BASES or base.__module__.startswith(_PROTOBUF_MODULES):
         return True
     is_extension = base.__name__ == "BaseModel" and conversion_of(base) == "model"
