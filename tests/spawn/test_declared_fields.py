@@ -7,6 +7,7 @@ from collections import defaultdict
 from contextlib import closing
 from dataclasses import InitVar, asdict, dataclass, make_dataclass
 from datetime import date
+from enum import Enum
 from functools import lru_cache, partial, update_wrapper, wraps
 from types import MappingProxyType, SimpleNamespace
 from typing import TYPE_CHECKING, Annotated, Any, Generic, Literal, NamedTuple, NewType, Optional, TypeVar
@@ -146,6 +147,7 @@ async def test_any_value_is_reduced_to_the_annotated_record(call):
 async def test_dictionary_follows_exclusions_aliases_and_tags(call):
     assert await call(returning({**ROW, "word": "CANARY"}, Profile)) == SHORT
     assert await call(returning({"full_name": "ada", "more": 1}, Profile)) == {"full_name": "ada"}
+    assert await call(returning(Enum("Users", {"ADA": ROW}).ADA, Public)) == SHORT
     assert await call(returning(ROW, Admin | Guest)) == SHORT
     assert await call(returning({"item": "tea", "_approved_by": "CANARY"}, Order)) == {"item": "tea"}
 

@@ -128,7 +128,8 @@ def _convert_declared(
 def _convert_object(value: Any, max_items: int, image: _ImageConverter, declared: Declared | None) -> object:
     match conversion_of(value.__class__):
         case "enum":
-            return to_plain(value.value, max_items, image)
+            inner = declared if declared and declared.takes_as_record(value) else None
+            return to_plain(value.value, max_items, image, inner)
         case "row" | None if declared and declared.takes_as_record(value):
             return _convert_declared(value, max_items, image, declared)
         case "row":
