@@ -2,6 +2,7 @@
 
 import asyncio
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -10,6 +11,8 @@ from wetware.wasm.engine_library import current_library
 from wetware.wasm.loading import compiler
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiled_cache import entry_key
+from wetware.wasm.loading.turns import on_behalf_of
+from wetware.wasm.python import interpreters, sent_interpreter
 
 
 @pytest.mark.parametrize(("waits", "compilations"), [(True, 1), (False, 2)])
@@ -47,3 +50,19 @@ async def test_worker_code_has_a_new_key_and_earlier_code_is_still_used(tmp_path
     worker.cache.store(earlier, b"code")
     with await worker.open_cached_worker_code(cid) as file:
         assert file.read(4) == b"code"
+
+
+async def test_sessions_that_resume_together_compile_once_and_wait_for_no_account(monkeypatch):
+    compiled = []
+
+    async def make_runner(_compiler, _linkage, component, _image):
+        compiled.append(component)
+        await asyncio.sleep(0)
+        return component
+
+    monkeypatch.setattr(sent_interpreter, "make_runner", make_runner)
+    monkeypatch.setattr(interpreters, "ComponentLinkage", Mock())
+    load = interpreters.Interpreters(Mock(), Mock(), Mock()).from_snapshot
+    own = [load("name", "own", None) for _ in range(3)]
+    await asyncio.gather(on_behalf_of("ada", load("name", "ada", None)), *own)
+    assert compiled == ["ada", "own"]

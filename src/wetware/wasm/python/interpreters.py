@@ -16,6 +16,7 @@ import logging
 from collections import OrderedDict
 from contextvars import copy_context
 from typing import TYPE_CHECKING, Any, Final, TypeVar
+from weakref import WeakValueDictionary
 
 from wetware.errors import WetwareError
 from wetware.wasm.component.linkage import ComponentLinkage
@@ -65,6 +66,7 @@ class Interpreters:
         self._recompile_task: asyncio.Task[None] | None = None
         self._recompile_requested = asyncio.Event()
         self._snapshot_interpreters: OrderedDict[str, Runner] = OrderedDict()
+        self._snapshot_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     @property
     def progress(self) -> float | None:
@@ -134,9 +136,13 @@ class Interpreters:
         """Return the interpreter that came with a snapshot. See `make_runner` for errors."""
         from wetware.wasm.python.sent_interpreter import make_runner
 
-        known = self._snapshot_interpreters.get(name)
-        if known is None:
-            known = self._snapshot_interpreters[name] = await make_runner(*self._checked, component, image)
+        # Sessions that resume together compile once. Accounts take turns instead, and must not share a lock.
+        lock = asyncio.Lock()
+        async with lock if from_elsewhere.get() else self._snapshot_locks.setdefault(name, lock):
+            known = self._snapshot_interpreters.get(name)
+            if known is None:
+                known = await make_runner(*self._checked, component, image)
+                self._snapshot_interpreters[name] = known
             if len(self._snapshot_interpreters) > MAX_SNAPSHOT_INTERPRETERS:
                 self._snapshot_interpreters.popitem(last=False)
         self._snapshot_interpreters.move_to_end(name)
