@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 import wetware
+from wetware.cli.checks import run_check
 from wetware.errors import BrokenError, LocalError
 from wetware.wasm import engine_library
 from wetware.wasm.engine_library import LIBRARY_VARIABLE, EngineLibrary, current_library
@@ -185,3 +186,15 @@ def test_doctor_shows_the_library_or_why_it_cannot_be_loaded(patched):
     ):
         patched.write_bytes(damaged)
         assert python("-c", script).stdout.startswith(f"wrong cannot use {patched} as the engine: {problem}")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("source", ["_packaged_library", "_python_packages_library"])
+def test_doctor_reports_a_newer_library_that_is_not_used(tmp_path, monkeypatch, source):
+    other = tmp_path / "other.so"
+    monkeypatch.setattr(engine_library, source, lambda: EngineLibrary(str(other), f"{SERIES}.99.0", "", ""))
+    other.write_bytes(stub(f"{SERIES}.0.0"))  # the content decides, not the package's version
+    assert run_check("engine").state == "ok"
+    other.write_bytes(stub(f"{SERIES}.99.0"))
+    finding = run_check("engine")
+    assert (finding.state, finding.todo) == ("missing", f"set {LIBRARY_VARIABLE}={other}")

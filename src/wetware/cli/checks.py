@@ -116,7 +116,12 @@ def _check_engine() -> Outcome:
     import asyncio
 
     from wetware import Node
-    from wetware.wasm.engine_library import current_library, inspect_library
+    from wetware.wasm.engine_library import (
+        LIBRARY_VARIABLE,
+        current_library,
+        inspect_library,
+        newer_installed_library,
+    )
     from wetware.wasm.gil import GIL_PROBLEM, GIL_REMEDY, is_gil_off
 
     async def run() -> int:
@@ -131,7 +136,10 @@ def _check_engine() -> Outcome:
     library = inspect_library(Path(current_library().path))
     if current_library().sha256 not in {"", library.sha256}:
         return "wrong", f"{library.path} does not have the hash in its name", "reinstall wetware"
-    return "ok", f"wasmtime {library.version} runs programs ({library.path}, SHA-256 {library.sha256})", ""
+    found = f"wasmtime {library.version} runs programs ({library.path}, SHA-256 {library.sha256})"
+    if newer := newer_installed_library(library):
+        return "missing", f"{found}, but {newer.version} is installed", f"set {LIBRARY_VARIABLE}={newer.path}"
+    return "ok", found, ""
 
 
 def _check_isolation() -> Outcome:

@@ -13,6 +13,7 @@ Tests: `tests/wasm/test_engine_library.py`.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import struct
@@ -101,6 +102,17 @@ def inspect_library(path: Path) -> EngineLibrary:
     if not _is_supported(version):
         raise unusable_library_error(path, f"its wasmtime version is {version}")
     return EngineLibrary(str(path), version, hashlib.sha256(content).hexdigest(), stamp)
+
+
+def newer_installed_library(used: EngineLibrary) -> EngineLibrary | None:
+    """Return the newest installed library, if it has a later patch than `used`."""
+    libraries = [used]
+    for find in _packaged_library, _python_packages_library:
+        with contextlib.suppress(LocalError):
+            if (found := find()) and found.path != used.path:
+                libraries.append(inspect_library(Path(found.path)))
+    newest = max(libraries, key=lambda each: [*map(int, each.version.split("."))])
+    return None if newest is used else newest
 
 
 def unusable_library_error(path: str | Path, problem: object) -> LocalError:
