@@ -101,6 +101,12 @@ def test_relative_path_is_refused(selected, monkeypatch):
         current_library()
 
 
+def test_other_system_is_told_that_it_needs_linux(selected, monkeypatch):
+    monkeypatch.setattr(sys, "platform", "darwin")
+    with pytest.raises(LocalError, match="need Linux, but this system is macOS"):
+        current_library()
+
+
 def test_variable_beats_the_wheels_library_which_beats_the_python_packages(selected, tmp_path, monkeypatch):
     monkeypatch.setattr(engine_library, "PACKAGED_ENGINE_DIRECTORY", tmp_path)
     selected.write_bytes(stub(PATCH))

@@ -17,11 +17,13 @@ import contextlib
 import os
 import re
 import struct
+import sys
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from wetware.errors import BrokenError, LocalError
+from wetware.systems import unsupported_system_error
 
 SUPPORTED_WASMTIME_MAJOR_VERSION: Final = 51
 LIBRARY_VARIABLE: Final = "WW_WASMTIME_LIBRARY"
@@ -77,6 +79,8 @@ CHOSEN: Final[list[EngineLibrary]] = []
 def current_library() -> EngineLibrary:
     """Return this process's library. Raises `LocalError` if it is unusable."""
     if not CHOSEN:
+        if sys.platform != "linux":
+            raise unsupported_system_error()
         CHOSEN.append(_operators_library() or _packaged_library() or _python_packages_library())
     return CHOSEN[0]
 
