@@ -52,6 +52,7 @@ def test_forked_command_differs_from_a_real_one_only_in_imports_and_timers(tmp_p
     assert (is_forked, grace) == (True, 30)
     assert describe(tmp_path, start_new_session=True) == (False, 1, facts)
     assert describe(tmp_path, {"PYTHONHASHSEED": "7"}) == (False, 1, facts)
+    assert describe(tmp_path, {"WW_WASMTIME_LIBRARY": ""}) == (False, 1, facts)
 
 
 @pytest.mark.slow
@@ -125,6 +126,9 @@ async def node(shared_node):
         print(f"<{nodes.index(node)}>")
         yield node
 
+@pytest.fixture
+def real_processes(): ...
+
 async def forever(): await asyncio.Event().wait()
 
 async def test_first(node): ...
@@ -134,6 +138,7 @@ async def test_process(node): node.processes.append(1)
 async def test_task(node): node.task = asyncio.create_task(forever())
 async def test_failing(node): assert False
 async def test_last(node): assert node.loop is asyncio.get_running_loop()
+async def test_real(node, real_processes): ...
 """
 
 
@@ -150,7 +155,7 @@ def test_node_is_shared_until_a_test_fails_or_leaves_something_behind(tmp_path):
         "-s",
         "--no-rerun",
     )
-    events = "0, 1, closed 1, 2, closed 2, 0, closed 0, 3, closed 3, 4, closed 4, 5, closed 5"
+    events = "0, 1, closed 1, 2, closed 2, 0, closed 0, 3, closed 3, 4, closed 4, 5, 6, closed 6, closed 5"
     assert re.findall(r"<((?:closed )?\d)>", done.stdout) == events.split(", ")
     blamed = re.findall(r"(?m)^(?:FAILED|ERROR) \S*::test_(\w+)", done.stdout)
     assert blamed == ["process", "task", "failing"]

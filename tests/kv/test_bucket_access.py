@@ -122,6 +122,7 @@ def descendants(pid):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("real_processes")
 async def test_credentials_reach_no_guest_worker_or_compiler(s3, tmp_path):
     before = set(descendants(os.getpid()))
     async with Node(data=tmp_path, blob_store="s3://blobs/ww") as node:

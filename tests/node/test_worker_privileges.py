@@ -18,7 +18,7 @@ from wetware.wasm.isolation.workers import SPARE_WORKERS
 
 pytestmark = [
     pytest.mark.skipif(bool(missing_isolation_layers()), reason="this kernel lacks a layer"),
-    pytest.mark.usefixtures("fresh_node"),
+    pytest.mark.usefixtures("real_processes"),
 ]
 DAC_OVERRIDE, DAC_READ_SEARCH, FOWNER = 2, 4, 8
 F_GET_SEALS, ALL_SEALS = 1034, 15

@@ -36,13 +36,15 @@ _STREAMS = ("p2cread", "c2pwrite", "errwrite")
 _PIPE_ENDS = ("p2cread", "p2cwrite", "c2pread", "c2pwrite", "errread", "errwrite")
 _SUPPORTED = {"self", "args", "cwd", "env", "pass_fds", "start_new_session", *_PIPE_ENDS}
 _DEFAULTS = {"close_fds": True, "restore_signals": True, "umask": -1, "process_group": -1}
-_START_UP_VARIABLES = re.compile(r"PYTHON(?!PATH).*|LANG|LC_.*|LD_.*|MALLOC_.*|TZ|TMPDIR|HOME")
+_START_UP_VARIABLES = re.compile(
+    r"PYTHON(?!PATH).*|LANG|LC_.*|LD_.*|MALLOC_.*|TZ|TMPDIR|HOME|WW_WASMTIME_LIBRARY"
+)
 _PIP_VARIABLES = re.compile(r"PIP_.*|XDG_.*|TMPDIR|HOME")
 _HELPER = ["-P", "-S", helper_main.__file__]
 
 
 def _start_up_variables(env):
-    """Return the variables that Python reads when it starts."""
+    """Return the variables that a preloaded process has already read."""
     return {name: value for name, value in env.items() if _START_UP_VARIABLES.fullmatch(name)}
 
 

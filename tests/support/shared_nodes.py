@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 from waiting import until
 
-FIXTURES_FOR_A_FRESH_NODE = {"fresh_node", "monkeypatch", "real_timers", "capfd", "capfdbinary"}
+FIXTURES_FOR_A_FRESH_NODE = {"fresh_node", "monkeypatch", "real_processes", "capfd", "capfdbinary"}
 EXIT_SECONDS = 20.0
 """The time that a test's processes and tasks get to end."""
 

@@ -256,6 +256,7 @@ async def test_each_set_of_compile_limits_has_its_own_concurrency_limit(output, 
     assert all(gone(each._process.pid) for each in children)
 
 
+@pytest.mark.usefixtures("real_processes")
 async def test_compiler_process_does_not_import_from_the_current_directory(output, tmp_path, monkeypatch):
     """Running a program in an untrusted directory must not run that directory's Python code."""
     hostile = tmp_path / "hostile"
