@@ -202,6 +202,18 @@ async def test_row_does_not_get_around_a_serializer_that_masks():
             assert await call_tool(returning(value, model)) == {"password": 6}
 
 
+@pytest.mark.parametrize("alias", [NewType, TypeAliasType])
+async def test_secret_behind_an_alias_is_neither_sent_nor_accepted(call, alias):
+    class Login(pydantic.BaseModel):
+        name: str
+        password: alias("Password", pydantic.SecretStr) | None = None
+
+    def log_in(login: Login): ...
+
+    assert await call(returning(ROW, Login)) == SHORT
+    assert "with the keys name" in await call(log_in, ROW)
+
+
 async def test_unresolved_hint_never_widens_a_result(call, caplog):
     for user in (ROW, Stored(**ROW), Columns(**ROW)):
         for hint, value in [

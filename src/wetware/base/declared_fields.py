@@ -149,6 +149,16 @@ def is_excluded(hint: object, field: object = None) -> bool:
     return any(getattr(each, "exclude", None) is True for each in notes)
 
 
+def _is_secret(hint: object, *outer: object) -> bool:
+    """Return whether a hint mentions one of pydantic's secrets, also behind an alias."""
+    if isinstance(kind := get_origin(hint) or hint, type) and conversion_of(kind) == "secret":
+        return True
+    inner = get_args(hint)[:1] if kind is Annotated else get_args(hint)
+    with suppress(NameError):  # a `type` statement is evaluated on first use
+        inner += (unaliased(hint),)
+    return hint not in outer and any(_is_secret(each, hint, *outer) for each in inner)
+
+
 @lru_cache(256)
 def sent_fields(kind: Any) -> dict[str, tuple[str, object]]:
     """Return the key and the type hint of each field of a dataclass or model that may be sent, by name."""
@@ -173,7 +183,7 @@ def sent_fields(kind: Any) -> dict[str, tuple[str, object]]:
         ):
             hint = getattr(field, "annotation", None) or hint
             hint = Annotated[hint, *field.metadata] if getattr(field, "metadata", None) else hint
-        if not is_excluded(hint, field) and not mentions(hint, lambda each: conversion_of(each) == "secret"):
+        if not is_excluded(hint, field) and not _is_secret(hint):
             alias = getattr(field, "validation_alias", None) or getattr(field, "alias", None)
             keys = (*getattr(alias, "choices", [alias]), name) if has_aliases else (name,)
             found[name] = next(key for key in keys if isinstance(key, str)), hint
