@@ -3,6 +3,7 @@
 import asyncio
 import pstats
 import sqlite3
+import sys
 from collections import defaultdict
 from contextlib import closing
 from dataclasses import InitVar, asdict, dataclass, make_dataclass
@@ -196,10 +197,12 @@ async def test_row_does_not_get_around_a_serializer_that_masks():
             return len(text)
 
     for model in (Annotating, Decorating):
-        for value in (ROW, Columns(**ROW)):
+        for value in (ROW, Columns(**ROW), Stored(**ROW)):
             assert "model_validate" in await call_tool(returning(value, model))
         for value in (model(**ROW), model(**ROW).model_dump()):
             assert await call_tool(returning(value, model)) == {"password": 6}
+        heir = pydantic.create_model("Heir", __base__=model)
+        assert await call_tool(returning(model(**ROW), heir)) == {"password": 6}
 
 
 @pytest.mark.parametrize("alias", [NewType, TypeAliasType])
@@ -212,6 +215,17 @@ async def test_secret_behind_an_alias_is_neither_sent_nor_accepted(call, alias):
 
     assert await call(returning(ROW, Login)) == SHORT
     assert "with the keys name" in await call(log_in, ROW)
+
+
+@pytest.mark.skipif(sys.version_info >= (3, 14), reason="pydantic.v1 does not support it")
+async def test_row_does_not_get_around_an_inner_exclusion_of_pydantic_1():
+    from pydantic import v1
+
+    class Team(v1.BaseModel):
+        owner: dict = v1.Field(exclude={"password"})
+
+    assert await call_tool(returning(Team(owner=ROW), Team)) == {"owner": SHORT}
+    assert "return an instance of Team" in await call_tool(returning(SimpleNamespace(owner=ROW), Team))
 
 
 async def test_unresolved_hint_never_widens_a_result(call, caplog):

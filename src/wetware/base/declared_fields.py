@@ -362,17 +362,34 @@ def _requirements(kind: type) -> tuple[set[str], dict[str, tuple[object, ...]]]:
 
 
 @lru_cache(256)
-def _may_mask(kind: type) -> bool:
-    """Return whether a model's own dump may hide a part of its sent fields."""
+def _masks_of(kind: type) -> list[object]:
+    """Return the serializers and exclusions by which a model's own dump may hide parts of its sent fields."""
     hooks = getattr(kind, "__pydantic_decorators__", None)
-    notes = [*getattr(kind, "__pydantic_fields__", {}).values(), *dict(sent_fields(kind).values()).values()]
-    for note in notes:
-        is_serializer = type(note).__name__ in {"PlainSerializer", "WrapSerializer"}
-        if is_serializer or getattr(note, "exclude_if", None) or is_excluded(note):
-            return hooks is not None
-        inner = hints_of(note).values() if hasattr(note, "__required_keys__") else get_args(note)
-        notes.extend(each for each in (*inner, unaliased(note)) if each not in notes)
-    return bool(hooks and (hooks.field_serializers or hooks.model_serializers))
+    if hooks is None:  # pydantic.v1 can select the fields of an inner model
+        excluded = getattr(kind, "__exclude_fields__", None) or {}
+        included = getattr(kind, "__include_fields__", None) or {}
+        return [*included.items(), *(each for each in excluded.items() if each[0] in sent_fields(kind))]
+    serializers = (hooks.field_serializers | hooks.model_serializers).values()
+    found: list[object] = [(each.info, getattr(each.func, "__func__", each.func)) for each in serializers]
+    for name, (_, hint) in sent_fields(kind).items():
+        notes = [getattr(kind, "__pydantic_fields__", {}).get(name), hint]
+        for note in notes:
+            if condition := getattr(note, "exclude_if", None):
+                found.append((name, condition))
+            elif type(note).__name__ in {"PlainSerializer", "WrapSerializer"} or is_excluded(note):
+                found.append((name, note))
+            inner = hints_of(note).values() if hasattr(note, "__required_keys__") else get_args(note)
+            notes.extend(each for each in (*inner, unaliased(note)) if each not in notes)
+    return found
+
+
+def _check_masks(declared: type, actual: type) -> None:
+    """Refuse a class of values that would get around a mask of the declared model."""
+    if any(mask not in _masks_of(actual) for mask in _masks_of(declared)):
+        raise HintMismatchError(
+            f"the serializers of {declared.__name__} cannot run on a {actual.__name__}: "
+            f"return an instance of {declared.__name__}, for example from `model_validate`"
+        )
 
 
 def _columns_of(value: object) -> Mapping[object, object] | None:
@@ -464,11 +481,7 @@ class Declared:
             return {key: found[key] for key in value}
         if not is_complete:
             raise self.mismatch(type(value))
-        if _may_mask(kind):
-            raise HintMismatchError(
-                f"the serializers of {kind.__name__} cannot run on a {type(value).__name__}: "
-                f"convert it with `{kind.__name__}.model_validate`"
-            )
+        _check_masks(kind, type(value))
         return found
 
     def _part(self, key: object, item: object, *, is_mapping: bool) -> _Part:
@@ -515,6 +528,7 @@ class Declared:
                 return base if is_record(base) else kind
         for each, fields in self.records.items():
             if fields.keys() <= sent_fields(kind).keys():
+                _check_masks(each, kind)
                 return each
         raise self.mismatch(kind)
 
