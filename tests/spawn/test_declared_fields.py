@@ -228,6 +228,11 @@ async def test_row_does_not_get_around_an_inner_exclusion_of_pydantic_1():
     assert "return an instance of Team" in await call_tool(returning(SimpleNamespace(owner=ROW), Team))
 
 
+async def test_row_is_not_taken_for_a_mapping_of_messages(call):
+    for value, plain in [(ROW, SHORT), ({"id": 1, **ROW}, SHORT), ({"error": "none"}, {"error": "none"})]:
+        assert await call(returning(value, Public | dict[str, str])) == plain
+
+
 async def test_unresolved_hint_never_widens_a_result(call, caplog):
     for user in (ROW, Stored(**ROW), Columns(**ROW)):
         for hint, value in [

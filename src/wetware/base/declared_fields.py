@@ -471,7 +471,7 @@ class Declared:
 
     def entries_of(self, value: object) -> dict[object, _Part]:
         """Return the entries of a dictionary or a row. In a union, the largest complete record counts."""
-        if isinstance(value, dict) and (not value or self.names_container(value)):
+        if isinstance(value, dict) and (not value or self.names_container(value)) and not self._is_row(value):
             return {key: self._part(key, item, is_mapping=True) for key, item in value.items()}
         matches = [(*self._entries_as(kind, value), kind) for kind in self.records]
         is_complete, found, kind = max(
@@ -483,6 +483,13 @@ class Declared:
             raise self.mismatch(type(value))
         _check_masks(kind, type(value))
         return found
+
+    def _is_row(self, value: dict[object, object]) -> bool:
+        """Return whether a dictionary has a record's fields, and the alternative is a mapping of text."""
+        hints = [hint for parts in self._mappings for key, (hint, _) in parts.items() if key is ...]
+        if not hints or any(hint is not str for hint in hints):
+            return False
+        return any(self._entries_as(kind, value)[0] for kind in self.records)
 
     def _part(self, key: object, item: object, *, is_mapping: bool) -> _Part:
         inner = self.inner(key, is_mapping=is_mapping)
