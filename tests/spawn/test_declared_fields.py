@@ -331,6 +331,16 @@ async def test_missing_key_is_shown_but_not_the_document_of_jsonschema():
     assert await call_capability(look_up) == "KeyError: page"
 
 
+async def test_parameters_of_a_failed_statement_are_not_shown(call):
+    def save(*, has_parameters: bool):
+        members = {"__module__": "sqlalchemy.exc", "params": ROW if has_parameters else ()}
+        error = type("IntegrityError", (Exception,), members)("not unique")
+        raise ValueError(f"bad: {error}") from error
+
+    assert "see the host's log" in await call(save, has_parameters=True)
+    assert await call(save, has_parameters=False) == "ValueError: bad: not unique"
+
+
 async def test_tool_that_validates_its_call_explains_wrong_arguments():
     @pydantic.validate_call
     def take(count: int): ...

@@ -39,6 +39,8 @@ def _is_validation_error(error: BaseException) -> bool:
     """Return whether a framework has defined or raised an error. attrs raises a plain `ValueError`."""
     if package_of(type(error).__module__) == "jsonschema":  # its text has the whole document
         return True
+    if package_of(type(error).__module__) == "sqlalchemy" and getattr(error, "params", None):
+        return True  # its text has the statement's parameters
     if isinstance(error, KeyError):  # it has only the missing key
         return False
     callers = [frame.f_globals.get("__name__") for frame, _ in walk_tb(error.__traceback__)]
