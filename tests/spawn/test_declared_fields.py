@@ -160,6 +160,7 @@ async def test_other_annotations_send_the_whole_value(call):
         (Json, {"a": [{"b": ROW}]}),
         (pydantic.JsonValue, {"a": [{"b": ROW}]}),
         (Public | Failure, {"error": "none"}),
+        (pydantic.RootModel[dict[str, str]], {"root": "/", "home": "/home"}),
         (list[Public | str], ["none", None]),
         ("Mapping[str, numpy.ndarray[int]]", {"a": [1]}),
         ("Unknown", [1]),

@@ -489,7 +489,7 @@ class Declared:
         hints = [hint for parts in self._mappings for key, (hint, _) in parts.items() if key is ...]
         if not hints or any(hint is not str for hint in hints):
             return False
-        return any(self._entries_as(kind, value)[0] for kind in self.records)
+        return any(self._entries_as(kind, value)[0] for kind in self.records if not is_root_model(kind))
 
     def _part(self, key: object, item: object, *, is_mapping: bool) -> _Part:
         inner = self.inner(key, is_mapping=is_mapping)
