@@ -226,7 +226,26 @@ async def test_row_does_not_get_around_an_inner_exclusion_of_pydantic_1():
         owner: dict = v1.Field(exclude={"password"})
 
     assert await call_tool(returning(Team(owner=ROW), Team)) == {"owner": SHORT}
-    assert "return an instance of Team" in await call_tool(returning(SimpleNamespace(owner=ROW), Team))
+    for value in SimpleNamespace(owner=ROW), {"owner": ROW}:
+        assert "return an instance of Team" in await call_tool(returning(value, Team))
+
+
+@pytest.mark.slow
+async def test_model_of_attrs_or_msgspec_chooses_the_fields(call):
+    attrs = pytest.importorskip("attrs", reason="`make.py integration` installs it")
+    msgspec = pytest.importorskip("msgspec", reason="`make.py integration` installs it")
+
+    @attrs.define
+    class Member:
+        name: str
+        _password: str = ""
+
+    class Team(msgspec.Struct, rename="camel"):
+        all_members: list[Member]
+
+    for member in {**ROW, "_password": "CANARY"}, SimpleNamespace(**ROW), Stored(**ROW):
+        for team in {"allMembers": [member], **ROW}, SimpleNamespace(all_members=[member], **ROW):
+            assert await call(returning(team, Team)) == {"allMembers": [SHORT]}
 
 
 async def test_row_is_not_taken_for_a_mapping_of_messages(call):

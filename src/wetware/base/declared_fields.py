@@ -41,15 +41,7 @@ if TYPE_CHECKING:
     _Fields = dict[str, tuple[str, "Declared | None"]]
 
 __all__ = ["Declared", "HintMismatchError", "conversion_of", "declared_as", "declared_for", "hints_of"]
-__all__ += [
-    "is_excluded",
-    "is_record",
-    "is_root_model",
-    "mentions",
-    "sent_fields",
-    "unaliased",
-    "written_hints",
-]
+__all__ += ["is_excluded", "is_root_model", "mentions", "sent_fields", "unaliased", "written_hints"]
 
 _CONVERSIONS: Final = {
     "enum": {"enum.Enum"},
@@ -132,9 +124,17 @@ def unaliased(hint: object) -> object:
     return getattr(hint, "__supertype__", hint)
 
 
-def is_record(kind: type) -> bool:
-    """Return whether a class is a dataclass or a pydantic model."""
-    return conversion_of(kind) in {"model", "dataclass"}
+def _is_record(kind: type) -> bool:
+    """Return whether a class is a dataclass, or a model of pydantic, attrs or msgspec."""
+    return conversion_of(kind) in {"model", "dataclass"} or bool(_struct_keys(kind))
+
+
+@lru_cache(256)
+def _struct_keys(kind: type) -> dict[str, str]:
+    """Return the key of each field of an attrs class or a msgspec `Struct`, by name."""
+    names = getattr(kind, "__struct_fields__", ())
+    keys = dict(zip(names, getattr(kind, "__struct_encode_fields__", names), strict=True))
+    return keys or {each.name: each.name for each in getattr(kind, "__attrs_attrs__", ())}
 
 
 @lru_cache(256)
@@ -164,6 +164,9 @@ def sent_fields(kind: Any) -> dict[str, tuple[str, object]]:
     """Return the key and the type hint of each field of a dataclass or model that may be sent, by name."""
     hints = _class_hints(kind)
     written = written_hints(kind)
+    if conversion_of(kind) is None:
+        public = {name: key for name, key in _struct_keys(kind).items() if not name.startswith("_")}
+        return {name: (key, (written | hints).get(name, object)) for name, key in public.items()}
     model = getattr(kind, "__pydantic_model__", kind)  # of a dataclass of pydantic.v1
     if conversion_of(model) == "model":
         fields = model.model_fields if hasattr(model, "model_fields") else model.__fields__
@@ -267,7 +270,7 @@ def _alternatives(hint: object, module: str) -> Iterator[_Hint]:
             inner = (_Unresolved(str(hint), (), {}),)
     elif kind is Any or (kind.__name__ == "BaseModel" and kind.__module__.startswith("pydantic.")):
         inner = (object,)
-    elif inner and not issubclass(kind, Iterable) and not is_record(kind):  # such as `Awaitable`
+    elif inner and not issubclass(kind, Iterable) and not _is_record(kind):  # such as `Awaitable`
         inner = inner[-1:]
     else:
         yield hint, module
@@ -300,7 +303,7 @@ def _parts(hint: object, module: str) -> dict[object, _Hint]:
     inner = get_args(hint)
     if kind is object or isinstance(kind, _Unresolved):
         return {...: (kind, module)}
-    if is_record(kind):
+    if _is_record(kind):
         return {name: _field_hint(hint, name, each) for name, (_, each) in sent_fields(kind).items()}
     if not issubclass(kind, Iterable) or issubclass(kind, str | bytes):
         return {}
@@ -321,7 +324,11 @@ def _may_name_record(hints: Iterable[_Hint], seen: list[_Hint]) -> bool:
     for each in (found for hint in hints for found in _alternatives(*hint) if found not in seen):
         seen.append(each)
         kind = _class_of(each[0])
-        if is_record(kind) or isinstance(kind, _Unresolved) or _may_name_record(_parts(*each).values(), seen):
+        if (
+            _is_record(kind)
+            or isinstance(kind, _Unresolved)
+            or _may_name_record(_parts(*each).values(), seen)
+        ):
             return True
     return False
 
@@ -414,10 +421,10 @@ class Declared:
         self._kinds = [kind for kind, _ in self._parts]
         self._keys = {key for _, parts in self._parts for key in parts}
         self._unresolved = [kind.__name__ for kind in self._kinds if isinstance(kind, _Unresolved)]
-        containers = [(kind, parts) for kind, parts in self._parts if parts and not is_record(kind)]
+        containers = [(kind, parts) for kind, parts in self._parts if parts and not _is_record(kind)]
         self._mappings = [parts for kind, parts in containers if kind is object or issubclass(kind, Mapping)]
         self._sequences = [parts for kind, parts in containers if not issubclass(kind, Mapping)]
-        self.has_only_records = all(kind is NoneType or is_record(kind) for kind in self._kinds)
+        self.has_only_records = all(kind is NoneType or _is_record(kind) for kind in self._kinds)
         self._inner: dict[tuple[object, bool], Declared | None] = {}
         self._chosen: dict[type, tuple[type, _Fields]] = {}
 
@@ -429,7 +436,7 @@ class Declared:
                 name: (key, _declared(*(parts[name] for each, parts in self._parts if each is kind)))
                 for name, (key, _) in sent_fields(kind).items()
             }
-            for kind in filter(is_record, self._kinds)
+            for kind in filter(_is_record, self._kinds)
         }
 
     @cached_property
@@ -478,6 +485,8 @@ class Declared:
             matches, key=lambda each: (each[0], len(each[1])), default=(False, {}, object)
         )
         if isinstance(value, dict) and len(found) == len(value):  # nothing is left out
+            if hasattr(kind, "__exclude_fields__"):  # pydantic.v1 may exclude fields of the inner values
+                _check_masks(kind, dict)
             return {key: found[key] for key in value}
         if not is_complete:
             raise self.mismatch(type(value))
@@ -532,7 +541,7 @@ class Declared:
         for base in kind.__mro__:
             # A function's local class has no name in its module. Any other could be a namesake.
             if base in self._kinds or (base.__name__ in self._unresolved and "<locals>" in base.__qualname__):
-                return base if is_record(base) else kind
+                return base if _is_record(base) else kind
         for each, fields in self.records.items():
             if fields.keys() <= sent_fields(kind).keys():
                 _check_masks(each, kind)

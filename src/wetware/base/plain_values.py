@@ -24,7 +24,6 @@ if __package__:  # otherwise that file's source has already run in this module
         HintMismatchError,
         conversion_of,
         declared_as,
-        is_record,
         is_root_model,
         sent_fields,
     )
@@ -68,7 +67,7 @@ def _keep_sent_fields(
         return dumped
     if dumped is value:
         return convert(value, declared=declared)
-    if is_record(kind):
+    if conversion_of(kind) in {"model", "dataclass"}:
         _, fields = (declared or declared_as(kind)).fields_of_record(kind)
         if is_root_model(kind):
             for name, (_, inner) in fields.items():
