@@ -27,7 +27,7 @@ import stalls
 from ww_start import START
 
 import wetware
-from wetware.wasm import helper_main
+from wetware.wasm import helper_main, helper_process
 
 SOURCE = str(Path(wetware.__file__).parents[1])  # the package that is tested, compiled or not
 
@@ -116,6 +116,7 @@ class Forker:
         self._state = _inherited_state()
         self._pid = os.getpid()
         self._python = sys.executable
+        _, self._packages = helper_process._installation()
         self._servers = {}
         self._lock = threading.Lock()
 
@@ -184,6 +185,8 @@ class Forker:
         if helper not in preloaded_helper.MODULES:
             return None
         *settings, packages, libraries = json.loads(request["env"].pop(helper_main.SETTINGS_VARIABLE))
+        if packages != self._packages:  # a test's own pip, for example, would run in the preloaded process
+            return None
         for module in fork_requests, preloaded_helper:
             packages[module.__name__] = [str(Path(module.__file__).parent)]
         # A helper has few variables. Only those of pip differ from one start to the next.
