@@ -86,7 +86,7 @@ def _message(code: int | None, text: str) -> str:
     if description.startswith(UNCAUGHT_EXCEPTION):
         found = UNCAUGHT_EXCEPTION
     elif description.startswith(_TOO_MUCH_DATA):
-        found = "a result or an argument needs more than 128 MiB of the engine's memory; pass it in parts"
+        found = "too much data: a value needs more than 128 MiB of the engine's memory; pass it in parts"
     module = _NATIVE_MODULE_PATTERN.search(text)
     place = "" if module is None else f", in the native module {module[1]}"
     if absent := _ABSENT_FUNCTION_PATTERN.search(text):
