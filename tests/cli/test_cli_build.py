@@ -139,7 +139,8 @@ def test_unbuildable_source_fails_without_writing_files(ww, tmp_path, files, arg
 # --- compiled languages ---
 @pytest.fixture
 def zig(c_program):
-    c_program("hello")  # skips without a compiler, and builds the C library once
+    """Skip without a compiler, and build the C library that `ww build` uses, which has debug information."""
+    c_program("hello", "-O2", "-g")
 
 
 def test_c_files_in_a_folder_build_into_one_program(ww, zig, tmp_path):
