@@ -1,5 +1,7 @@
 """What all tests share: forked commands, a file's node, generous timers, and the helper that waits."""
 
+import asyncio
+import contextlib
 import json
 import os
 import re
@@ -12,6 +14,7 @@ from pathlib import Path
 import pytest
 from node_fleet import START, environment
 from small_projects import run_pytest, write_project
+from stream_server import stream_server
 from timers import GENEROUS_SECONDS
 from virtual_time import in_virtual_time
 from waiting import block_until, until
@@ -96,6 +99,18 @@ def test_forked_helper_has_the_descriptors_session_and_confinement_of_a_real_one
     assert not is_forked
     monkeypatch.setattr(forker, "is_enabled", True)
     assert describe_compiler() == (True, facts)
+
+
+@pytest.mark.parametrize("turns", range(6))
+async def test_stream_server_closes_a_connection_that_arrives_as_it_stops(turns):
+    with socket.socket() as client:
+        async with stream_server(lambda reader, _writer: reader.read()) as port:
+            client.connect(("127.0.0.1", port))
+            for _ in range(turns):
+                await asyncio.sleep(0)
+        client.settimeout(10)
+        with contextlib.suppress(ConnectionResetError):  # it was never accepted
+            assert client.recv(1) == b""
 
 
 SHARING = """

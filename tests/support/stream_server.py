@@ -7,6 +7,9 @@ warnings, which would fail an unrelated later test.
 import asyncio
 import contextlib
 
+_TURNS_TO_ACCEPT = 3
+"""The turns of the event loop in which asyncio creates a transport, reports it, and starts its task."""
+
 
 @contextlib.asynccontextmanager
 async def stream_server(talk, **options):
@@ -29,6 +32,10 @@ async def stream_server(talk, **options):
     try:
         yield server.sockets[0].getsockname()[1]
     finally:
+        # asyncio leaks a connection that it has accepted, but not yet passed on, when the server closes.
+        asyncio.get_running_loop().remove_reader(server.sockets[0])
+        for _ in range(_TURNS_TO_ACCEPT):
+            await asyncio.sleep(0)
         server.close()
         for task, writer in serving.items():
             task.cancel()
